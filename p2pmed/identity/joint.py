@@ -105,16 +105,35 @@ class JointSecret:
         if len(wrapped) < sealing.WRAP_BYTES:
             raise DecodeError(say("a wrapped key of {0} bytes", len(wrapped)))
         sealing.check_suite(wrapped[0])
-        ephemeral, ciphertext = wrapped[1:33], wrapped[33:]
-        shared = combine({point: give(ephemeral) for point, give in self._holders.items()})
-        key, nonce = key_schedule(shared, ephemeral, self.public, sealing.info_of(domain, context))
-        try:
-            return bindings.crypto_aead_chacha20poly1305_ietf_decrypt(ciphertext, b"", nonce, key)
-        except (CryptoError, ValueError):
+        shared = combine({point: give(wrapped[1:33]) for point, give in self._holders.items()})
+        opened = open_by_shared_secret(shared, self.public, wrapped, domain, context)
+        if opened is None:
             raise Denied(
                 "these keys do not open for those who are here",
                 hint="two different holders of the emergency key are needed",
-            ) from None
+            )
+        return opened
+
+
+def shared_secret(secret: bytes, ephemeral: bytes) -> bytes:
+    """The X25519 secret that opens the one wrap with this ephemeral key; empty if it is none."""
+    if len(ephemeral) != 32:
+        return b""
+    try:
+        return bindings.crypto_scalarmult(secret, ephemeral)
+    except RuntimeError:  # a point of low order
+        return b""
+
+
+def open_by_shared_secret(
+    shared: bytes, public: bytes, wrapped: bytes, domain: str, context: Sequence[bytes | str]
+) -> bytes | None:
+    """Decrypt a wrap to the key ``public`` by its X25519 secret; ``None`` if it does not open."""
+    key, nonce = key_schedule(shared, wrapped[1:33], public, sealing.info_of(domain, context))
+    try:
+        return bindings.crypto_aead_chacha20poly1305_ietf_decrypt(wrapped[33:], b"", nonce, key)
+    except (CryptoError, ValueError):
+        return None
 
 
 def key_schedule(

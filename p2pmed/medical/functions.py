@@ -52,6 +52,7 @@ FOLDERS: Final = (
     "oversight.discrepancies",
     "oversight.reports",
     "oversight.closure",
+    "oversight.facility",
     "oversight.supervision",
     "public_health.reserves",
     "public_health.quality",

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.oversight.cases.service import Cases
     from p2pmed.medical.oversight.closure.service import Closure
     from p2pmed.medical.oversight.discrepancies.service import Discrepancies
+    from p2pmed.medical.oversight.facility.service import Facilities
     from p2pmed.medical.oversight.qualifications.service import Qualifications
     from p2pmed.medical.oversight.reports.service import Reports
     from p2pmed.medical.oversight.supervision.service import Supervision
@@ -132,6 +133,7 @@ if TYPE_CHECKING:
         equipment: Equipment
         erasure: Erasure
         exports: Exports
+        facility: Facilities
         feedback: Feedback
         forms: Forms
         fraud: Fraud

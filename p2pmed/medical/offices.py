@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict
+from p2pmed.medical.record.access.shared_wraps import held_keys
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, acts_as, awaiting_successor, in_office
 from p2pmed.sentences import say
@@ -36,7 +37,7 @@ def must_have_succeeded(desk: Desk) -> None:
 
     What it began now would stay apart from its predecessor's for good.
     """
-    old = awaiting_successor(desk.state(), desk.key, desk.secrets())
+    old = awaiting_successor(desk.state(), desk.key, held_keys(desk.secrets()))
     if old and desk.knows(SUCCEED, 1):
         raise Conflict(
             say("this laptop reads a lost one's records, but cannot yet do all that it could"),

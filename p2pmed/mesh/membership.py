@@ -145,6 +145,13 @@ class FirstLaptop(Wire):
     device: OptionalId
 
 
+class Move(Wire):
+    """The place in a device's credential, and that of the clinic which the device has joined."""
+
+    enrolled: Text
+    place: Text
+
+
 class _Distrusted(Wire):
     """The key says it all."""
 
@@ -161,6 +168,8 @@ NAMED_KITS: Final = Table("named_kit", FirstLaptop, b"cK")
 """Key: a kit that is named as a device's successor (32): ``successors.py``."""
 MEMBERS: Final = Table("member", Member, b"mb")
 """Key: device key (32)."""
+MOVES: Final = Table("moved_device", Move, b"cM")
+"""Key: device key (32). ``colleagues.py`` writes it."""
 _REVOKED: Final = Table("revocation", _Revoked, b"cr")
 """Key: device key (32) + revoking device (32) + serial (16)."""
 _ADMITTED: Final = Table("admitted_credential", _Revoked, b"cA")
@@ -228,6 +237,17 @@ def member(view: Readable, device: bytes) -> Member | None:
     return MEMBERS.get(view, device)
 
 
+def as_enrolled(view: Readable, device: bytes, known: Member) -> Member:
+    """A member at the place in its credential: joining a clinic changes nobody's power over it."""
+    move = MOVES.get(view, device)
+    return replace(known, place=move.enrolled) if move and move.place == known.place else known
+
+
+def _as_moved(view: Readable, device: bytes, shown: Member) -> Member:
+    move = MOVES.get(view, device)
+    return replace(shown, place=move.place) if move and move.enrolled == shown.place else shown
+
+
 def device_names(view: Readable, devices: Iterable[bytes]) -> str:
     """The devices' names, or the beginnings of their keys."""
     return ", ".join(m.name if (m := member(view, each)) else each.hex()[:8] for each in devices)
@@ -265,7 +285,7 @@ def standing(key: bytes, known: Member) -> Standing:
 
 def is_withdrawn(view: Readable, device: bytes, shown: Member) -> bool:
     """Whether a revocation that holds speaks of this credential, whatever log is here."""
-    target = standing(device, shown)
+    target = standing(device, as_enrolled(view, device, shown))
     for rest, row in _REVOKED.scan(view, device):
         author, serial = rest[:32], rest[32:]
         if serial not in (EVERY_SERIAL, shown.serial):
@@ -388,7 +408,7 @@ def _apply_open(
         note_top(view, device, body.chain)
     revoked = ended if shown is act.member else is_withdrawn(view, device, shown)
     row = msgspec.structs.replace(shown, box_key=body.box_key, revoked=revoked)
-    MEMBERS.put(view, row, device)
+    MEMBERS.put(view, _as_moved(view, device, row), device)
     _note_first_laptop(view, device, row)
     may_wait = ended and shown is act.member and act.edition >= ADMITS_SINCE
     if may_wait and _is_invitation(_withdrawn_issuers(view, body.chain), shown):
@@ -417,7 +437,8 @@ def _check_revoke(act: Act[Revocation], view: View) -> Checked:
     target = member(view, device)
     if target is None:
         return None  # kept until the log opens: a revocation must not be lost by arriving early
-    if not may_revoke(standing(act.entry.author, act.member), standing(device, target)):
+    enrolled = as_enrolled(view, device, target)
+    if not may_revoke(standing(act.entry.author, act.member), standing(device, enrolled)):
         return Rejection.ISSUER_NOT_ABOVE
     return None
 
@@ -510,6 +531,9 @@ _OPEN: Final = Kind(
 )
 """From edition 3 on a revoked issuer makes no members any more."""
 
+REVOKE_10: Final = replace(_revoke, apply=_revoke_or_retire, since=10, until=11)
+"""``colleagues.py`` has the revocation of the editions after it."""
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _OPEN,
     replace(
@@ -521,6 +545,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
     ),
     replace(_revoke, until=9),
     replace(_revoke, apply=_revoke_with_reason, since=9, until=10),
-    replace(_revoke, apply=_revoke_or_retire, since=10),
+    REVOKE_10,
     _admit,
 )

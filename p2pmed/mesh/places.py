@@ -7,7 +7,6 @@ one device. Implements ``spec/anchors.md``, section 8.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import compress
@@ -22,6 +21,10 @@ from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.colleagues import (
+    is_dropped,
+    rightful,
+)
 from p2pmed.mesh.membership import MEMBERS, all_revocations
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
@@ -122,12 +125,12 @@ def treating(
 ) -> dict[str, Listed]:
     """The places whose members here treat patients. ``shared`` gives a place's shared key.
 
-    An invited device that shares its place is left out, and so is a key that it may have made.
+    An invited device that shares a place without an admission is left out, and so is a key that
+    it may have made.
     """
     found: dict[str, Listed] = {}
     carers = [(key, row) for key, row in MEMBERS.scan(state) if CARERS.intersection(row.roles)]
-    counts = Counter(row.place for _, row in carers if not row.revoked)
-    doubtful = {key: row.place for key, row in carers if counts[row.place] > 1 and is_invited(key)}
+    doubtful = _doubtful(state, carers, is_invited)
     for device, row in carers:
         if row.place and not row.revoked and device not in doubtful:
             roles = CARERS.intersection(row.roles)
@@ -137,6 +140,24 @@ def treating(
             signers = (*was.signers, *[signer_id(device)] * (roles != {"pharmacy"}))[:SIGNERS_MAX]
             every = tuple(sorted({*roles, *was.roles}))
             found[row.place] = Listed(row.place, was.name, every, keys, signers)
+    return found
+
+
+def _doubtful(
+    state: Readable, carers: Sequence[tuple[bytes, Member]], is_invited: Callable[[bytes], bool]
+) -> dict[bytes, str]:
+    """The devices that share a place without belonging to its facility, with that place."""
+    working, found = dict[str, list[bytes]](), dict[bytes, str]()
+    for device, row in carers:
+        if not row.revoked:
+            working.setdefault(row.place, []).append(device)
+    for device, row in carers:
+        there = working.get(row.place, ())
+        if len(there) < 2 or not (is_invited(device) or is_dropped(state, device)):
+            continue
+        # A revoked stranger counts too: the place's newest key may be its.
+        if device not in rightful(state, [*there, device], is_invited):
+            found[device] = row.place
     return found
 
 

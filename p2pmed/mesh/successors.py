@@ -39,7 +39,7 @@ class DeviceSucceed(Wire):
     box: Bytes16
     """The id of the old device's encryption key."""
     successor: Bytes32
-    """A device of the same place, or a kit's key."""
+    """A device, or a kit's key. One of another place counts once it has joined this one."""
     is_kit: bool
 
 
@@ -140,6 +140,15 @@ def _succeeded(view: Readable, device: bytes) -> list[_SuccessorRow]:
     own = box_id(who.box_key)
     found = (row for box, row in rows if box != own and is_or_succeeds(view, who, box))
     return sorted(found, key=lambda row: row.hlc, reverse=True)
+
+
+def named_elsewhere(view: Readable, device: bytes) -> Iterator[tuple[Newest, Member]]:
+    """Yield each succession that names a device of another place, with the device it replaces."""
+    who = member(view, device)
+    for _, row in _SUCCESSORS.scan(view):
+        old = member(view, row.device) if row.successor == device else None
+        if who and old and old.place != who.place:
+            yield row, old
 
 
 def _is_revoked_at(old: Member | None, place: str, box: bytes) -> bool:

@@ -233,13 +233,12 @@ async def test_villages_and_their_county(village: Village) -> None:
 
 @slow
 async def test_a_rural_clinic(village: Village) -> None:
-    """It serves the pages beside its own route, on loopback, and the doctor reaches it."""
+    """It serves the pages on loopback, and the doctor reaches it."""
     (village.folder / "invitation").write_text(await village.invite("--role", "clinic"))
     clinic = await village.run("rural_clinic.py", "mu", "invitation", "0")
     address = (await line(clinic)).split()[-1]
     get = "import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({}))"
     get += ".open(sys.argv[1]).read().decode())"
-    assert await village.said("mu", "-c", get, f"{address}count") == '{"visits": 0}'
     assert "<html" in await village.said("mu", "-c", get, address)
     assert "it answers" in await village.said("mu", "-m", "p2pmed", "doctor", "--home", "mu")
 
@@ -272,12 +271,11 @@ async def test_the_readmes_village(village: Village) -> None:
         return text
 
     steps = re.findall(r"(?m)^ +(\w+)\$ (.*)\n(?: +([^$`\n]+)$)?", README)
-    assert len(steps) == 12
+    assert len(steps) == 13
     for machine, command, expected in steps:
         async with asyncio.timeout(WAIT_S):
             while expected not in await printed(machine, command):
                 await asyncio.sleep(1)
-    assert await line(programs["east"]) == "shared a patient with west"
     assert await line(programs["county"]) == "Blood pressure: upper 138 mmHg; lower 84 mmHg"
     peers = await village.said("mu", "-m", "p2pmed", "peers", "--home", "east", "--json")
     peers += await village.said("tam", "-m", "p2pmed", "peers", "--home", "west", "--json")

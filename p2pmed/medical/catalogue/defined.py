@@ -14,6 +14,7 @@ from p2pmed.kinds.roles import Role, roles
 from p2pmed.kinds.tables import Newest, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.catalogue.rows import Name, Row
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
@@ -64,7 +65,9 @@ _VERSIONS: Final = Table("catalogue_version", _VersionRow, b"Kv")
 def versions_for(state: Readable, place: str) -> dict[str, bytes]:
     """The places whose rows hold at ``place``, the widest first; a value changes with the rows."""
     found = {key.decode(): row.ids for key, row in _VERSIONS.scan(state)}
-    return {office: found[office] for office in sorted(found, key=len) if covers(office, place)}
+    brought = [each for each in places_of(state, place)[1:] if each in found] if found else []
+    offices = (each for each in sorted(found, key=len) if covers(each, place))
+    return {office: found[office] for office in (*brought, *offices)}
 
 
 def stored_by(state: Readable, office: str, part: bytes = b"") -> Iterator[DefinedRow]:

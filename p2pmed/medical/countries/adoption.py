@@ -16,6 +16,7 @@ from p2pmed.kinds.fields import Code
 from p2pmed.kinds.tables import Newest, Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.countries.folders import GENERAL, Country, countries
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
@@ -44,6 +45,9 @@ ADOPTED: Final = Table("starter_part", AdoptedRow, b"mz")
 def adopted(state: Readable, place: str, part: str) -> Adopted | None:
     """What a place last said of a part of the starter set."""
     row = ADOPTED.get(state, f"{place}\0{part}".encode())
+    if row is None:  # the rules of a laptop that has joined the clinic must not vanish
+        brought = (f"{at}\0{part}".encode() for at in places_of(state, place)[1:])
+        row = next(filter(None, (ADOPTED.get(state, key) for key in brought)), None)
     return row.adopted if row else None
 
 

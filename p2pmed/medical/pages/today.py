@@ -124,6 +124,8 @@ def add_today(site: Site, saved: Saved) -> None:
             objections=await objections_here(site),
             has_unshared=site.may("patient.share")
             and site.node.consent.restricted_keys.may_be_unshared(),
+            computers=await site.node.facility.show(),
+            may_admit=site.may("facility.admit"),
             keyed_pharmacies=await _keyed_pharmacies(site),
             late_vaccines=await site.node.vaccines.late(),
             due_forms=await _due_forms(site),

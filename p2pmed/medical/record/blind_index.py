@@ -31,6 +31,9 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import CategoryKey, Keeper, KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX, about_patient, wraps_fault
+from p2pmed.mesh.colleagues import (
+    places_of,
+)
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Count, Text, Wire
 from p2pmed.wire.hashing import digest
@@ -199,7 +202,8 @@ def may_begin(member_place: str, place: str) -> bool:
 def _check_key(act: Act[IndexKey], view: View) -> Rejection | None:
     if fault := wraps_fault(act.body.wraps):
         return fault
-    return None if may_begin(act.member.place, act.body.place) else Rejection.NOT_THE_PARTY
+    places = places_of(view, act.member.place)
+    return None if any(may_begin(at, act.body.place) for at in places) else Rejection.NOT_THE_PARTY
 
 
 @_transaction("index.key", IndexKey, _check_key)

@@ -111,9 +111,12 @@ def open_case(
         secret = secrets.get(wrapped.grantee)
         if secret is None:
             continue
-        padded = sealing.unwrap(
-            secret, wrapped.wrapped, domain=DOMAIN, context=(network, patient, purpose)
-        )
+        try:
+            padded = sealing.unwrap(
+                secret, wrapped.wrapped, domain=DOMAIN, context=(network, patient, purpose)
+            )
+        except Denied:  # a colleague's key opens only the wraps that it has shared
+            continue
         content = codec.decode(sealing.unpad(padded), _Content)
         key = CategoryKey(
             category=Category.GENERAL, epoch=0, key_id=content.key_id, key=content.key

@@ -24,6 +24,7 @@ from p2pmed.medical.record.patients import about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
 WORDS_TYPE: Final = "p2pmed/words"
@@ -130,7 +131,7 @@ def _check_answer(act: Act[DisputeAnswer], view: View) -> Rejection | None:
         return Rejection.REFERENCE_MISSING
     record = record_row(view, row.record)
     assert record is not None  # a dispute names a record
-    at_home = bool(record.place) and record.place == act.member.place
+    at_home = is_at(view, act.member.place, record.place)
     return None if at_home or record.author == act.entry.author else Rejection.NOT_THE_AUTHOR
 
 

@@ -28,7 +28,11 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import readers_fault, wraps_fault
 from p2pmed.medical.record.policy import Audience, Policy, read_policy
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.colleagues import (
+    SINCE,
+    dropped_devices,
+)
+from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
     pharmacies_beside_clinic,
@@ -43,6 +47,7 @@ SECRETS_KEPT_MAX: Final = 64
 """Epochs whose keys a device that joins is given: who left sixty-four times ago is history."""
 FACILITY_EPOCHS_MAX: Final = 10_000
 DOMAIN: Final = "facility"
+WRAPS: Final = "facility.wraps"
 
 
 class FacilityKey(Wire):
@@ -71,6 +76,17 @@ class FacilityPolicy(Wire):
     def fault(self) -> str:
         """See ``Wire.fault``."""
         return twice_fault("rows", (category for category, _ in self.rows))
+
+
+class FacilityWraps(Wire):
+    """``facility.wraps``: the secrets of single wraps to the key ``public``, for the facility."""
+
+    public: Bytes32
+    sealed: Wrapped
+
+
+class _WrapsRow(Wire):
+    """The key says it all."""
 
 
 class FacilityKeyRow(Wire):
@@ -108,6 +124,8 @@ POLICIES: Final = Table("facility_policy", FacilityPolicyRow, b"fp")
 """Key: digest of the place (32)."""
 HOLDERS: Final = Table("facility_holders", HoldersRow, b"fH")
 """Key: the transaction that made the key (32). Keys of earlier versions have no row."""
+_WRAPS: Final = Table("facility_wraps", _WrapsRow, b"fW")
+"""Key: digest of the place (32) + the transaction (32)."""
 _transaction: Final = Family(ordered=False, roles=CARERS)
 
 
@@ -140,6 +158,8 @@ def holds_key(view: Readable, who: Member) -> bool:
     It or its predecessor was given the newest key; or there is none whose holders are known; or
     all of them are revoked, so that nobody is left to agree.
     """
+    if box_id(who.box_key) in dropped_keys(view, who.place):
+        return False
     rows = facility_keys(view, who.place)
     given = [HOLDERS.get(view, row.entry) for row in rows if row.epoch == rows[-1].epoch]
     holders = {holder for row in given if row for holder in row.holders}
@@ -151,7 +171,19 @@ def holds_key(view: Readable, who: Member) -> bool:
 def _stands_in(view: Readable, who: Member, holders: Sequence[bytes]) -> bool:
     if any(is_or_succeeds(view, who, each) for each in holders):
         return True
-    return all(row.revoked for _, row in MEMBERS.scan(view) if box_id(row.box_key) in holders)
+    working = set(holders) - dropped_keys(view, who.place)
+    return all(row.revoked for _, row in MEMBERS.scan(view) if box_id(row.box_key) in working)
+
+
+def dropped_keys(view: Readable, place: str) -> set[bytes]:
+    """The key ids of the devices whose admission to a facility ended with a theft."""
+    rows = (member(view, device) for device, at in dropped_devices(view) if at == place)
+    return {box_id(row.box_key) for row in rows if row}
+
+
+def shared_wrap_entries(view: Readable, place: str) -> list[bytes]:
+    """The ids of the transactions by which a facility's devices shared their earlier wraps."""
+    return [name for name, _ in _WRAPS.scan(view, _name(place))]
 
 
 def is_left_out_pharmacy(view: Readable, who: Member | None) -> bool:
@@ -286,7 +318,18 @@ def _key_with_holders(act: Act[FacilityKey], view: View) -> None:
         HOLDERS.put(view, HoldersRow(tuple(sorted(holders))), act.entry.id)
 
 
+def _check_wraps(act: Act[FacilityWraps], view: View) -> Rejection | None:
+    return _place_fault(act)
+
+
+@_transaction(WRAPS, FacilityWraps, _check_wraps, since=SINCE)
+def _wraps(act: Act[FacilityWraps], view: View) -> None:
+    """Refused unless the author has a place. It names no patient."""
+    _WRAPS.add(view, _WrapsRow(), _name(act.member.place), act.entry.id)
+
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
+    _wraps,
     _key,
     _policy,
     replace(_by_holder(_key), apply=_key_with_holders),

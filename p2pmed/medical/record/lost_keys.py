@@ -8,7 +8,7 @@ Implements ``spec/records.md``, clause 24.4.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Final
 
 from p2pmed.errors import Denied
@@ -17,6 +17,9 @@ from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys
 from p2pmed.medical.record.patients import GRANTS
+from p2pmed.mesh.colleagues import (
+    dropped_devices,
+)
 from p2pmed.mesh.membership import all_revocations, is_distrusted, member
 from p2pmed.mesh.successors import successors
 from p2pmed.values import Value, field
@@ -47,17 +50,27 @@ def lost_keys(view: Readable, inherited: Container[bytes] = ()) -> LostKeys:
     The caller's ``inherited`` keys are left out.
     """
     lost, places, succeeded = dict[bytes, bool](), dict[str, None](), dict[bytes, bytes]()
-    for device in dict.fromkeys(each for each, _ in all_revocations(view)):
+    revoked = dict.fromkeys(each for each, _ in all_revocations(view))
+    for device in revoked:
         row = member(view, device)
         if row is not None and row.revoked and (key := box_id(row.box_key)) not in inherited:
             lost[key], succeeded[key] = _fate(view, device, row)
             places[row.place] = None
+    for key, place in _dropped(view, inherited) if revoked else ():
+        lost[key], places[place] = False, None
     if not lost:
         return NONE_LOST
     exposed = set[bytes]()
     for place in filter(None, places):
         exposed |= _add_facility(view, place, lost, succeeded)
     return _grouped(lost, exposed, succeeded)
+
+
+def _dropped(view: Readable, inherited: Container[bytes]) -> Iterator[tuple[bytes, str]]:
+    """The key id and clinic of each device whose admission ended with its admitter's theft."""
+    for device, place in dropped_devices(view):
+        if (row := member(view, device)) and box_id(row.box_key) not in inherited:
+            yield box_id(row.box_key), place
 
 
 def _grouped(lost: dict[bytes, bool], exposed: set[bytes], heirs: dict[bytes, bytes]) -> LostKeys:

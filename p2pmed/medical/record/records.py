@@ -39,6 +39,7 @@ from p2pmed.medical.record.sealed import (
     seal_body,
 )
 from p2pmed.medical.record.standing import is_reader
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
@@ -300,7 +301,7 @@ def _sealed_fault(sealed: Sealed) -> Rejection | None:
 
 
 def _target_fault(act: Act[Any], target: bytes, view: View) -> Rejection | None:
-    return _row_fault(act, target, _target_row(act, target, view))
+    return _row_fault(act, view, target, _target_row(act, target, view))
 
 
 def _target_row(act: Act[Any], target: bytes, view: View) -> RecordRow | None:
@@ -308,7 +309,9 @@ def _target_row(act: Act[Any], target: bytes, view: View) -> RecordRow | None:
     return _record_or_operation(view, target) if act.edition >= 9 else record_row(view, target)
 
 
-def _row_fault(act: Act[Any], target: bytes, row: RecordRow | None) -> Rejection | None:
+def _row_fault(
+    act: Act[Any], view: Readable, target: bytes, row: RecordRow | None
+) -> Rejection | None:
     """Who may touch a record: the device that wrote it, or its facility."""
     if row is None:
         return Rejection.RECORD_UNKNOWN
@@ -316,7 +319,7 @@ def _row_fault(act: Act[Any], target: bytes, row: RecordRow | None) -> Rejection
         return Rejection.REFERENCE_MISSING
     if row.subject != act.entry.envelope.subject:
         return Rejection.REFERENCE_MISMATCH
-    at_home = bool(row.place) and row.place == act.member.place
+    at_home = is_at(view, act.member.place, row.place)
     return None if at_home or row.author == act.entry.author else Rejection.NOT_THE_AUTHOR
 
 
@@ -375,7 +378,9 @@ def _record_or_operation(view: View, name: bytes) -> RecordRow | None:
 
 def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
     target = act.body.record
-    return about_patient(act, view) or _row_fault(act, target, _record_or_operation(view, target))
+    return about_patient(act, view) or _row_fault(
+        act, view, target, _record_or_operation(view, target)
+    )
 
 
 @_transaction("record.part", Part, _check_part, prunable=True)

@@ -27,6 +27,10 @@ from p2pmed.medical.record.patients import (
     GrantRow,
     patient_keys,
 )
+from p2pmed.mesh.colleagues import (
+    is_at,
+    is_pooled,
+)
 from p2pmed.mesh.successors import acts_as, is_or_succeeds
 
 MANAGING: Final = frozenset({REGISTRATION_PURPOSE, DELEGATION_PURPOSE})
@@ -39,10 +43,14 @@ def is_grantee(view: Readable, who: Member, row: GrantRow) -> bool:
 
 
 def is_key_of(view: Readable, who: Member, key: bytes) -> bool:
-    """Whether the box id ``key`` is that of the device ``who``, a predecessor, or its facility."""
+    """Whether the box id ``key`` is that of the device ``who``, a predecessor, or its facility.
+
+    The keys of the devices that an admission has made one clinic count as the facility's.
+    """
     if is_or_succeeds(view, who, key):
         return True
-    return bool(who.place) and facility_of(view, key) == who.place and holds_key(view, who)
+    is_shared = is_at(view, who.place, facility_of(view, key)) or is_pooled(view, who.place, key)
+    return is_shared and holds_key(view, who)
 
 
 def is_managing(view: Readable, patient: bytes, row: GrantRow) -> bool:
@@ -77,7 +85,7 @@ def may_close(act: Act[Any], view: Readable, place: str) -> bool:
     could shut a record while somebody lies unconscious.
     """
     who = act.member
-    at_home = bool(who.place) and who.place == place
+    at_home = is_at(view, who.place, place)
     return at_home or not OVERSEERS.isdisjoint(who.roles) or is_manager(act, view)
 
 

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Device
+from p2pmed.identity.keys import short_id
+from p2pmed.mesh.colleagues import (
+    admitted_by,
+)
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.seats import is_barred, nodes_of
-from p2pmed.sentences import say, say_check
+from p2pmed.sentences import joined, say, say_check
 from p2pmed.values import Moment, Value
 
 if TYPE_CHECKING:
@@ -48,6 +52,8 @@ class Holdings(Value, kw_only=True):
     """When the newest of its entries that are here was written, by its clock."""
     not_here: int | None
     """Its entries that have not come here yet; ``None`` unless it is connected."""
+    admitted: tuple[Device, ...] = ()
+    """The computers that it has admitted to its clinic, directly or through others."""
 
 
 async def holdings_of(node: Machine, device: bytes) -> Holdings:
@@ -70,6 +76,7 @@ async def holdings_of(node: Machine, device: bytes) -> Holdings:
         seats=tuple(seats),
         last_entry=Moment(max(entry.envelope.wall for entry in last)) if last else None,
         not_here=sum(max(0, each) for each in ahead) if is_near else None,
+        admitted=tuple(map(node.desk.describe, admitted_by(node.state(), device))),
         **counts,
     )
 
@@ -83,6 +90,21 @@ def _seat_line(seat: Mapping[str, Any]) -> str:
     return say(
         "it has a seat in the mesh {0}, which needs {1} of the other {2}", mesh, quorum, others
     )
+
+
+def _names(devices: Iterable[Mapping[str, Any]]) -> str:
+    return joined(", ", (f"{e['name']} ({short_id(bytes.fromhex(e['device']))})" for e in devices))
+
+
+def _admitted_lines(admitted: Sequence[Mapping[str, Any]]) -> list[str]:
+    if not admitted:
+        return []
+    return [
+        say_check(
+            "It has admitted {0}. If it is stolen, only those stay in the clinic that you keep.",
+            _names(admitted),
+        )
+    ]
 
 
 def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -112,6 +134,7 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
             )
         )
     lines += map(_seat_line, answer["seats"])
+    lines += _admitted_lines(answer.get("admitted", ()))
     if answer["not_here"] is None:
         lines.append(
             say(
@@ -129,7 +152,15 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
 
 def revoked_lines(answer: Mapping[str, Any]) -> list[str]:
     """The revocation's verdict, and what only that device held."""
-    lines = [*verdict_lines(answer), *holdings_lines(answer["held"])[:-1]]
+    lines = [*verdict_lines(answer), *holdings_lines({**answer["held"], "admitted": ()})[:-1]]
+    if dropped := answer.get("dropped"):
+        lines.append(
+            say_check(
+                "No longer in the clinic: {0}. Revoke any that the thief has. To keep one, revoke "
+                "the stolen computer again, and name all that stay with `--keep`.",
+                _names(dropped),
+            )
+        )
     if answer.get("is_orderly") and answer["held"]["not_here"] != 0:
         lines.append(
             say(

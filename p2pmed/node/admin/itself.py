@@ -7,17 +7,27 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Conflict, LocalProtocolError, NotFound
+from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, NotFound
 from p2pmed.functions.answers import Written, outcome
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.identity.credentials import covers
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Member
+from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.asks import Thing
+from p2pmed.mesh.colleagues import (
+    DEVICES_MAX,
+    JOIN,
+    FacilityKeep,
+    admitted_by,
+    is_dropped,
+)
 from p2pmed.mesh.membership import ORDERLY, member
 from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spends
 from p2pmed.mesh.restore_gaps import GAP
@@ -77,6 +87,8 @@ class Revoked(Written, kw_only=True):
     """What only that device held."""
     is_orderly: bool = False
     """Whether the reason says that it was retired in order, so that it leaves no gap."""
+    dropped: tuple[Device, ...] = ()
+    """The computers that it had admitted, and that nobody has kept in the clinic."""
 
 
 class Row(Value):
@@ -238,13 +250,36 @@ class Itself:
             RevocationReason, Says(help="why the device is revoked")
         ] = RevocationReason.KEY_COMPROMISED,
         text: Annotated[str, Says(help="for people; names no patient", limit=256)] = "",
+        keep: Annotated[
+            tuple[WorkingDevice, ...],
+            Says(help="a computer that it admitted, and that stays in the clinic", items=32),
+        ] = (),
     ) -> Revoked:
         """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
         body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
         held = await self.holds(device)
-        receipt = await self._node.submit(body)
+        decision = self._decision(device, keep) if keep else []
+        receipt = (await self._node.submit_drafts([*decision, Draft(body=body)]))[-1]
+        dropped = tuple(e for e in held.admitted if is_dropped(self._node.state(), e.device))
         is_orderly = reason in ORDERLY and self._node.desk.knows(GAP, 1)
-        return Revoked(device=device, held=held, is_orderly=is_orderly, receipt=receipt)
+        return Revoked(
+            device=device, held=held, is_orderly=is_orderly, dropped=dropped, receipt=receipt
+        )
+
+    def _may_take(self, device: bytes, who: Member, place: str) -> bool:
+        """Whether a device is at a place, or was invited to the same village under another name."""
+        desk, village = self._node.desk, who.place.rpartition("/")[0]
+        is_neighbour = desk.is_invited(device) and covers(village, place)
+        return who.place == place or (is_neighbour and desk.knows(JOIN, 1))
+
+    def _decision(self, lost: bytes, staying: tuple[bytes, ...]) -> list[Draft]:
+        """Draft which of the devices that a lost one admitted stay in their clinic."""
+        if self._node.key in (lost, *staying):
+            raise Invalid.of("keep", "no computer confirms itself: do it at the county")
+        leaving = (each for each in admitted_by(self._node.state(), lost) if each not in staying)
+        body = FacilityKeep(lost, staying, tuple(leaving)[:DEVICES_MAX])
+        self._node.desk.must_know([body])
+        return [Draft(body=body)]
 
     @act(ADMINISTRATOR, alone=True, example="'Mu clinic' 'Mu clinic'", does="Sign")
     async def replace(self, old: RevokedDevice, new: WorkingDevice) -> Receipt:
@@ -258,7 +293,7 @@ class Itself:
         gone, heir = member(state, old), member(state, new)
         if gone is None or not gone.revoked:
             raise Conflict("the old device is not revoked", hint="first: `p2pmed revoke`")
-        if heir is None or heir.revoked or heir.place != gone.place:
+        if heir is None or heir.revoked or not self._may_take(new, heir, gone.place):
             raise Conflict(
                 say("the new device is no working member at {0}", gone.place),
                 hint="enrol it for that place, and let it connect or send its drive",

@@ -49,6 +49,7 @@ from p2pmed.node.admin.mesh_answers import (
 from p2pmed.node.admin.mesh_status import mesh_status
 from p2pmed.node.admin.rival_successors import rival_successors
 from p2pmed.node.admin.status_types import MeshStatus
+from p2pmed.node.admin.uniting import Uniting
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.events import FollowLedger, Leave, MoveToLedger
 from p2pmed.node.core.membership.bootstrap import Bootstrap
@@ -118,6 +119,7 @@ class Meshes:
 
     def __init__(self, node: Operator) -> None:
         self._node = node
+        self.uniting = Uniting(node)
 
     async def keep(self) -> None:
         """Background task: keep an invited or paired device in its village's mesh."""

@@ -39,6 +39,7 @@ from p2pmed.node.core.ordering.rule_upgrades import RuleUpgrades
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer
+from p2pmed.node.core.partial.moves import MovedDevices
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.core.partial.shared_logs import SharedLogs
 from p2pmed.node.core.partial.sync_times import SyncTimes
@@ -82,6 +83,7 @@ COMPONENTS: Final[ComponentTable] = {
     Questions: lambda node: node.questions,
     SyncTimes: lambda node: node.sync_times,
     VisitorRights: VisitorRights,
+    MovedDevices: lambda node: node.moves,
     AttachmentDriver: lambda node: node.attachment_driver,
     Backfill: lambda node: node.snapshots.missing,
     Pruning: lambda node: node.snapshots.pruning,

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from p2pmed.node.core.ordering.block_time import TrustedTime
     from p2pmed.node.core.ordering.local_ledger import LocalLedger
     from p2pmed.node.core.partial.kept_answers import KeptAnswers
+    from p2pmed.node.core.partial.moves import MovedDevices
     from p2pmed.node.core.partial.scope import Scope
     from p2pmed.node.core.partial.verdicts import CountyVerdicts
     from p2pmed.sync.chains import Chains
@@ -49,6 +50,7 @@ class Core(Protocol):
     gaps: Gaps
     subjects: Subjects
     scope: Scope
+    moves: MovedDevices
     answers: KeptAnswers
     verdicts: CountyVerdicts
     chains: Chains

@@ -70,6 +70,7 @@ from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer, county_seats
 from p2pmed.node.core.partial.kept_answers import KeptAnswers
+from p2pmed.node.core.partial.moves import MovedDevices
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.core.partial.scope import Scope
 from p2pmed.node.core.partial.shared_logs import SharedLogs
@@ -168,6 +169,7 @@ class Replica:
         )
         self.machine = MedicalMachine(registry, self.trust.opener)
         self.intake = Intake(self.logs, identity.network, self.trust.valid_opening, self._kept)
+        self.moves: MovedDevices = MovedDevices(self, world.disk)
         scope = self.scope = Scope(self, identity, world.disk)
         self.filter_client, self.filter_server = FilterClient(self), FilterServer(self, world.disk)
         self.proving = AnchorProofServer(self, world.disk)

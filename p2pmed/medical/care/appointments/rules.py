@@ -25,6 +25,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Value, replace
@@ -349,7 +350,7 @@ def _check_note(act: Act[SlotNote], view: View) -> Checked:
         case Note.PASSED | Note.RETURNED:
             return refused(view, known, act.entry.author)
         case Note.CANCELLED:
-            ours = hospital or act.member.place == slot.row.owner_place
+            ours = hospital or slot.row.owner_place in places_of(view, act.member.place)
             if not ours and act.entry.author != known.owner:
                 return Rejection.NOT_THE_PARTY
             return None if body.about in known.bookings else SlotRefusal.NOT_BOOKED

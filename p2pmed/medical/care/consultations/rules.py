@@ -29,6 +29,7 @@ from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
 
@@ -250,7 +251,7 @@ def _check_asker(act: Act[Any], view: View) -> Rejection | None:
     row = _found(act, view)
     if isinstance(row, Rejection):
         return row
-    ours = row.author == act.entry.author or (row.place and row.place == act.member.place)
+    ours = row.author == act.entry.author or is_at(view, act.member.place, row.place)
     return None if ours else Rejection.NOT_THE_PARTY
 
 

@@ -34,6 +34,7 @@ from p2pmed.medical.care.prescriptions.rows import (
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Scanned, parse_sheet, typed_number
 from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.asks import Thing, signed_thing
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.membership import member, revocation_of
 from p2pmed.mesh.places import signer_id
 from p2pmed.mesh.qualifications import is_registered
@@ -257,7 +258,9 @@ def _with_voids(desk: Desk, facts: Facts, key: bytes | None) -> Facts:
     if key is None or facts.row is None:
         return facts
     voids = VOIDED.scan(desk.state(), void_tag(key))
-    own = [(name, row) for name, row in voids if row.place == facts.row.place]
+    own = [
+        (name, row) for name, row in voids if facts.row.place in places_of(desk.state(), row.place)
+    ]
     return replace(facts, ended=(*facts.ended, *own))
 
 

@@ -49,6 +49,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     facts_of,
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -203,7 +204,7 @@ def _apply_hold(act: Act[PrescriptionHold], view: View) -> None:
 
 def _check_release(act: Act[PrescriptionRelease], view: View) -> Checked:
     held = HELD.get(view, act.body.prescription)
-    ours = held is not None and held.place == act.member.place
+    ours = held is not None and held.place in places_of(view, act.member.place)
     return None if ours else PrescriptionRefusal.NOT_HELD
 
 
@@ -245,7 +246,7 @@ def _check_undo(act: Act[PrescriptionUndo], view: View) -> Checked:
         return PrescriptionRefusal.UNKNOWN
     if row.undone:
         return PrescriptionRefusal.UNDONE
-    return None if row.place == act.member.place else Rejection.NOT_THE_PARTY
+    return None if row.place in places_of(view, act.member.place) else Rejection.NOT_THE_PARTY
 
 
 def _apply_undo(act: Act[PrescriptionUndo], view: View) -> None:
@@ -261,7 +262,7 @@ def _check_end(act: Act[PrescriptionEnd], view: View) -> Checked:
     if facts.row is None:
         return PrescriptionRefusal.UNKNOWN
     known = _known(act, facts)
-    if act.body.cancelled and facts.row.place != place:
+    if act.body.cancelled and facts.row.place not in places_of(view, place):
         return Rejection.NOT_THE_PARTY
     holders = [row.place for _, row in known.given] + [known.held.place if known.held else None]
     if not act.body.cancelled and place not in holders:

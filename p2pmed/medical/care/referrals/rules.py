@@ -35,6 +35,10 @@ from p2pmed.medical.record.referrals import (
     ResultReturn,
 )
 from p2pmed.medical.record.standing import is_key_of
+from p2pmed.mesh.colleagues import (
+    is_at,
+    places_of,
+)
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
@@ -148,22 +152,22 @@ def _found(act: Act[Any], view: View) -> ReferralRow | Rejection:
     return row if first else Rejection.REFERENCE_MISSING
 
 
-def _at(place: str, act: Act[Any]) -> bool:
-    return bool(place) and covers(place, act.member.place)
+def _at(view: Readable, place: str, act: Act[Any]) -> bool:
+    return bool(place) and any(covers(place, at) for at in places_of(view, act.member.place))
 
 
 def _check_receiver(act: Act[Any], view: View) -> Rejection | None:
     row = _found(act, view)
     if isinstance(row, Rejection):
         return row
-    return None if _at(row.to, act) else Rejection.NOT_THE_PARTY
+    return None if _at(view, row.to, act) else Rejection.NOT_THE_PARTY
 
 
 def _check_close(act: Act[ReferralClose], view: View) -> Rejection | None:
     row = _found(act, view)
     if isinstance(row, Rejection):
         return row
-    ours = row.author == act.entry.author or _at(row.place, act) or _at(row.to, act)
+    ours = row.author == act.entry.author or _at(view, row.place, act) or _at(view, row.to, act)
     return None if ours else Rejection.NOT_THE_PARTY
 
 
@@ -240,12 +244,16 @@ def _is_party(act: Act[Any], view: View, place: str) -> bool:
 
     Another device there stands in only if no member holds one, as after a lost laptop.
     """
-    if not place or act.member.place != place:
+    if not is_at(view, act.member.place, place):
         return False
     keys = row.keys if (row := _PARTIES.get(view, act.body.referral)) else ()
     if any(is_key_of(view, act.member, key) for key in keys):
         return True
-    there = [each for _, each in MEMBERS.scan(view) if each.place == place and not each.revoked]
+    there = [
+        each
+        for _, each in MEMBERS.scan(view)
+        if each.place == act.member.place and not each.revoked
+    ]
     return not any(is_key_of(view, each, key) for each in there for key in keys)
 
 

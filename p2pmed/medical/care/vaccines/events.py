@@ -23,6 +23,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 
@@ -257,7 +258,7 @@ def _check_withdrawal(act: Act[EventWithdrawal], view: View) -> Checked:
         return EventRefusal.UNKNOWN
     if act.entry.envelope.subject:
         return Rejection.MALFORMED
-    return None if row.place == act.member.place else Rejection.NOT_THE_PARTY
+    return None if row.place in places_of(view, act.member.place) else Rejection.NOT_THE_PARTY
 
 
 @_transaction(

@@ -30,6 +30,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.keyring import Category
+from p2pmed.mesh.colleagues import is_at, places_of
 from p2pmed.sentences import say
 from p2pmed.system.local_time import local
 from p2pmed.values import Moment, asdict, replace
@@ -129,7 +130,11 @@ class DayLists:
     async def _unseen(self, limit: int) -> tuple[list[Unseen], int]:
         """The first patients with something unseen in their inbox, and how many there are."""
         node, place = self._node, own_place(self._node.desk)
-        sent = [each for each in node.referrals.not_closed() if place and each.row.place == place]
+        sent = [
+            each
+            for each in node.referrals.not_closed()
+            if is_at(node.state(), place, each.row.place)
+        ]
         sent += await node.referrals.answered(place, node.inbox.seen())
         return await node.inbox.unseen((each.patient for each in sent), limit)
 
@@ -211,7 +216,11 @@ class DayLists:
             late = today - day >= ANSWER_DAYS[row.urgency]
             if row.to == place and not row.accepted:
                 came.append((each.patient, _referral_row(each, day, told, row.place)))
-            elif row.place == place and late and not referrals.count_answers(each):
+            elif (
+                row.place in places_of(self._node.state(), place)
+                and late
+                and not referrals.count_answers(each)
+            ):
                 sent.append((each.patient, _referral_row(each, day, told, row.to)))
         return came, sent
 

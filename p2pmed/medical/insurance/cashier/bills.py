@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from fractions import Fraction
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied
@@ -139,8 +140,7 @@ class Bills:
     ) -> VisitBill:
         """``secret`` names the visit for receipts; ``former`` is ``None`` if it was withdrawn."""
         is_withdrawn = former is None
-        place = own_place(self._desk)
-        names = tuple(dict.fromkeys(visit_name(each, place) for each in (*told.names, secret)))
+        names, firsts = _visit_names((*told.names, secret), self._receipts.places())
         rows = self._receipts.of_visit(names)
         receipts = self._receipts.all_of(rows)
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
@@ -154,7 +154,7 @@ class Bills:
             (line for _, paid in sales for line in paid.lines),
             shares,
             was_charged=lambda item: former is None or item in former,
-            waives_fee=any(row.body.visit == names[0] for row, _ in sales),
+            waives_fee=any(row.body.visit in firsts for row, _ in sales),
         )
         shown = tuple(self._receipts.opened(rows))
         named = {line.name for each in shown for line in each.lines}
@@ -320,3 +320,13 @@ def _to_do(bill: VisitBill) -> tuple[str, ...]:
     elif bill.receipts and left:
         found.append(say("The patient still has to pay {0}.", money(left, bill.currency)))
     return tuple(found)
+
+
+def _visit_names(
+    secrets: Sequence[bytes], places: Sequence[str]
+) -> tuple[tuple[bytes, ...], list[bytes]]:
+    """All ids by which receipts of these places may name a visit, and each place's first."""
+    own, *earlier = ([visit_name(each, at) for each in dict.fromkeys(secrets)] for at in places)
+    # A new receipt takes the first or the last name, so both are this place's.
+    names = (own[0], *chain(*earlier), *own) if earlier else tuple(own)
+    return names, [each[0] for each in (own, *earlier)]

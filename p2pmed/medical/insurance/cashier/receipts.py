@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid
@@ -18,6 +19,7 @@ from p2pmed.medical.insurance.cashier.visit_bill import UNNAMED
 from p2pmed.medical.insurance.parties import Readers, decrypt, encrypt, unwrap_key, wrap_key
 from p2pmed.medical.insurance.scheme import HEADS, Judged
 from p2pmed.medical.record.access.refiled import closed_since
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, asdict, replace
@@ -126,10 +128,19 @@ class ReceiptBook:
         """Whether a receipt was cancelled as a mistake."""
         return any(True for _ in CANCELLED.scan(self._desk.state(), receipt))
 
+    def places(self) -> list[str]:
+        """This facility's place, and those at which its laptops worked before they joined."""
+        return places_of(self._desk.state(), own_place(self._desk))
+
+    def between(self, start_ms: int, end_ms: int) -> list[tuple[bytes, ReceiptRow]]:
+        """This facility's receipts of a period, cancelled ones too."""
+        where = "time >= ? AND time < ? AND place = ?"
+        return [e for at in self.places() for e in issued(self._desk, where, start_ms, end_ms, at)]
+
     def of_visit(self, names: Iterable[bytes], place: str = "") -> list[tuple[bytes, ReceiptRow]]:
         """A visit's receipts that are not cancelled, oldest first."""
-        where, place = "visit = ? AND place = ?", place or own_place(self._desk)
-        found = (each for name in names for each in issued(self._desk, where, name, place))
+        pairs = product(dict.fromkeys(names), [place] if place else self.places())
+        found = (e for pair in pairs for e in issued(self._desk, "visit = ? AND place = ?", *pair))
         rows = (each for each in found if not self.is_cancelled(each[0]))
         return sorted(rows, key=lambda each: (each[1].time, each[1].number))
 
@@ -191,8 +202,8 @@ class ReceiptBook:
 
         Those derived from an insurer's come first.
         """
-        insured, place = self._scheme.drafts.names_of(patient, record), own_place(self._desk)
-        return tuple(visit_name(each, place) for each in (*insured, encounter.encode()))
+        names = *self._scheme.drafts.names_of(patient, record), encounter.encode()
+        return tuple(visit_name(each, place) for place in self.places() for each in names)
 
     def _is_restricted_since(self, receipt: bytes, row: ReceiptRow, day: int) -> bool:
         """Whether a record of a sale's visit was restricted by hand after the sale.
@@ -200,7 +211,7 @@ class ReceiptBook:
         Where no visit of that patient is known for the day, any of the day's sales may name it.
         """
         node, entry = self._node, self._desk.find(receipt)
-        if entry is None or row.place != own_place(self._desk):
+        if entry is None or row.place not in self.places():
             return False
         for patient in self._scheme.drafts.refiled_since(entry.envelope.hlc):
             if not closed_since(node, patient, entry, 0):

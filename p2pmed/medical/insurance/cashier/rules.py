@@ -19,6 +19,7 @@ from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.parties import Readers
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 
 LINES_MAX: Final = 200
@@ -132,7 +133,7 @@ def _check_cancel(act: Act[CancelReceipt], view: View) -> Checked:
     row = RECEIPTS.get(view, act.body.receipt)
     if row is None:
         return Rejection.REFERENCE_MISMATCH
-    is_own = row.author == act.entry.author or act.member.place == row.place != ""
+    is_own = row.author == act.entry.author or is_at(view, act.member.place, row.place)
     return None if is_own else Rejection.NOT_THE_PARTY
 
 

@@ -560,8 +560,8 @@ class Cashier:
         await desk.catch_up()
         by_day, count, closed = dict[int, list[tuple[str, str, int]]](), 0, 0
         for each in range(first, last + 1):
-            during = days.begins_ms(each), days.begins_ms(each + 1), own_place(desk)
-            rows = issued(desk, "time >= ? AND time < ? AND place = ?", *during)
+            during = days.begins_ms(each), days.begins_ms(each + 1)
+            rows = self._receipts.between(*during)
             rows = [row for row in rows if not self._receipts.is_cancelled(row[0])]
             found = [paid async for _, paid in desk.paced(self._receipts.standing(rows), 16)]
             by_day[each] = [(e.currency, e.method.value, total_of(e)) for e in found]

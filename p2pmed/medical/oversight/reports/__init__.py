@@ -15,9 +15,10 @@ from p2pmed.functions.function import CLINICS, Function
 from p2pmed.identity.roles import Role
 
 if TYPE_CHECKING:  # what other functions may import
+    from p2pmed.medical.oversight.reports.rules import Wrap
     from p2pmed.medical.oversight.reports.sealing import Cell, Sums
 
-__all__ = ["FUNCTION", "Cell", "Sums"]
+__all__ = ["FUNCTION", "Cell", "Sums", "Wrap"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -18,9 +18,20 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.parties import are_colleagues, own_policy
 from p2pmed.medical.record.consent import EPOCHS, readers
-from p2pmed.medical.record.facilities import FacilityKey, FacilityPolicy, facility_keys, holds_key
+from p2pmed.medical.record.facilities import (
+    HOLDERS,
+    FacilityKey,
+    FacilityKeyRow,
+    FacilityPolicy,
+    facility_keys,
+    holds_key,
+)
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import Audience, Policy
+from p2pmed.mesh.colleagues import (
+    is_dropped,
+    is_pooled,
+)
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
@@ -99,6 +110,7 @@ class Facility:
             device: row.box_key
             for device, row in MEMBERS.scan(self._node.state())
             if row.place == place and not row.revoked and not STAFF.isdisjoint(row.roles)
+            if not is_dropped(self._node.state(), device)
         }
 
     async def publish(self, devices: Iterable[bytes] | None = None) -> Receipt:
@@ -114,23 +126,91 @@ class Facility:
 
     async def republish(self, devices: Sequence[bytes]) -> Receipt:
         """Renew the facility's key for some of its holders, without naming a pharmacy afresh."""
+        return await self._publish(devices, named=self._named_among(devices))
+
+    def key_with(self, newcomer: bytes) -> Draft:
+        """Draft a new key for its holders and one more device, which may be of another place."""
+        self._must_hold_key()
+        devices = list(dict.fromkeys((self._node.key, *self._receivers(), newcomer)))
+        return self._draft(devices, named=[*self._named_among(devices), newcomer])
+
+    def key_without(self, device: bytes) -> list[Draft]:
+        """Draft a new key without a device, if the present one was given to it."""
+        self._must_hold_key()
+        others = [each for each in self._receivers() if each != device]
+        is_given = device in self._receivers()
+        return [self._draft(others, named=self._named_among(others))] if is_given else []
+
+    async def merge_keys(self) -> None:
+        """Replace two keys that were made apart by one for the holders of both.
+
+        A device that either maker left out stays out. The maker of the key in force does it.
+        """
+        state = self._node.state()
+        rows = facility_keys(state, self.place)
+        newest = [row for row in rows if row.epoch == rows[-1].epoch]
+        tied = (
+            [self._given(row) for row in newest if row.author in self.staff()] if newest[1:] else []
+        )
+        if len(tied) < 2 or rows[-1].author != self._node.key:
+            return
+        before = set().union(*(self._given(e) for e in rows if e.epoch == rows[-1].epoch - 1))
+        left_out = before - set.intersection(*tied)
+        devices = sorted(set.union(*tied) - left_out | {self._node.key})
+        await self._node.submit_drafts([self._draft(devices, named=self._named_among(devices))])
+        await self._node.catch_up()
+
+    def is_pooled(self) -> bool:
+        """Whether this device joined its clinic by an admission, or admitted one that did."""
+        me = member(state := self._node.state(), self._node.key)
+        line = (member(state, each) for each in with_predecessors(state, self._node.key))
+        return any(
+            me and each and is_pooled(state, me.place, box_id(each.box_key)) for each in line
+        )
+
+    def may_manage(self) -> bool:
+        """Whether this device may renew the facility's key, and so admit others."""
+        try:
+            self._must_hold_key()
+        except Denied:
+            return False
+        return True
+
+    def _receivers(self) -> list[bytes]:
+        """The holders of the newest key, with admitted devices that are yet to join."""
+        rows, staff = facility_keys(self._node.state(), self.place), self.staff()
+        # Whom a stolen laptop or a stranger gave the key is not carried into the next one.
+        coming = sorted(self._given(rows[-1])) if rows and rows[-1].author in staff else []
+        return list(dict.fromkeys((*(each for each in self.holders() if each in staff), *coming)))
+
+    def _given(self, row: FacilityKeyRow) -> set[bytes]:
+        """The working devices that a key was given to, wherever they are."""
+        state = self._node.state()
+        boxes = given.holders if (given := HOLDERS.get(state, row.entry)) else ()
+        found = (k for k, e in MEMBERS.scan(state) if box_id(e.box_key) in boxes and not e.revoked)
+        return {each for each in found if not is_dropped(state, each)}
+
+    def _named_among(self, devices: Sequence[bytes]) -> list[bytes]:
         pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
-        named = [each for each in devices if each in pharmacies and self.is_named(each)]
-        return await self._publish(devices, named=named)
+        return [each for each in devices if each in pharmacies and self.is_named(each)]
 
     async def _publish(self, devices: Sequence[bytes], *, named: Sequence[bytes]) -> Receipt:
-        place, staff = self.place, self._at_place()
+        staff = self._at_place()
         self._must_hold_key()
         chosen = list(dict.fromkeys(devices))
         if not chosen or any(device not in staff for device in chosen):
             raise LocalProtocolError("a device that is not of this facility, or none")
-        rows = facility_keys(self._node.state(), place)
+        return (await self._node.submit_drafts([self._draft(chosen, named=named)]))[-1]
+
+    def _draft(self, chosen: Sequence[bytes], *, named: Sequence[bytes]) -> Draft:
+        state, place = self._node.state(), self.place
+        rows = facility_keys(state, place)
         epoch = rows[-1].epoch + 1 if rows else 0
         held = self._node.opener.secrets()
         older = [box_id(row.public) for row in reversed(rows) if box_id(row.public) in held]
         public, wraps = self._node.sessions.vault.make_facility(
             older,
-            [staff[device] for device in sorted(chosen)],
+            [who.box_key for device in sorted(chosen) if (who := member(state, device))],
             network=self._node.network,
             place=place,
             epoch=epoch,
@@ -139,7 +219,7 @@ class Facility:
         newest, own = lookups.facility_refs(self._node), lookups.log_ref(self._node)
         marks = (self._openings(each)[0] for each in named)
         refs = dict.fromkeys(filter(None, (own, *newest, *marks, *self._last_of_left_out(chosen))))
-        return (await self._node.submit_drafts([Draft(body=body, refs=tuple(refs))]))[-1]
+        return Draft(body=body, refs=tuple(refs))
 
     def _last_of_left_out(self, chosen: Sequence[bytes]) -> list[bytes]:
         """The last keys that each other device of the place handed out as a holder.

@@ -6,6 +6,8 @@ Rule of this file: nobody reads who could not read, or was not handed the keys, 
   staff made at this device (``node.consent.facility.publish``), in the categories that a
   registration wraps to a facility (``record/policy.py``). A facility that once had a grant, and
   lost it, gets none.
+* After an admission (``mesh/colleagues.py``) each of the two devices gives the facility every
+  patient whom it treats, for as long as its own grant lasts.
 * A device that took over the keys of a lost one (``access/recovery.py``) reads with those at
   once, and as its successor (``mesh/successors.py``) it needs no grant. Only while nobody has named
   it so, as under rules before edition 10, it gets a grant of its own for each patient. Her own key
@@ -16,8 +18,10 @@ Rule of this file: nobody reads who could not read, or was not handed the keys, 
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
-from collections.abc import Iterable, Sequence
+import math
+from collections.abc import Container, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.turns import give_way
@@ -25,11 +29,14 @@ from p2pmed.errors import Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.access.closed_places import LASTING
+from p2pmed.medical.record.consent import grants, readers
 from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.patients import GrantRow, patient_row
 from p2pmed.medical.record.policy import Audience
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.mesh.colleagues import JOIN, JOINED, is_pooled
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import is_or_succeeds
 
@@ -42,6 +49,7 @@ AT_ONCE: Final = 64
 """Patients looked at before other tasks get their turn."""
 FACILITY_KEY: Final = "facility.key"
 REGISTRATION: Final = "patient.register"
+GRANT: Final = "access.grant"
 
 
 class OwnPlace:
@@ -49,17 +57,24 @@ class OwnPlace:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._upkeep = Upkeep(node, FACILITY_KEY, REGISTRATION)
+        self._upkeep = Upkeep(node, FACILITY_KEY, JOIN, REGISTRATION, GRANT)
+        self._running = asyncio.Lock()
+        self._all_here: object = None
+        """The facility's keys and admissions when no patient was awaited."""
         self._fresh: dict[bytes, None] | None = None
         """Patients to look at; ``None``: all, as after a start."""
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Entries were stored."""
-        found = [each for each in entries if each.envelope.kind in (FACILITY_KEY, REGISTRATION)]
+        found = [
+            each
+            for each in entries
+            if each.envelope.kind in (FACILITY_KEY, JOIN, REGISTRATION, GRANT)
+        ]
         if not found:
             return
         self._upkeep.heard(found)
-        if any(entry.kind == FACILITY_KEY for entry in found):
+        if any(entry.kind in (FACILITY_KEY, JOIN) for entry in found):
             self._fresh = None
         elif self._fresh is not None:
             self._fresh.update(dict.fromkeys(each.envelope.subject for each in found))
@@ -120,13 +135,49 @@ class OwnPlace:
         """
         if len(self._node.sessions.boxes()) < 2 and not self._keys():
             return 0
-        waiting = lookups.known(self._node) if self._fresh is None else list(self._fresh)
-        done = 0
-        for at in range(0, len(waiting), AT_ONCE):
-            done += await self._give(waiting[at : at + AT_ONCE])
-            await give_way()
-        self._fresh = {}
+        async with self._running:  # two runs would give each grant twice
+            waiting = lookups.known(self._node) if self._fresh is None else list(self._fresh)
+            self._fresh, done = {}, 0
+            try:
+                for at in range(0, len(waiting), AT_ONCE):
+                    done += await self._give(waiting[at : at + AT_ONCE])
+                    await give_way()
+            except BaseException:
+                self._fresh = None
+                raise
         return done
+
+    async def count_awaited(self) -> int:
+        """Count the patients whose keys a colleague has yet to give the facility."""
+        node, state = self._node, self._node.state()
+        stamp = self._keys(), list(JOINED.scan(state))
+        if stamp == self._all_here:
+            return 0
+        others = (member(state, e) for e in node.consent.facility.holders() if e != node.key)
+        theirs = {
+            box_id(e.box_key) for e in others if e and is_pooled(state, e.place, box_id(e.box_key))
+        }
+        shared, patients = {box_id(row.public) for row in self._keys()}, lookups.known(node)
+        count = sum([self._is_unshared(e, theirs, shared) async for e in node.desk.paced(patients)])
+        self._all_here = None if count else stamp
+        return count
+
+    def _is_unshared(self, patient: bytes, own: Container[bytes], shared: Container[bytes]) -> bool:
+        """Whether a grant to one of the keys ``own`` outlasts all that the facility ever had."""
+        state = self._node.state()
+        ends = [_end(each.row) for each in grants(state, patient) if each.row.grantee in shared]
+        if math.inf in ends or is_erased(state, patient):
+            return False
+        rows = (each.row for each in readers(state, patient, self._node.desk.now_ms()))
+        treating = (row for row in rows if row.grantee in own and row.purpose in LASTING)
+        return any(_end(row) > max(ends, default=0) for row in treating)
+
+    def _to_share(self, patients: Sequence[bytes]) -> list[bytes]:
+        shared = {box_id(row.public) for row in self._keys()}
+        if not (shared and self._node.consent.facility.is_pooled()):
+            return self.without_facility(patients)
+        own = self._node.opener.secrets().keys() - shared
+        return [each for each in patients if self._is_unshared(each, own, shared)]
 
     async def keep(self, *, pause_s: float = PAUSE_S) -> None:
         """Whenever patients or a facility's key came; runs until the node closes."""
@@ -139,7 +190,7 @@ class OwnPlace:
     async def _give(self, patients: Sequence[bytes]) -> int:
         own, everything = self._node.keys.box_public, tuple(Category)
         wanted = {(patient, own): everything for patient in self.inherited(patients)}
-        if alone := self.without_facility(patients):
+        if alone := self._to_share(patients):
             policy = self._node.consent.facility.policy()
             scope = tuple(each for each in Category if Audience.FACILITY in policy[each])
             wanted |= {(patient, self._keys()[-1].public): scope for patient in alone}
@@ -156,10 +207,19 @@ class OwnPlace:
         return len({draft.subject for draft in drafts})
 
     def _keys(self) -> Sequence[FacilityKeyRow]:
-        """The facility's, if the newest was made at this very device: any device of the place may
-        make one, and the staff here have not agreed to that one.
+        """The facility's keys, if this device made the newest or has it by an admission.
+
+        Any device of the place may make one, and the staff here have not agreed to that one.
         """
         state = self._node.state()
         me = member(state, self._node.key)
         found = facility_keys(state, me.place) if me and me.place and not me.revoked else []
-        return found if found and found[-1].author == self._node.key else ()
+        if not found or found[-1].author == self._node.key:
+            return found
+        facility = self._node.consent.facility
+        is_agreed = facility.is_pooled() and found[-1].author in facility.staff()
+        return found if is_agreed and self._node.key in facility.holders() else ()
+
+
+def _end(row: GrantRow) -> float:
+    return row.until or math.inf

@@ -32,6 +32,10 @@ from p2pmed.medical.record.grant_sources import wards_of
 from p2pmed.medical.record.lost_keys import LostKeys, granted_to, lost_keys
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.standing import has_made_key, is_managing, own_grants
+from p2pmed.mesh.colleagues import (
+    KEEP,
+    is_dropped,
+)
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, is_or_succeeds
 from p2pmed.values import replace
@@ -43,7 +47,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
 REVOCATIONS: Final = ("access.revoke", "card.revoke", "card.notice", "patient.rekey")
-_OF_DEVICES: Final = ("credential.revoke", "facility.key", SUCCEED)
+_OF_DEVICES: Final = ("credential.revoke", "facility.key", KEEP, SUCCEED)
 _GRANTS: Final = ("patient.register", "access.grant", "access.rotate")
 """The transaction types that may give keys to a device, and arrive after its revocation."""
 
@@ -121,7 +125,7 @@ class Turning:
         if entry is None or entry.author == self._node.key:
             return entry is not None
         registrar = member(state, entry.author)
-        return registrar is None or registrar.revoked
+        return registrar is None or registrar.revoked or is_dropped(state, entry.author)
 
     def _may_turn(self, patient: bytes) -> bool:
         """Whether the ledger takes a rotation from here: by her own key, or from a manager."""
@@ -206,15 +210,19 @@ class Turning:
         rows = facility_keys(state, me.place) if lost and me and me.place and not me.revoked else []
         if not me or not rows or box_id(rows[-1].public) not in lost.dead | lost.exposed:
             return
-        is_ours = box_id(rows[-1].public) in node.opener.secrets()
-        if holds_key(state, me) and (
-            is_ours or are_colleagues(node.desk, node.key, rows[-1].author)
-        ):
+        if holds_key(state, me) and self._is_own_key(rows[-1]):
             facility = node.consent.facility
             is_known = HOLDERS.get(state, rows[-1].entry) is not None
             left = facility.holders() if is_known else facility.usual_holders()
             await facility.republish([node.key, *(e for e in left if e in facility.staff())])
             await node.catch_up()
+
+    def _is_own_key(self, row: FacilityKeyRow) -> bool:
+        """Whether a key of this place is this facility's, and no stranger's."""
+        node = self._node
+        if box_id(row.public) in node.opener.secrets() or is_dropped(node.state(), row.author):
+            return True
+        return are_colleagues(node.desk, node.key, row.author)
 
     async def run(self) -> int:
         """Turn what is due; how many patients' keys. May be cancelled between patients."""

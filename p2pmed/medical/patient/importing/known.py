@@ -44,6 +44,7 @@ from p2pmed.medical.record.access.sent_back import sent_back
 from p2pmed.medical.record.public_reasons import IMPORTED as IMPORTED
 from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.subject import led_to
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
 
@@ -390,7 +391,7 @@ class Known:
         row, me = record_row(state, record), member(state, self._node.key)
         if row is None or me is None:
             return False
-        return row.author == self._node.key or (bool(row.place) and row.place == me.place)
+        return row.author == self._node.key or is_at(self._node.state(), me.place, row.place)
 
 
 def _said(resource: Resource) -> bytes:

@@ -34,7 +34,11 @@ from p2pmed.medical.record.blind_index import (
 from p2pmed.medical.record.keyring import KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX
 from p2pmed.medical.record.vault.face import KeptBox
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.colleagues import (
+    is_at,
+    places_of,
+)
+from p2pmed.mesh.membership import MEMBERS, as_enrolled, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
     pharmacies_beside_clinic,
@@ -95,6 +99,9 @@ class IndexKeys:
             for held, ring in self.held(use)
             if may_begin(held, place) and self.current(use, held) is not None
         ]
+        here = self.own_place()
+        if not serving and place != here and is_at(self._node.state(), here, place):
+            return self.for_place(use, here)  # a laptop brought her along
         if not serving:
             own = self.current(use, self._private_place())
             return None if own is None else (self._private_place(), own)
@@ -146,17 +153,26 @@ class IndexKeys:
         """
         await self._table.refresh()
         use, place, state = IndexUse.SEARCH, self.own_place(), self._node.state()
-        if not (holders := self._holders()) or (ring := self.current(use, place)) is None:
+        if not (holders := self._holders()):
             return
-        ever = {
-            wrap.grantee for _, body in self._bodies(scope_id(use, place)) for wrap in body.wraps
-        }
-        if new := [key for key in holders if box_id(key) not in ever]:
-            await self._publish(use, place, ring, [self._node.keys.box_public, *new])
+        for each in places_of(state, place):
+            await self._share(each, holders)
         for row in pharmacies_beside_clinic(state, place).values():
             if row.box_key not in holders and box_id(row.box_key) in await self.unnamed_readers():
                 await self.expel(use, place, row.box_key)
                 await self._node.catch_up()
+
+    async def _share(self, place: str, holders: Iterable[bytes]) -> None:
+        use = IndexUse.SEARCH
+        if (ring := self.current(use, place)) is None:
+            return
+        bodies, present = self._bodies(scope_id(use, place)), set(self._grantees(use, place))
+        expelled = {each.grantee for _, body in bodies for each in body.wraps} - present
+        # Two laptops may have begun the index apart, so each hands on the keys that it published.
+        own = (b for entry, b in bodies if (entry.author, b.epoch) == (self._node.key, ring.epoch))
+        served = {each.grantee for body in own for each in body.wraps} or present
+        if new := [key for key in holders if box_id(key) not in served | expelled]:
+            await self._publish(use, place, ring, [self._node.keys.box_public, *new])
 
     async def unnamed_readers(self) -> set[bytes]:
         """The key ids of those who search this place's index without a ``find admit`` for them."""
@@ -321,7 +337,10 @@ class IndexKeys:
             author = member(state, entry.author) if entry else None
             if entry is None or author is None or not isinstance(body, IndexKey):
                 continue
-            if may_begin(author.place, body.place) and not self._is_claimed(entry.author, body):
+            places = *places_of(state, author.place), as_enrolled(state, entry.author, author).place
+            if any(may_begin(at, body.place) for at in places) and not self._is_claimed(
+                entry.author, body
+            ):
                 found.append((entry, body))
         return found
 

@@ -130,7 +130,7 @@ class Islands:
         """
         return open_case(
             wraps,
-            self._node.opener.secrets(patient),
+            self._node.opener.case_secrets(patient),
             network=self._node.network,
             patient=patient,
             purpose=self.purpose,

@@ -10,6 +10,7 @@ from p2pmed.errors import Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access.open_emergencies import is_loan
+from p2pmed.medical.record.access.shared_wraps import held_keys
 from p2pmed.medical.record.consent import EPOCHS, Grant, ended_with_devices, grants, readers
 from p2pmed.medical.record.emergency import EMERGENCIES
 from p2pmed.medical.record.facilities import current_facility_key
@@ -42,7 +43,7 @@ def has_ended(desk: Desk, patient: bytes) -> bool:
     public = (me.box_key if me else None, current_facility_key(state, own_place(desk)))
     own = {box_id(each) for each in public if each}
     with suppress(Locked):
-        own |= desk.secrets().keys()
+        own |= held_keys(desk.secrets())
     holding = {
         each.row.grantee
         for each in readers(state, patient, desk.now_ms(), inherited=own)

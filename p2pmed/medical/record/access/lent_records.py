@@ -172,7 +172,7 @@ class LentRecords:
         with contextlib.suppress(Denied, DecodeError):
             case = open_case(
                 body.wraps,
-                opener.secrets(patient),
+                opener.case_secrets(patient),
                 network=self._node.network,
                 patient=patient,
                 purpose=REFERRAL_PURPOSE,

@@ -34,7 +34,8 @@ from p2pmed.errors import (
     StorageError,
 )
 from p2pmed.functions.local import LocalTable
-from p2pmed.identity.sealing import box_id, box_public
+from p2pmed.identity.sealing import BoxSecret, box_id, box_public
+from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse
@@ -46,10 +47,16 @@ from p2pmed.medical.record.access.pieces import is_erased as is_blanked
 from p2pmed.medical.record.access.pieces import must_be_whole, parts_of
 from p2pmed.medical.record.access.request import Request, amend, request, requesting
 from p2pmed.medical.record.access.role_limit import require_role_for, role_limit
+from p2pmed.medical.record.access.shared_wraps import SharedWraps
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
 from p2pmed.medical.record.consent import grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
-from p2pmed.medical.record.facilities import FacilityKey, facility_keys, is_left_out_pharmacy
+from p2pmed.medical.record.facilities import (
+    FacilityKey,
+    FacilityKeyRow,
+    facility_keys,
+    is_left_out_pharmacy,
+)
 from p2pmed.medical.record.holding import PatientSecrets
 from p2pmed.medical.record.keyring import CACHE_PATIENTS_MAX, Category, KeyRing
 from p2pmed.medical.record.patients import patient_keys, patient_row
@@ -70,6 +77,10 @@ from p2pmed.medical.record.sealed import body_key, open_bodies, open_body_with
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.standing import MANAGING
 from p2pmed.medical.record.vault.face import KeptBox, KeptTogether
+from p2pmed.mesh.colleagues import (
+    is_dropped,
+    places_of,
+)
 from p2pmed.mesh.membership import is_distrusted, member
 from p2pmed.values import Discreet, replace
 
@@ -163,6 +174,7 @@ class Opener:
         self._unlocked: OrderedDict[tuple[bytes, Category, bytes], bytes] = OrderedDict()
         """Secrets of locks, by patient, category and the person to whom they were told."""
         self._facility: tuple[Stamp, dict[bytes, KeptBox], Stamp] = ((), {}, ())
+        self.shared_wraps = SharedWraps(node)
         self._is_left_out = False
         """Whether this is a pharmacy whose clinic has taken its keys back."""
         self._unshared: set[bytes] = set()
@@ -292,12 +304,19 @@ class Opener:
         publics = [box_public(secret) for secret in lent.box_secrets().values()]
         return {**found, **self._node.sessions.vault.kept(publics)}
 
-    def business_secrets(self) -> dict[bytes, KeptBox]:
+    def business_secrets(self) -> dict[bytes, BoxSecret]:
         """The secret keys for prescriptions, receipts and the like, by key id.
 
         A pharmacy that no longer reads its clinic's records keeps the earlier keys for these.
         """
-        return {**self._node.sessions.boxes(), **self._facility_secrets()}
+        return {**self.case_secrets(), **self._facility_secrets()}
+
+    def case_secrets(self, patient: bytes = b"") -> dict[bytes, BoxSecret]:
+        """The secret keys for letters and questions: ``secrets``, and what colleagues shared."""
+        own = self.secrets(patient)
+        if self._is_left_out or not self._facility[1]:
+            return dict(own)
+        return {**self.shared_wraps.keys(own, self._seen()), **own}
 
     def open_ring(
         self, box: KeptBox | KeptTogether, wrapped: bytes, patient: bytes, purpose: str
@@ -313,18 +332,18 @@ class Opener:
         if self._facility[2] == self._seen():
             return self._facility[1]
         me = member(state := self._node.state(), self._node.key)
-        rows = facility_keys(state, me.place) if me and me.place and not me.revoked else []
-        stamp: Stamp = tuple(row.entry for row in rows if self._node.find(row.entry))
+        rows = self._facility_rows(state, me)
+        stamp: Stamp = tuple(row.entry for _, row in rows if self._node.find(row.entry))
         seen = self._seen() if len(stamp) == len(rows) else ()  # a missing row may still arrive
         if self._facility[0] == stamp:
             self._facility = (*self._facility[:2], seen)
             return self._facility[1]
         boxes, vault = self._node.sessions.boxes(), self._node.sessions.vault
         found: dict[bytes, KeptBox] = {}
-        for row in rows:
+        for place, row in rows:
             body = self._node.body(entry) if (entry := self._node.find(row.entry)) else None
             for wrap in body.wraps if isinstance(body, FacilityKey) else ():
-                if wrap.grantee not in boxes or me is None:
+                if wrap.grantee not in boxes:
                     continue
                 # A key that was made ill takes nothing away from the others.
                 with contextlib.suppress(Denied, DecodeError):
@@ -332,13 +351,21 @@ class Opener:
                         wrap.grantee,
                         wrap.wrapped,
                         network=self._node.network,
-                        place=me.place,
+                        place=place,
                         epoch=row.epoch,
                     )
                     found.update(vault.kept(publics))
         self._facility = (stamp, found, seen)
         self._is_left_out = is_left_out_pharmacy(state, me)
         return found
+
+    def _facility_rows(
+        self, state: Readable, me: Member | None
+    ) -> list[tuple[str, FacilityKeyRow]]:
+        """The keys of this device's facility and of the places that moved into it, by place."""
+        if me is None or not me.place or me.revoked or is_dropped(state, self._node.key):
+            return []
+        return [(at, row) for at in places_of(state, me.place) for row in facility_keys(state, at)]
 
     def now_ms(self) -> int:
         """The time against which grants expire; setting the clock back does not extend them."""
@@ -557,7 +584,7 @@ class Opener:
         self._lent.clear()
         self.glass.clear()
         self.lent_records.forget()
-        self._facility = ((), {}, ())
+        self._facility, self.shared_wraps = ((), {}, ()), SharedWraps(self._node)
         self.gate.close()
 
     # --- bodies -----------------------------------------------------------------------------

@@ -1,7 +1,8 @@
 """Which devices and keys a facility consists of: ask here before wrapping anything to a place.
 
 Devices that a person enrolled at one place are one facility. A device that enrolled itself by an
-invitation is a facility of its own, whoever else took the same place (``mesh/invited.py``).
+invitation is a facility of its own, whoever else took the same place (``mesh/invited.py``),
+until a clinic admits it (``mesh/colleagues.py``).
 A replacement is of its predecessor's facility. A pharmacy beside a clinic gets none of the clinic's
 keys unless somebody names it (``mesh/pharmacies.py``).
 """
@@ -23,12 +24,12 @@ from p2pmed.medical.record.facilities import (
     policy_of,
 )
 from p2pmed.medical.record.policy import Policy
+from p2pmed.mesh.colleagues import are_one_facility, is_dropped, rightful
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
     pharmacies_beside_clinic,
 )
-from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -45,13 +46,11 @@ def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
     one, two = (member(desk.state(), each) for each in (device, other))
     if not (one and two and one.place and one.place == two.place):
         return False
-    if acts_as(desk.state(), device, other) or acts_as(desk.state(), other, device):
-        return True
-    return not (desk.is_invited(device) or desk.is_invited(other))
+    return are_one_facility(desk.state(), device, other, desk.is_invited)
 
 
-def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:
-    """The devices that treat patients as the facility at ``place``.
+def devices_at(desk: Desk, place: str, *, besides: bytes = b"") -> dict[bytes, Member]:
+    """The devices that treat patients as the facility at ``place``, ``besides`` one.
 
     Raises ``LocalProtocolError`` if several invited ones claim it.
     """
@@ -61,10 +60,15 @@ def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:
         if row.place == place and not row.revoked and not CARERS.isdisjoint(row.roles)
     }
     found = _without_pharmacies(desk, found)
+    found = {
+        key: row
+        for key, row in found.items()
+        if key != besides and not is_dropped(desk.state(), key)
+    }
     if len(found) < 2:
         return found
-    if enrolled := {key: row for key, row in found.items() if not desk.is_invited(key)}:
-        return enrolled
+    if own := rightful(desk.state(), found, desk.is_invited):
+        return {key: found[key] for key in own}
     raise LocalProtocolError(
         say("{0} devices have joined under the name {1}", len(found), place),
         hint="revoke all but the right one: `p2pmed revoke`",

@@ -93,6 +93,7 @@ class VaultCore:
             m.MacSealed: self._mac_sealed,
             m.Unwrap: self._unwrap,
             m.Agree: self._agree,
+            m.SharedSecrets: self._shared_secrets,
             m.OpenFacility: self._open_facility,
             m.MakeFacility: self._make_facility,
             m.Lend: self._lend,
@@ -318,6 +319,9 @@ class VaultCore:
 
     def _agree(self, ask: m.Agree) -> m.Answer:
         return m.Data(sealing.agree(self._box(ask.box), ask.other, ask.purpose))
+
+    def _shared_secrets(self, ask: m.SharedSecrets) -> m.Answer:
+        return m.Many(tuple(joint.shared_secret(self._box(ask.box), e) for e in ask.ephemerals))
 
     def _open_facility(self, ask: m.OpenFacility) -> m.Answer:
         context = (ask.network, ask.place, str(ask.epoch))

@@ -205,6 +205,12 @@ class Vault:
         """As ``sealing.agree``, by a box here. Raises ``Denied``."""
         return self._put(m.Agree(box, other, purpose), m.Data).data
 
+    def shared_secrets(self, box: bytes, ephemerals: Sequence[bytes]) -> dict[bytes, bytes]:
+        """By ephemeral key, the secret that opens that one wrap to ``box``."""
+        whole = tuple(each for each in ephemerals if len(each) == 32)
+        secrets = self._put(m.SharedSecrets(box, whole), m.Many).items
+        return {name: secret for name, secret in zip(whole, secrets, strict=True) if secret}
+
     def kept(self, publics: Iterable[bytes]) -> dict[bytes, KeptBox]:
         """Boxes by ``box_id``, for those of ``publics`` that are here."""
         return {box_id(public): KeptBox(self, public) for public in publics}

@@ -239,6 +239,13 @@ class MacSealed(Wire, tag=25):
     message: Long
 
 
+class SharedSecrets(Wire, tag=26):
+    """Ask for the X25519 secrets of single wraps to a box, by their ephemeral keys."""
+
+    box: Bytes16
+    ephemerals: Keys
+
+
 class Begun(Wire, tag=32):
     """Whose session it is."""
 
@@ -306,6 +313,7 @@ Ask: TypeAlias = (
     | DropKeys
     | ForgetPerson
     | Agree
+    | SharedSecrets
     | SealKey
     | MacSealed
 )

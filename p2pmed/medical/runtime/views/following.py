@@ -47,6 +47,10 @@ from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.records import all_versions, first_version, record_row
 from p2pmed.medical.record.refiling import REFILE
 from p2pmed.medical.runtime.views.store import Store
+from p2pmed.mesh.colleagues import (
+    is_at,
+    places_of,
+)
 from p2pmed.mesh.membership import member
 from p2pmed.world import Space, rows_under
 
@@ -212,7 +216,8 @@ class Follower:
         node, store = self._node, self.store
         me = member(node.state(), node.key)
         placing = node.inner.core.is_placing
-        now = me.place if me else "", placing, node.ledger or b"", sorted(node.opener.secrets())
+        places = " ".join(places_of(node.state(), me.place)) if me else ""
+        now = places, placing, node.ledger or b"", sorted(node.opener.secrets())
         raw = msgspec.msgpack.encode(now)
         before = store.mark(b"device")
         if before == raw and not self._is_lost:
@@ -457,7 +462,7 @@ def is_ours(node: Viewed, entry: Entry) -> bool:
         return True
     state = node.state()
     me, theirs = member(state, node.key), record_row(state, entry.id) or member(state, entry.author)
-    return me is not None and theirs is not None and me.place == theirs.place != ""
+    return me is not None and theirs is not None and is_at(state, me.place, theirs.place)
 
 
 def permission(node: Viewed, patient: bytes) -> tuple[bytes, int | None]:

@@ -23,6 +23,7 @@ from p2pmed.medical.countries.adoption import ADOPTED, Adopted, AdoptedRow
 from p2pmed.medical.countries.adoption import adopted as adopted
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.wire.codec import Wire
 
 ROWS_MAX: Final = 200
@@ -127,7 +128,11 @@ def taken_back(state: Readable, place: str) -> Iterator[Medicine]:
 
 def rows_of(state: Readable, place: str) -> Iterator[Medicine]:
     """The rows that a place has written; of the empty place, those of overseers."""
-    return (row.medicine for _, row in _LIST.scan(state, f"{place}\0".encode()))
+    places = reversed(
+        places_of(state, place)
+    )  # the clinic's row replaces one that a laptop brought
+    rows = (row.medicine for at in places for _, row in _LIST.scan(state, f"{at}\0".encode()))
+    return iter({each.code: each for each in rows}.values())
 
 
 def pack_name(state: Readable, place: str, gtin: str) -> str:
@@ -140,7 +145,7 @@ def pack_name(state: Readable, place: str, gtin: str) -> str:
 
 def written_row(state: Readable, place: str, code: str) -> Medicine | None:
     """The row that an overseer, or else this place, has written under a code."""
-    rows = (_LIST.get(state, f"{by}\0{code}".encode()) for by in ("", place))
+    rows = (_LIST.get(state, f"{by}\0{code}".encode()) for by in ("", *places_of(state, place)))
     return next((row.medicine for row in rows if row), None)
 
 
@@ -170,11 +175,16 @@ def loose_recalls(state: Readable, place: str) -> Iterator[tuple[str, str, bytes
     """
     newest = dict[tuple[str, str, str], tuple[_RecallRow, str]]()
     for by in dict.fromkeys(("", place)):
-        rows = sorted(RECALLS.scan(state, f"{by}\0".encode()), key=lambda e: (e[1].hlc, e[1].id))
+        rows = sorted(_recalls_by(state, by), key=lambda e: (e[1].hlc, e[1].id))
         for key, row in rows:
             code, _, lot = key.decode().partition("\0")
             newest[by, code, compared_lot(lot)] = row, lot
     return ((code, lot, row.id) for (_, code, _), (row, lot) in newest.items() if not row.lifted)
+
+
+def _recalls_by(state: Readable, place: str) -> Iterator[tuple[bytes, _RecallRow]]:
+    for each in places_of(state, place):
+        yield from RECALLS.scan(state, f"{each}\0".encode())
 
 
 def _scope(act: Act[Any]) -> str:

@@ -260,6 +260,10 @@ class DeviceNews(Component):
                 self._devices.setdefault(row.place, []).append(device)
         return self._devices.get(place, [])
 
+    def forget_places(self) -> None:
+        """Drop the lists of each place's devices, after one has joined or left a clinic."""
+        self._devices = {}
+
     def keeps_news_of(self, device: bytes) -> bool:
         """Whether this node tracks how up to date a device's log is.
 

@@ -148,7 +148,7 @@ class ExtractClient(Component):
         if self.deadline is not None or not node.filter_client.neighbours:
             return
         peers = node.filter_client.counties()
-        me = node.trust.opener(node.identity.chain, node.me)
+        me = node.moves.placed(node.me, node.trust.opener(node.identity.chain, node.me))
         if peers and me is not None and knows_extracts(node) and not node.own.frozen:
             hold = node.filter_client.place
             place = hold if covers(hold, me.place) else me.place

@@ -106,12 +106,15 @@ class FilterClient(Component):
 
     def __init__(self, node: Replica) -> None:
         self._node = node
-        self.place = node.scope.place if node.policy.own_part else ""
-        """Empty if this node does not ask."""
         self.neighbours: dict[bytes, Neighbour] = {}
         self._asked: dict[bytes, OnlyPlace] = {}
         self._unheard: dict[bytes, None] = {}
         """Peers that have not confirmed yet: what they tell until then is of everybody."""
+
+    @property
+    def place(self) -> str:
+        """The place whose part this node asks for; empty if it does not ask."""
+        return self._node.scope.place if self._node.policy.own_part else ""
 
     def ledgers(self) -> tuple[bytes, ...]:
         """The home ledger, those that it follows or took in, and those that it may go into."""
@@ -133,7 +136,7 @@ class FilterClient(Component):
         """Ask before anything else is said on the channel."""
         if not self.place or not turn.can_send(up.peer, OnlyPlace):
             return
-        peer = self._node.trust.opener(up.chain, up.peer)
+        peer = self._node.moves.placed(up.peer, self._node.trust.opener(up.chain, up.peer))
         if peer is not None:
             is_county = not COUNTY_ROLES.isdisjoint(peer.roles)
             is_far = not up.near and not covers(self.place, peer.place)
@@ -228,15 +231,25 @@ class FilterServer(Component):
             self._node.gossip_driver.spread(turn, Show(peer, None))
             return
         village = self._villages[peer] = _Village(asked)
-        own = [
-            lane for place, lanes in self._index().items() if _is_in(asked, place) for lane in lanes
-        ]
-        village.devices = dict.fromkeys(lane.author for lane in own)
+        own = self._own_logs(village)
         ordered = (lane for ledger in asked.ledgers for lane in self.ordered_by(ledger))
         self.show(turn, peer, (*own, *self.of_counties(), *ordered))
         if before is None:
             self._node.gossip_driver.openings.begin(turn, peer)
         self._node.admission.urgent.announce(turn, peer)
+
+    def _own_logs(self, village: _Village) -> list[LaneKey]:
+        """Find the logs of a village's place, and note their devices."""
+        found = (lanes for place, lanes in self._index().items() if _is_in(village.asked, place))
+        own = [lane for lanes in found for lane in lanes]
+        village.devices = dict.fromkeys(lane.author for lane in own)
+        return own
+
+    def forget_places(self, turn: Turn) -> None:
+        """Sort the logs by place again, after a device has joined or left a clinic."""
+        self._logs_at = None
+        for peer, village in self._villages.items():
+            self.show(turn, peer, self._own_logs(village))
 
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """Its next channel asks again."""
@@ -312,7 +325,7 @@ class FilterServer(Component):
         known = member(node.home.chain.state, lane.author) if node.home else None
         if known is None and (opening := node.logs.entry(lane, 0)) is not None:
             known = node.trust.opened_by(opening)
-        if known is None:
+        if (known := node.moves.placed(lane.author, known)) is None:
             return ""
         return None if is_for_all(known.roles) else known.place
 

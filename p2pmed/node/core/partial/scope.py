@@ -64,13 +64,7 @@ class Scope:
     """The scope of one node."""
 
     def __init__(self, node: Replica, identity: Identity, disk: Disk) -> None:
-        me, hold = node.trust.opener(identity.chain, node.me), node.policy.hold
-        self.roles, self.own_place = (me.roles, me.place) if me else ((), "")
-        self.is_village = bool(self.own_place) and VILLAGE_ROLES.issuperset(self.roles)
-        self.is_county = not COUNTY_ROLES.isdisjoint(self.roles)
-        hold = hold or (self.own_place if node.policy.own_part and self.is_village else "")
-        self.place = "" if self.is_county else hold
-        """Empty if it holds everything."""
+        self._enrolled = node.trust.opener(identity.chain, node.me)
         self._disk = disk
         self._node = node
         self._places: dict[LaneKey, str | None] = {}
@@ -82,6 +76,19 @@ class Scope:
         self.named: dict[LaneKey, int] = {}
         """The marks that were reached last: neighbours without a road to the county need them."""
         self._named_by = b""
+        self.locate()
+
+    def locate(self) -> None:
+        """Work out this device's place and what it holds: at the start, and after any move."""
+        node = self._node
+        self._places.clear()
+        me, hold = node.moves.placed(node.me, self._enrolled), node.policy.hold
+        self.roles, self.own_place = (me.roles, me.place) if me else ((), "")
+        self.is_village = bool(self.own_place) and VILLAGE_ROLES.issuperset(self.roles)
+        self.is_county = not COUNTY_ROLES.isdisjoint(self.roles)
+        hold = hold or (self.own_place if node.policy.own_part and self.is_village else "")
+        self.place = "" if self.is_county else hold
+        """Empty if it holds everything."""
 
     @property
     def limited(self) -> bool:
@@ -159,7 +166,7 @@ class Scope:
             return True
         if lane not in self._places:
             opening = node.logs.entry(lane, 0)
-            member = node.trust.opened_by(opening) if opening else None
+            member = node.moves.author(opening)
             if member is None:
                 return False
             control = not HELD_BY_ALL.isdisjoint(member.roles)
@@ -182,6 +189,6 @@ class Scope:
             if not called or not covers(called, self.own_place):
                 continue
             opening = node.logs.entry(entry.lane, 0)
-            sender = node.trust.opened_by(opening) if opening else None
+            sender = node.moves.author(opening)
             if sender is not None:
                 yield sender.place

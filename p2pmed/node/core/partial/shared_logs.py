@@ -203,6 +203,7 @@ class SharedLogs(Component):
         for grew in grown:
             for lane, seq, _ in grew.entries:
                 entry = self._node.logs.entry(lane, seq)
+                self._node.moves.stored(turn, entry)
                 if entry is not None and entry.kind in self._node.registry.calling:
                     self._note_call(turn, entry)
                 if entry is not None and entry.kind == ASK and lane.author in self._node.links:
@@ -223,11 +224,20 @@ class SharedLogs(Component):
             self._look_at = self._look_at or Instant(turn.now + LOOK_MS)
         self.settle(turn)
 
+    def forget_places(self, turn: Turn) -> None:
+        """Work out again who needs which logs, after a device has joined or left a clinic."""
+        self._homes, self._homes_of = {}, 0
+        self._list_at, self._listed_keys = turn.now, {}
+        self._note(list(self._opened), is_awaited=True)
+        if self._changed is not None:
+            self._changed |= dict.fromkeys(islice(self._opened, PATIENTS_MAX - len(self._changed)))
+        self._look_at = self._tell_at = turn.now
+
     def settle(self, turn: Turn) -> None:
         """Logs or a peer's marks have come: note which asks are answered, and pass that on."""
         node = self._node
         for peer, marks in node.gossip.scopes.opened.items() if node.scope.limited else ():
-            if node.scope.settle(turn, node.trust.opener(node.links[peer], peer), marks):
+            if node.scope.settle(turn, node.moves.peer(peer), marks):
                 self._tell_at = turn.now
 
     def on_deadline(self, turn: Turn) -> None:
@@ -357,7 +367,7 @@ class SharedLogs(Component):
         """The place of a device, without working out the state; or empty."""
         logs = self._node.logs
         opening = next((logs.entry(each.key, 0) for each in logs.of_author(device)), None)
-        known = self._node.trust.opened_by(opening) if opening else None
+        known = self._node.moves.author(opening)
         return known.place if known else ""
 
     def _rests_on(self, starts: Iterable[bytes]) -> dict[bytes, None]:
@@ -401,11 +411,12 @@ class SharedLogs(Component):
         oldest = self._now // DAY_MS - CALLED_DAYS
         for prefix in (CALLED, ONE_WAY):
             for key, day in rows_under(self._disk, Space.LOCAL, prefix):
-                ends = key[32:].decode(), self.home(key[:32])
+                to = self._node.moves.forwarded(key[32:].decode())
+                ends = to, self.home(key[:32])
                 if wanted is not None and not any(covers(at, e) for at in wanted for e in ends):
                     continue
                 by = member(state, key[:32]) if int.from_bytes(day, "big") >= oldest else None
-                if by and not is_for_all(by.roles) and _apart(by.place, to := key[32:].decode()):
+                if by and not is_for_all(by.roles) and _apart(by.place, to):
                     yield to, by.place
                     if prefix == CALLED:
                         yield by.place, to
@@ -511,8 +522,10 @@ class SharedLogs(Component):
     def place_of(self, state: Readable, who: str | bytes) -> str:
         """A place, or that of the facility or device whose key this is; or empty."""
         if isinstance(who, str):
-            return who
-        return self.home(who) or self._node.records.facility_of(state, who) or ""
+            return self._node.moves.forwarded(who)
+        return self.home(who) or self.place_of(
+            state, self._node.records.facility_of(state, who) or ""
+        )
 
     def home(self, key: bytes) -> str:
         """The place of the device with this key or ``box_id``; or empty."""
@@ -590,7 +603,7 @@ class SharedLogs(Component):
         epochs = filter(None, map(node.chains.epoch, node.filter_client.ledgers()))
         seats = {seat for epoch in epochs for seat in nodes_of(epoch)}
         for peer, before in self._told.items():
-            device = node.trust.opener(node.links[peer], peer)
+            device = node.moves.peer(peer)
             if device is None or not device.place:
                 continue
             ours = [node.scope.own_place] * (peer in seats)  # a seat has to order what we write

@@ -243,7 +243,7 @@ class SyncTimes(Component):
     def _is_believed(self, peer: bytes) -> bool:
         """A county's device is, one of this village, and a validator of this node's ledger."""
         node = self._node
-        if (known := node.trust.opener(node.links[peer], peer)) is None:
+        if (known := node.moves.peer(peer)) is None:
             return False
         is_ours = covers(node.scope.place or node.scope.own_place, known.place)
         is_seat = peer in node.ledgers.validators.seats
@@ -378,7 +378,7 @@ class SyncTimes(Component):
 
     def _holds_part_of(self, peer: bytes) -> bool:
         node = self._node
-        asker = node.trust.opener(node.links[peer], peer)
+        asker = node.moves.peer(peer)
         return asker is not None and not node.is_placing and covers(node.scope.held, asker.place)
 
     # --- the second time ------------------------------------------------------------------------

@@ -1,0 +1,25 @@
+"""Several laptops as one clinic: a newcomer names its clinic, and the clinic admits it.
+
+``rules.py`` has the transactions, ``waiting.py`` says who waits and for what, ``joining.py`` is
+the newcomer's half, ``sharing.py`` gives colleagues what only one laptop could read, and
+``service.py`` is ``node.facility``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import Function
+
+FUNCTION: Final = Function(
+    name="facility",
+    help="make several computers one clinic",
+    service="p2pmed.medical.oversight.facility.service:Facilities",
+    attribute="facility",
+    context="records",
+    needs=("medicines", "mesh", "scheme", "search"),
+    kinds=("p2pmed.medical.oversight.facility.rules",),
+    local=("p2pmed.medical.oversight.facility.sharing",),
+    tasks=("keep",),
+    hears=("heard",),
+)

@@ -1,0 +1,90 @@
+"""The newcomer's half of an admission: accept it, bring the stock along, and share one ledger."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.identity.sealing import box_id
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.oversight.closure import is_last_at_place, loose_goods
+from p2pmed.medical.oversight.facility.rules import (
+    Admission,
+    FacilityJoin,
+    last_answer,
+    may_join,
+    successions,
+)
+from p2pmed.medical.oversight.facility.waiting import named_clinic
+from p2pmed.medical.record.access.parties import devices_at
+from p2pmed.medical.supply.stockbook import End, Kept, StockMove, Why, moves_of
+from p2pmed.mesh.colleagues import JOIN, JOINED
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.oversight.facility.context import FacilitiesContext
+    from p2pmed.node.desk import NodeDesk
+
+EVIDENCE: Final = "joined a clinic"
+
+
+def open_admission(desk: NodeDesk) -> Admission | None:
+    """The admission that this device has yet to accept, from the clinic that it named."""
+    state, place = desk.state(), named_clinic(desk, desk.key)
+    answer = last_answer(state, desk.key, place)
+    if answer is None or not answer.key:
+        return None
+    accepted = JOINED.get(state, desk.key, answer.admitter)
+    if accepted is not None and accepted.hlc > answer.hlc:
+        return None
+    # Somebody who only claims that place is not the clinic that was meant.
+    return answer if answer.admitter in devices_at(desk, place, besides=desk.key) else None
+
+
+def _open_succession(node: FacilitiesContext) -> Admission | None:
+    """The county's order that this device replace a lost one, if it means to.
+
+    Joining shares this device's patients, so the county's word alone is not enough.
+    """
+    for admission, old in successions(node.state(), node.key):
+        is_named = named_clinic(node.desk, node.key) == old.place
+        if old.revoked and (is_named or box_id(old.box_key) in node.sessions.boxes()):
+            return admission
+    return None
+
+
+async def accept_admission(node: FacilitiesContext) -> None:
+    """Join the clinic that has admitted this device, with the stock, in one commit."""
+    desk = node.desk
+    admission = open_admission(desk) or _open_succession(node) if desk.knows(JOIN, 1) else None
+    if admission is None or not may_join(node.state(), node.key, admission):
+        return
+    former = desk.describe(node.key).place or ""
+    was_last = former != admission.place and is_last_at_place(desk, [node.key], former)
+    if was_last:
+        await node.medicines.book()
+        await node.catch_up()
+    pairs = list(_stock_moves(desk, former, admission.place)) if was_last else []
+    join = Draft(body=FacilityJoin(admission.id, was_last), refs=(admission.id,))
+    sent, received = ([Draft(body=pair[side]) for pair in pairs] for side in (0, 1))
+    await node.submit_drafts([*sent, join, *received])
+    await node.catch_up()
+
+
+def _stock_moves(desk: NodeDesk, former: str, place: str) -> Iterator[tuple[StockMove, StockMove]]:
+    """For each lot, its dispatch from the former place and its receipt at the clinic."""
+    today, way = desk.days.this_day(), End(place=place, kind=Kept.WAY)
+    for lot in loose_goods(desk, former):
+        sent = moves_of(
+            desk.state(),
+            item=lot.item,
+            lot=lot.lot,
+            quantity=lot.quantity,
+            source=lot.end,
+            target=way,
+            reason=Why.SENT,
+            evidence=EVIDENCE,
+        )
+        shelf = replace(lot.end, place=place)
+        received = tuple(replace(e, source=way, target=shelf, reason=Why.RECEIVED) for e in sent)
+        yield StockMove(today, sent, (), first=False), StockMove(today, received, (), first=False)

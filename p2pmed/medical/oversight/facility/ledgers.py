@@ -1,0 +1,28 @@
+"""Bring an admitted laptop into its clinic's ledger, if it had none or one of its own."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.medical.oversight.facility.rules import last_answer
+from p2pmed.mesh.colleagues import JOINED
+
+if TYPE_CHECKING:
+    from p2pmed.medical.oversight.facility.context import FacilitiesContext
+
+
+async def share_ledger(node: FacilitiesContext) -> bool:
+    """Take this device's next step towards one ledger; return whether none is left for it."""
+    state, colleagues, is_done = node.state(), node.consent.facility.holders(), True
+    for key, joined in list(JOINED.scan(state)):
+        answer = last_answer(state, key[:32], joined.place)
+        if key[:32] in colleagues and answer is not None:
+            ledgers = _ledger_of(node, joined.id), _ledger_of(node, answer.id)
+            is_done &= await node.mesh.uniting.step(key[:32], *ledgers)
+    return is_done
+
+
+def _ledger_of(node: FacilitiesContext, name: bytes) -> bytes:
+    """The ledger in which a transaction's author lived when it wrote it; empty if in none."""
+    entry = node.find(name)
+    return entry.envelope.ledger if entry else b""

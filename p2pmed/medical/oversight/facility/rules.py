@@ -1,0 +1,185 @@
+"""The three transactions of an admission: the newcomer asks, the clinic admits, the newcomer joins.
+
+The join is in the newcomer's own log, so every order judges its earlier entries at its old place.
+Implements ``spec/facilities.md``, section 1.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.declaring import Family, no_patient
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
+from p2pmed.kinds.roles import CARERS, SUPERVISORS
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
+from p2pmed.mesh.colleagues import ADMIT, JOIN, SINCE, Joined, admitted_by, note_joined
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.pharmacies import is_only_pharmacy
+from p2pmed.mesh.successors import named_elsewhere
+from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
+
+ASK: Final = "facility.ask"
+
+
+class FacilityAsk(Wire):
+    """``facility.ask``: the author wants to belong to the clinic at ``place``."""
+
+    place: Text
+    """Empty to withdraw the request."""
+
+
+class FacilityAdmit(Wire):
+    """``facility.admit``: the author's clinic admits a device, or refuses it."""
+
+    device: Bytes32
+    key: OptionalId
+    """The ``facility.key`` that the device was given; empty for a refusal."""
+
+
+class FacilityJoin(Wire):
+    """``facility.join``: the author accepts an admission, and takes the clinic's place."""
+
+    admission: Bytes32
+    was_last: bool
+    """Whether it leaves nobody behind, so that the clinic goes on with its former place's work."""
+
+
+class Request(Newest):
+    """The clinic that a device named last."""
+
+    place: Text
+
+
+class Admission(Newest):
+    """One answer of a clinic to a device."""
+
+    admitter: Bytes32
+    place: Text
+    key: OptionalId
+
+
+REQUESTS: Final = Table("facility_request", Request, b"fR")
+"""Key: device (32)."""
+ADMISSIONS: Final = Table("facility_admission", Admission, b"fA")
+"""Key: device (32) + the transaction (32)."""
+_transaction: Final = Family(ordered=False, roles=CARERS, since=SINCE)
+
+
+def last_answer(view: Readable, device: bytes, place: str) -> Admission | None:
+    """The newest admission or refusal of a device by the clinic at ``place``."""
+    rows = (row for _, row in ADMISSIONS.scan(view, device) if row.place == place)
+    return max(rows, key=lambda row: (row.hlc, row.id), default=None)
+
+
+def open_admissions(view: Readable, admitter: bytes, place: str) -> list[bytes]:
+    """The devices whose last answer from ``admitter`` is an admission to ``place``."""
+    rows = ((key[:32], row) for key, row in ADMISSIONS.scan(view) if row.admitter == admitter)
+    last = dict(sorted(rows, key=lambda pair: pair[1].hlc))
+    return [device for device, row in last.items() if row.key and row.place == place]
+
+
+def may_move(who: Member, admitter: Member) -> bool:
+    """Whether a device may take the place of the facility that has admitted it."""
+    # A supervisor's powers go by its place, and a pharmacy must not become a clinic.
+    is_alike = is_only_pharmacy(who) == is_only_pharmacy(admitter)
+    return is_alike and SUPERVISORS.isdisjoint(who.roles)
+
+
+@_transaction(
+    ASK,
+    FacilityAsk,
+    no_patient,
+    urgent=always,
+    calls=lambda body: body.place,
+    title="request to join a clinic",
+)
+def _ask(act: Act[FacilityAsk], view: View) -> None:
+    """It names no patient, and gives no key or right. A device's newest request counts."""
+    row = Request(act.entry.envelope.hlc, act.entry.id, act.body.place)
+    put_newest(REQUESTS, view, row, act.entry.author)
+
+
+def _check_admit(act: Act[FacilityAdmit], view: View) -> Checked:
+    if no_patient(act, view) or act.body.device == act.entry.author:
+        return Rejection.MALFORMED
+    if not act.member.place or not holds_key(view, act.member):
+        return Rejection.NOT_THE_PARTY
+    known = (b"", *(row.entry for row in facility_keys(view, act.member.place)))
+    return None if act.body.key in known else Rejection.REFERENCE_MISMATCH
+
+
+@_transaction(ADMIT, FacilityAdmit, _check_admit, title="admission of a computer")
+def _admit(act: Act[FacilityAdmit], view: View) -> None:
+    """Refused `not_the_party` unless the author holds its facility's key, `reference_mismatch` if
+    it names a key of another place. Nothing follows unless that device joins.
+    """
+    entry = act.entry
+    row = Admission(entry.envelope.hlc, entry.id, entry.author, act.member.place, act.body.key)
+    ADMISSIONS.add(view, row, act.body.device, entry.id)
+
+
+def _check_join(act: Act[FacilityJoin], view: View) -> Checked:
+    if act.body.admission not in act.entry.envelope.refs:
+        return Rejection.REFERENCE_MISSING
+    if (row := _admission(act, view)) is None:
+        return Rejection.REFERENCE_MISMATCH
+    if not may_join(view, act.entry.author, row):
+        return Rejection.NOT_THE_PARTY
+    return no_patient(act, view)
+
+
+def _admission(act: Act[FacilityJoin], view: Readable) -> Admission | None:
+    """The admission or succession that a join names, if it is one for its author."""
+    device, name = act.entry.author, act.body.admission
+    if row := ADMISSIONS.get(view, device, name):
+        given = HOLDERS.get(view, row.key)
+        return row if given and box_id(act.member.box_key) in given.holders else None
+    return next((each for each, _ in successions(view, device) if each.id == name), None)
+
+
+def successions(view: Readable, device: bytes) -> Iterator[tuple[Admission, Member]]:
+    """Yield the county's orders that a device replace one of another place, as admissions.
+
+    No laptop has admitted it, so the order stands in the admitter's stead.
+    """
+    who = member(view, device)
+    for row, old in named_elsewhere(view, device):
+        if who and may_move(who, old):
+            yield Admission(row.hlc, row.id, admitter=row.id, place=old.place, key=b""), old
+
+
+def may_join(view: Readable, device: bytes, admission: Admission) -> bool:
+    """Whether a device may accept an admission: two that admit each other both stay."""
+    who, admitter = member(view, device), member(view, admission.admitter)
+    assert who is not None  # it has written
+    guests = open_admissions(view, device, who.place)
+    if who.place == admission.place:
+        return admission.admitter not in (*guests, *admitted_by(view, device))
+    return not guests and (admitter is None or may_move(who, admitter))
+
+
+@_transaction(
+    JOIN,
+    FacilityJoin,
+    _check_join,
+    follows=lambda body, state: (body.admission,),
+    title="a computer joins a clinic",
+)
+def _join(act: Act[FacilityJoin], view: View) -> None:
+    """Refused `reference_mismatch` unless that admission gave the author the clinic's key, or
+    names it as a successor; `not_the_party` if it would move a county, an authority, a device that
+    has admitted others, or a pharmacy into a clinic.
+    """
+    entry = act.entry
+    row = _admission(act, view)
+    assert row is not None  # it was checked
+    joined = Joined(entry.envelope.hlc, entry.id, row.admitter, row.place)
+    note_joined(view, entry.author, joined, was_last=act.body.was_last)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_ask, _admit, _join)

@@ -1,0 +1,241 @@
+"""``node.facility``: name a clinic, admit a laptop, and see which computers are one clinic."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
+from p2pmed.functions.asked import DeviceKey, NamedFacility
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.function import act
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
+from p2pmed.functions.upkeep import Upkeep
+from p2pmed.identity.keys import short_id
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.oversight.facility.answers import Applicant, ClinicComputers, clinic_lines
+from p2pmed.medical.oversight.facility.joining import accept_admission, open_admission
+from p2pmed.medical.oversight.facility.ledgers import share_ledger
+from p2pmed.medical.oversight.facility.rules import REQUESTS, FacilityAdmit, FacilityAsk, may_move
+from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
+from p2pmed.medical.oversight.facility.waiting import (
+    is_waiting,
+    named_clinic,
+    outdated_devices,
+    waiting_at,
+)
+from p2pmed.medical.record.access import lookups
+from p2pmed.mesh.colleagues import is_dropped
+from p2pmed.mesh.membership import device_names, member
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.oversight.facility.context import FacilitiesContext
+
+MEETING_S: Final = 10
+"""How long a new laptop waits to hear of the clinic that it names."""
+PAUSE_S: Final = 0.3
+"""Shorter than other upkeep's pause, since somebody waits at the new laptop."""
+
+
+class Facilities:
+    """``node.facility``: make several computers one clinic."""
+
+    def __init__(self, node: FacilitiesContext) -> None:
+        self._node, self._desk = node, node.desk
+        self._upkeep = Upkeep(node, "facility.", "mesh.", "device.succeed")
+        self._settling = asyncio.Lock()
+        self._has_colleagues = False
+
+    @act(ANYBODY, words=clinic_lines)
+    async def show(self) -> ClinicComputers:
+        """Show this clinic's computers, and those that wait to be admitted."""
+        desk, holders = self._desk, self._holders()
+        waits = is_waiting(desk, desk.key)
+        is_pooled = bool(holders) and self._node.consent.facility.is_pooled()
+        return ClinicComputers(
+            place=own_place(desk),
+            short_id=short_id(desk.key),
+            devices=tuple(map(desk.describe, holders or [desk.key])),
+            waiting=() if waits else self._applicants(),
+            waits_for=named_clinic(desk, desk.key) if waits else "",
+            patients_to_come=await self._node.consent.own_place.count_awaited() if is_pooled else 0,
+        )
+
+    @act(ADMINISTRATOR, example="'Mu clinic'", does="Send", words=clinic_lines)
+    async def join(self, clinic: NamedFacility) -> ClinicComputers:
+        """Ask to become a computer of a clinic, and to bring this one's patients and stock along.
+
+        ``clinic`` is its place, or the name of one of its computers. It takes effect once that
+        clinic admits this computer, and cannot be undone then. Repeating it changes nothing.
+        """
+        desk = self._desk
+        if desk.is_invited(desk.key):  # it may have started a moment ago
+            await desk.changes.until(lambda: desk.facility(clinic) in desk.places(), MEETING_S)
+        if (place := desk.facility(clinic)) not in desk.places() - {""}:
+            raise NotFound(
+                say("no clinic or computer called {0} is known here", clinic),
+                hint="switch one of its computers on, in this network",
+            )
+        is_asked = is_waiting(desk, desk.key) or open_admission(desk) is not None
+        is_there = place == own_place(desk) and bool(self._holders())
+        if not is_there and not (is_asked and named_clinic(desk, desk.key) == place):
+            self._must_be_free_for(place)
+            await self._write(FacilityAsk(place))
+        return await self.show()
+
+    @act(ADMINISTRATOR, does="Withdraw", words=clinic_lines)
+    async def withdraw(self) -> ClinicComputers:
+        """Withdraw this computer's request to join a clinic."""
+        await self._write(FacilityAsk(""))
+        return await self.show()
+
+    @act(ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines)
+    async def admit(self, device: DeviceKey) -> ClinicComputers:
+        """Admit a computer that has named this clinic: it then reads and writes all its records.
+
+        Compare the short id that the other computer shows. Keys are shared in the background.
+        """
+        node, facility = self._node, self._node.consent.facility
+        self._must_be_admissible(device)
+        if device in self._holders() and not is_waiting(self._desk, device):
+            return await self.show()
+        request = REQUESTS.get(node.state(), device)
+        admission = Draft(
+            body=lambda ids: FacilityAdmit(device, ids[0]), refs=(request.id,) if request else ()
+        )
+        await node.submit_drafts([facility.key_with(device), admission])
+        await node.catch_up()
+        return await self.show()
+
+    @act(ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines)
+    async def refuse(self, device: DeviceKey) -> ClinicComputers:
+        """Refuse a computer that waits to be admitted; it stays a clinic of its own."""
+        node = self._node
+        if device in self._holders():
+            raise Conflict(
+                "that computer belongs to this clinic already",
+                hint="to end that, revoke it: `p2pmed revoke`",
+            )
+        self._desk.must_know([body := FacilityAdmit(device, b"")])
+        renewal = node.consent.facility.key_without(device)  # if it was admitted, and never came
+        await node.submit_drafts([Draft(body=body, refs=lookups.facility_refs(node)), *renewal])
+        await node.catch_up()
+        return await self.show()
+
+    async def admitted(self) -> None:
+        """Wait until this computer is one of the clinic that it named, and has shared its keys."""
+        async for _ in self._desk.changes.rounds(PAUSE_S):
+            await self.settle()
+            if self._has_colleagues and not is_waiting(self._desk, self._desk.key):
+                return
+
+    async def applicant(self) -> Applicant:
+        """Wait until a computer asks to be admitted here, and return it."""
+        await self._desk.changes.until(self._applicants)
+        return self._applicants()[0]
+
+    async def settle(self) -> None:
+        """Do now what the background task does: accept an admission, and share keys."""
+        node = self._node
+        async with self._settling:
+            await node.catch_up()
+            await accept_admission(node)
+            self._has_colleagues = len(self._holders()) > 1
+            if not self._has_colleagues or await node.consent.pharmacy_keys.unnamed():
+                return
+            if node.consent.facility.is_pooled():
+                await node.consent.facility.merge_keys()
+                await node.search.keys.follow_facility()
+                await node.consent.own_place.run()
+                if node.consent.restricted_keys.may_be_unshared():
+                    await node.consent.restricted_keys.share()
+            await WrapSharing(node).run()
+            if not await share_ledger(node):
+                self._upkeep.stir()
+
+    def heard(self, entries: Iterable[Entry]) -> None:
+        """Wake the background task if these new transactions may give it work."""
+        self._upkeep.heard(entries)
+        if self._has_colleagues and any(e.kind in BUSINESS or e.kind in CLINICAL for e in entries):
+            self._upkeep.stir()
+
+    async def keep(self) -> None:
+        """Background task: accept admissions and share keys, until the node closes."""
+        async for _ in self._upkeep.turns(PAUSE_S):
+            # A laptop that was admitted overnight goes on when somebody signs in.
+            async for _ in self._desk.changes.rounds(PAUSE_S):
+                if self._node.sessions.unlocked:
+                    break
+            try:
+                await self.settle()
+            except P2pmedError:  # locked, or a full disk: the next news is another chance
+                self._upkeep.stir()
+
+    def _holders(self) -> list[bytes]:
+        """The devices that share the facility's key, if this one is among them."""
+        holders = self._node.consent.facility.holders() if own_place(self._desk) else []
+        return holders if self._node.key in holders else []
+
+    def _applicants(self) -> tuple[Applicant, ...]:
+        desk, state = self._desk, self._node.state()
+        me = member(state, desk.key)
+        if me is None or not me.place or not self._node.consent.facility.may_manage():
+            return ()
+        return tuple(
+            Applicant(
+                device=each,
+                name=device_names(state, [each]),
+                short_id=short_id(each),
+                was_dropped=is_dropped(state, each),
+            )
+            for each in waiting_at(desk, me.place)
+        )
+
+    async def _write(self, body: FacilityAsk) -> None:
+        self._desk.must_know([body])
+        await self._node.submit(body)
+        await self._node.catch_up()
+
+    def _must_be_free_for(self, place: str) -> None:
+        if place == own_place(self._desk):
+            return
+        if len(self._holders()) > 1:
+            raise Conflict(
+                "this computer is one of a clinic already",
+                hint="a whole clinic moves by `p2pmed closure run`",
+            )
+        # Its contract, its limits and the money that it is owed all name its place.
+        if any(self._node.scheme.book.newest(1)):
+            raise Conflict(
+                "an insurer knows this computer as a clinic of its own",
+                hint="let the other computer join this one instead",
+            )
+
+    def _must_be_admissible(self, device: bytes) -> None:
+        desk, state = self._desk, self._node.state()
+        place = self._node.consent.facility.place
+        me, who = member(state, desk.key), member(state, device)
+        desk.must_know([FacilityAdmit(device, b"")])
+        if me is None or who is None or device == desk.key or named_clinic(desk, device) != place:
+            raise Conflict(
+                "that computer has not named this clinic",
+                hint=say("run `p2pmed facility join {0}` on it, in this network", place),
+            )
+        if who.place == place:
+            return
+        if not may_move(who, me):
+            raise Invalid(
+                "a county or an authority keeps its place, and a pharmacy joins no clinic"
+            )
+        if outdated := outdated_devices(desk):
+            raise Conflict(
+                say(
+                    "this waits until these computers are updated: {0}",
+                    device_names(state, outdated),
+                ),
+                hint="their version would not show the new computer's corrections",
+                code="older-rules",
+            )

@@ -1,0 +1,111 @@
+"""Give a clinic the letters, prescriptions and receipts that were encrypted to one laptop alone.
+
+It is repeatable background work: how far each log was searched is stored with what is written.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from p2pmed.functions.local import LocalTable
+from p2pmed.identity.sealing import box_id
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.medical.oversight.reports import Wrap
+from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.shared_wraps import WRAPS_AT_ONCE, seal_secrets
+from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.facilities import WRAPS, facility_keys
+from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.policy import Audience
+from p2pmed.medical.record.vault.face import ephemeral_of
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+SEARCHED: Final = LocalTable(b"facility searched.", erased="never")
+"""By whether clinical entries were included (1) and log: the next seq to search (8)."""
+ENTRIES_AT_ONCE: Final = 512
+BUSINESS: Final = frozenset(
+    {"cashier.receipt", "payments.post", "payments.share", "scheme.member", "scheme.policy"}
+)
+"""Types that every laptop of a facility would have got, had it been there."""
+CLINICAL: Final = frozenset(
+    {
+        *("prescription.issue", "prescription.hold", "prescription.give", "slot.book"),
+        *("referral.send", "consult.request", "vaccine.event", "catalogue.seal"),
+        *("drug.dispense", "drug.part", "recall.called", "stock.move"),
+        *("claim.submit", "scheme.claim", "scheme.show", "report.sign"),
+        *("arbitration.open", "arbitration.seat", "arbitration.submit"),
+    }
+)
+"""Types that may tell of a restricted illness: they need an admission, and an open policy."""
+
+
+class WrapSharing:
+    """One pass over the logs, which shares what this device alone can open."""
+
+    def __init__(self, node: Records) -> None:
+        facility = node.consent.facility
+        self._node, self._key = node, lookups.own_key(node)
+        self._shared = {box_id(row.public) for row in facility_keys(node.state(), facility.place)}
+        secrets = node.opener.secrets().items()
+        self._own = {name: box for name, box in secrets if name not in self._shared}
+        is_open = all(Audience.FACILITY in each for each in facility.policy().values())
+        self._is_clinical = is_open and facility.is_pooled()
+
+    async def run(self) -> None:
+        """Search each log from where the last pass ended. It may be cancelled at any time."""
+        desk = self._node.desk
+        if box_id(self._key) not in self._shared or not desk.knows(WRAPS, 1):
+            return
+        for lane, end in list(desk.logs.frontier()):
+            name = bytes([self._is_clinical]) + lane.to_bytes()
+            start = int.from_bytes(SEARCHED.get(desk.disk, name) or b"")
+            for at in range(start, end, ENTRIES_AT_ONCE):
+                upto = min(end, at + ENTRIES_AT_ONCE)
+                if drafts := list(self._drafts(lane, at, upto)):
+                    await self._node.submit_drafts(drafts)
+                SEARCHED.put(desk.disk, name, upto.to_bytes(8))
+                await desk.give_way()
+
+    def _drafts(self, lane: LaneKey, start: int, end: int) -> Iterator[Draft]:
+        node, kinds = self._node, BUSINESS | CLINICAL if self._is_clinical else BUSINESS
+        entries = node.desk.logs.of_kinds(lane, start, end, kinds)
+        wraps = [wrap for entry in entries for wrap in self._unshared(entry)]
+        for name, box in self._own.items():
+            ephemerals = [ephemeral_of(each.wrapped) for each in wraps if each.grantee == name]
+            for at in range(0, len(ephemerals), WRAPS_AT_ONCE):
+                secrets = box.vault.shared_secrets(name, ephemerals[at : at + WRAPS_AT_ONCE])
+                body = seal_secrets(node.network, self._key, box.public, secrets)
+                yield Draft(body=body, refs=lookups.facility_refs(node))
+
+    def _unshared(self, entry: Entry) -> list[Wrapped]:
+        wraps = list(_wraps_in(self._node.body(entry)))
+        if any(each.grantee in self._shared for each in wraps):
+            return []
+        if entry.kind == "consult.request" and entry.author != self._node.key:
+            return []  # it was put to one specialist
+        own = [each for each in wraps if each.grantee in self._own]
+        return [] if own and self._has_declined(entry.envelope.subject) else own
+
+    def _has_declined(self, patient: bytes) -> bool:
+        """Whether a patient has ended all grants to the facility."""
+        rows = [each.row for each in grants(self._node.state(), patient)] if patient else []
+        ended = [row.revoked for row in rows if row.grantee in self._shared]
+        return bool(ended) and all(ended)
+
+
+def _wraps_in(value: object) -> Iterator[Wrapped]:
+    if isinstance(value, Wrapped):
+        yield value
+    elif isinstance(value, Wrap):  # a report's
+        yield Wrapped(value.reader, value.key)
+    elif isinstance(value, msgspec.Struct):
+        yield from _wraps_in(msgspec.structs.astuple(value))
+    elif isinstance(value, tuple):
+        for each in value:
+            yield from _wraps_in(each)

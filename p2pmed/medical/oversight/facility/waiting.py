@@ -1,0 +1,106 @@
+"""Work out which devices wait to be admitted to a clinic, and what an admission waits for."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.registry import Member
+from p2pmed.kinds.roles import CARERS, Role
+from p2pmed.medical.oversight.facility.rules import REQUESTS, last_answer
+from p2pmed.medical.record.facilities import HOLDERS, facility_keys
+from p2pmed.mesh.colleagues import JOINED, is_dropped
+from p2pmed.mesh.membership import MEMBERS, incarnations, member
+from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
+from p2pmed.mesh.programs import version_of
+from p2pmed.mesh.successors import is_or_succeeds
+
+if TYPE_CHECKING:
+    from p2pmed.node.desk import NodeDesk
+
+_BEFORE_MOVES: Final = tuple(f"0.{minor}." for minor in range(8))
+
+
+def named_clinic(desk: NodeDesk, device: bytes) -> str:
+    """The place of the clinic to which a device wants to belong; empty if it names none.
+
+    A person who enrolled it for a place has named the clinic there.
+    """
+    state, who = desk.state(), member(desk.state(), device)
+    if who is None or who.revoked or CARERS.isdisjoint(who.roles):
+        return ""
+    if (request := REQUESTS.get(state, device)) is not None:
+        return request.place
+    return "" if desk.is_invited(device) or is_pharmacy_beside_clinic(state, who) else who.place
+
+
+def is_waiting(desk: NodeDesk, device: bytes) -> bool:
+    """Whether a device has named a clinic, which has neither admitted nor refused it."""
+    state, place = desk.state(), named_clinic(desk, device)
+    if not place or (who := member(state, device)) is None:
+        return False
+    request, answer = REQUESTS.get(state, device), last_answer(state, device, place)
+    if answer is not None and (request is None or answer.hlc > request.hlc):
+        return bool(answer.key) and _is_void(desk, device, answer.admitter)
+    if request is not None:  # a successor joins without an answer
+        return all(row.hlc < request.hlc for _, row in JOINED.scan(state, device))
+    if facility_keys(state, place):
+        return not _was_given_key(desk, who)
+    return _first_at(desk, place) != device
+
+
+def _is_void(desk: NodeDesk, device: bytes, admitter: bytes) -> bool:
+    """Whether an admission that a device accepted has ended with a theft."""
+    state = desk.state()
+    return is_dropped(state, device) and JOINED.get(state, device, admitter) is not None
+
+
+def _was_given_key(desk: NodeDesk, who: Member) -> bool:
+    """Whether a device ever held its place's key: one that lost it was left out on purpose."""
+    state = desk.state()
+    given = [HOLDERS.get(state, row.entry) for row in facility_keys(state, who.place)]
+    boxes = {box for row in given if row for box in row.holders}
+    working = {box_id(row.box_key) for _, row in MEMBERS.scan(state) if not row.revoked}
+    # Early keys have no known holders; and where all holders are lost, nobody could admit it.
+    return boxes.isdisjoint(working) or any(is_or_succeeds(state, who, box) for box in boxes)
+
+
+def _first_at(desk: NodeDesk, place: str) -> bytes:
+    """The device that began to work at a place first, of those that were enrolled for it."""
+
+    def began(device: bytes) -> tuple[int, bytes]:
+        openings = (desk.find(row.opened_by) for row in incarnations(state, device).values())
+        return min((each.envelope.hlc for each in openings if each), default=0), device
+
+    state = desk.state()
+    there = (key for key, row in MEMBERS.scan(state) if row.place == place)
+    return min((key for key in there if named_clinic(desk, key) == place), key=began)
+
+
+def waiting_at(desk: NodeDesk, place: str) -> list[bytes]:
+    """The other devices that wait to be admitted to the clinic at ``place``."""
+    state = desk.state()
+    asking = (device for device, row in REQUESTS.scan(state) if row.place == place)
+    enrolled = (device for device, row in MEMBERS.scan(state) if row.place == place)
+    others = (each for each in dict.fromkeys((*asking, *enrolled)) if each != desk.key)
+    return [e for e in others if named_clinic(desk, e) == place and is_waiting(desk, e)]
+
+
+def outdated_devices(desk: NodeDesk) -> list[bytes]:
+    """The county's and neighbours' devices whose program would not see a laptop's new place.
+
+    They would refuse its corrections of a colleague's entries, and go on showing the wrong ones.
+    """
+    state, found = desk.state(), []
+    for device, row in MEMBERS.scan(state):
+        reads_records = not row.revoked and {*CARERS, Role.COUNTY.value}.intersection(row.roles)
+        is_old = device != desk.key and version_of(state, device).startswith(_BEFORE_MOVES)
+        if reads_records and is_old and _is_followed(desk, device):
+            found.append(device)
+    return found
+
+
+def _is_followed(desk: NodeDesk, device: bytes) -> bool:
+    """Whether a device's logs still come here, so that its update would be noticed."""
+    logs = desk.logs.of_author(device)
+    return not desk.scope.limited or any(desk.scope.holds(log.key) for log in logs)

@@ -1,0 +1,272 @@
+"""Which devices a clinic has admitted, and who stays when their admitter is stolen.
+
+A device that joins a clinic takes its place: ``Member.place`` changes, and the credential does not.
+Rows that it wrote before keep its former place, so compare a stored place with ``is_at``.
+
+An admission rests on its admitter. Once that device is revoked as untrusted, all whom it admitted,
+directly or not, are *dropped*: they go back to their own places, unless the revoker keeps them.
+Implements ``spec/facilities.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import Annotated, Any, Final, TypeAlias
+
+import msgspec
+
+from p2pmed.identity.credentials import covers
+from p2pmed.identity.revocation import may_revoke
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.declaring import no_patient, transaction
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind, always
+from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.membership import (
+    INVITATION,
+    MEMBERS,
+    MOVES,
+    REVOKE_10,
+    Move,
+    as_enrolled,
+    is_distrusted,
+    is_revoked,
+    member,
+    standing,
+)
+from p2pmed.mesh.successors import with_predecessors
+from p2pmed.values import replace
+from p2pmed.wire.codec import Bytes32, Text, Wire
+from p2pmed.wire.hashing import digest
+
+SINCE: Final = 11
+ADMIT: Final = "facility.admit"
+JOIN: Final = "facility.join"
+KEEP: Final = "facility.keep"
+DEVICES_MAX: Final = 64
+"""In one decision; also the most admissions that are followed from one device."""
+_Devices: TypeAlias = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=DEVICES_MAX)]
+
+
+class FacilityKeep(Wire):
+    """``facility.keep``: which of the devices that ``lost`` admitted stay in their clinic."""
+
+    lost: Bytes32
+    staying: _Devices
+    leaving: _Devices
+
+
+class Joined(Newest):
+    """A device's consent to one admission."""
+
+    admitter: Bytes32
+    place: Text
+
+
+class _Decision(Newest):
+    stays: bool
+
+
+class _Noted(Wire):
+    """The key says it all."""
+
+
+JOINED: Final = Table("facility_joined", Joined, b"fJ")
+"""Key: device (32) + admitter (32)."""
+_DECISIONS: Final = Table("facility_kept", _Decision, b"fK")
+"""Key: device (32) + lost device (32)."""
+_DROPPED: Final = Table("facility_dropped", Joined, b"fD")
+"""Key: device (32). The row is its last admission."""
+_FORMER: Final = Table("facility_former_place", _Noted, b"fF")
+"""Key: digest of the clinic's place (32) + a place from which a device came."""
+_POOLED: Final = Table("facility_pooled_key", _Noted, b"fO")
+"""Key: digest of the clinic's place (32) + box id of a device that joined it or admitted (16)."""
+
+
+def note_joined(view: View, device: bytes, row: Joined, *, was_last: bool) -> None:
+    """Record that a device has joined a clinic; ``was_last`` hands over its former place too."""
+    known = member(view, device)
+    assert known is not None  # it wrote the transaction
+    put_newest(JOINED, view, row, device, row.admitter)
+    for each in filter(None, (known, member(view, row.admitter))):
+        _POOLED.put(view, _Noted(), _name(row.place), box_id(each.box_key))
+    if was_last and known.place not in ("", row.place):
+        _FORMER.put(view, _Noted(), _name(row.place), known.place.encode())
+    settle_places(view)
+
+
+def settle_places(view: View) -> None:
+    """Give each device that joined a clinic that place, or its own again if it was dropped."""
+    for device in _joiners(view):
+        known = member(view, device)
+        assert known is not None  # only members join
+        enrolled = as_enrolled(view, device, known).place
+        rows = _valid_joins(view, device)
+        place = _last(rows).place if rows else enrolled
+        if not rows:
+            _DROPPED.put(view, _last(row for _, row in JOINED.scan(view, device)), device)
+        elif is_dropped(view, device):
+            _DROPPED.delete(view, device)
+        if place != known.place:
+            MEMBERS.put(view, replace(known, place=place), device)
+            if place == enrolled:
+                MOVES.delete(view, device)
+            else:
+                MOVES.put(view, Move(enrolled, place), device)
+
+
+def is_at(view: Readable, place: str | None, stored: str | None) -> bool:
+    """Whether the place in a stored row is the facility at ``place``, or one that moved into it."""
+    if not (place and stored):
+        return False
+    return place == stored or _FORMER.get(view, _name(place), stored.encode()) is not None
+
+
+def places_of(view: Readable, place: str) -> list[str]:
+    """A facility's place, and then the places of the laptops that have moved into it."""
+    return [place, *(name.decode() for name, _ in _FORMER.scan(view, _name(place)))]
+
+
+def is_pooled(view: Readable, place: str, box: bytes) -> bool:
+    """Whether the device with this key id shares its rights with the clinic, by an admission."""
+    return _POOLED.get(view, _name(place), box) is not None
+
+
+def sponsors(view: Readable, device: bytes) -> list[bytes]:
+    """A device, the devices that it succeeds, those that admitted any of them, and so on."""
+    found, place = [device], getattr(member(view, device), "place", "")
+    for each in found:
+        admitters = (row.admitter for _, row in JOINED.scan(view, each) if row.place == place)
+        earlier = dict.fromkeys((*with_predecessors(view, each), *admitters))
+        found += [key for key in earlier if key not in found][: DEVICES_MAX - len(found)]
+    return found
+
+
+def are_one_facility(
+    view: Readable, device: bytes, other: bytes, is_invited: Callable[[bytes], bool]
+) -> bool:
+    """Whether two devices of one place belong together, by enrolment, admission or succession."""
+    if is_dropped(view, device) or is_dropped(view, other):
+        return False
+    lines = sponsors(view, device), sponsors(view, other)
+    if not set(lines[0]).isdisjoint(lines[1]):
+        return True
+    return all(_is_enrolled(view, line, is_invited) for line in lines)
+
+
+def rightful(
+    view: Readable, devices: Collection[bytes], is_invited: Callable[[bytes], bool]
+) -> list[bytes]:
+    """Of a place's devices, those that are its facility; none if invited strangers share it."""
+    present = [each for each in devices if not is_dropped(view, each)]
+    if enrolled := [e for e in present if _is_enrolled(view, sponsors(view, e), is_invited)]:
+        return enrolled
+    are_one = all(are_one_facility(view, present[0], each, is_invited) for each in present[1:])
+    return present if are_one else []
+
+
+def _is_enrolled(view: Readable, line: list[bytes], is_invited: Callable[[bytes], bool]) -> bool:
+    """Whether a person enrolled one of these devices for the place that it has now."""
+    return any(not is_invited(each) and MOVES.get(view, each) is None for each in line)
+
+
+def admitted_by(view: Readable, device: bytes) -> list[bytes]:
+    """The working devices that this one has admitted, directly or through others."""
+    found, rows = [device], list(JOINED.scan(view))
+    for each in found:
+        found += [key[:32] for key, row in rows if row.admitter == each and key[:32] not in found]
+    return [each for each in found[1:] if not is_revoked(view, each)]
+
+
+def is_dropped(view: Readable, device: bytes) -> bool:
+    """Whether a working device was admitted only by a stolen one, and nobody has kept it."""
+    return _DROPPED.get(view, device) is not None
+
+
+def dropped_devices(view: Readable) -> Iterator[tuple[bytes, str]]:
+    """Yield each device that lost its admission with a stolen laptop, and that clinic's place."""
+    return ((device, row.place) for device, row in _DROPPED.scan(view))
+
+
+def _last(rows: Iterable[Joined]) -> Joined:
+    return max(rows, key=lambda row: (row.hlc, row.id))
+
+
+def _joiners(view: Readable) -> list[bytes]:
+    return list(dict.fromkeys(key[:32] for key, _ in JOINED.scan(view)))
+
+
+def _valid_joins(view: Readable, device: bytes) -> list[Joined]:
+    rows = [row for _, row in JOINED.scan(view, device)]
+    if not rows or is_revoked(view, device):  # its past work stays the clinic's
+        return rows
+    return [row for row in rows if _holds(view, device, row, (), {device})]
+
+
+def _holds(
+    view: Readable, device: bytes, row: Joined, excused: tuple[bytes, ...], seen: set[bytes]
+) -> bool:
+    """Whether a chain of admissions leads from ``row`` to a founder, past no stolen device.
+
+    ``excused`` are the stolen devices whose revoker has kept somebody earlier in the chain.
+    """
+    for lost, decision in _DECISIONS.scan(view, device):
+        if decision.stays:
+            excused = (*excused, lost)
+        elif decision.hlc > row.hlc and lost not in excused:
+            return False
+    admitter = row.admitter
+    if is_distrusted(view, admitter):
+        return admitter in excused
+    if admitter in seen or len(seen) >= DEVICES_MAX:  # friends cannot vouch for each other
+        return False
+    seen.add(admitter)
+    above = [each for _, each in JOINED.scan(view, admitter)]
+    return not above or any(_holds(view, admitter, each, excused, seen) for each in above)
+
+
+def _name(place: str) -> bytes:
+    return digest("colleagues", place.encode())
+
+
+def _check_keep(act: Act[FacilityKeep], view: View) -> Checked:
+    body, author = act.body, act.entry.author
+    if no_patient(act, view):
+        return Rejection.MALFORMED
+    # Each of these may be in the thief's hands.
+    if author in (body.lost, *body.staying) or act.member.name == INVITATION:
+        return Rejection.ISSUER_NOT_ABOVE
+    lost = member(view, body.lost)
+    if lost is None:  # a village knows few of the county's devices
+        may = not SUPERVISORS.isdisjoint(act.member.roles)
+    else:
+        enrolled = standing(body.lost, as_enrolled(view, body.lost, lost))
+        may = may_revoke(standing(author, act.member), enrolled)
+    named = filter(None, (member(view, each) for each in (*body.staying, *body.leaving)))
+    is_within = all(covers(act.member.place, e.place) or e.issuer == author for e in named)
+    return None if may and is_within else Rejection.ISSUER_NOT_ABOVE
+
+
+@transaction(KEEP, FacilityKeep, _check_keep, urgent=always, everywhere=True, since=SINCE)
+def _keep(act: Act[FacilityKeep], view: View) -> None:
+    """Refused `issuer_not_above` unless its author may revoke the lost device and is above the
+    named ones; never may that device, an invitation, or one that is to stay. The newest counts.
+    """
+    body, entry = act.body, act.entry
+    for device in (*body.leaving, *body.staying):
+        row = _Decision(entry.envelope.hlc, entry.id, device in body.staying)
+        put_newest(_DECISIONS, view, row, device, body.lost)
+    settle_places(view)
+
+
+def _revoke_and_drop(act: Act[Any], view: View) -> None:
+    REVOKE_10.apply(act, view)
+    settle_places(view)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    _keep,
+    replace(REVOKE_10, apply=_revoke_and_drop, since=SINCE, until=0),
+)

@@ -1,0 +1,220 @@
+"""A clinic admits a laptop in one step, and a stolen laptop leaves no friend behind."""
+
+import pytest
+from one_clinic import place_of
+from served_pages import pages_of
+
+from p2pmed.errors import Conflict, Invalid
+from p2pmed.identity.revocation import RevocationReason
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical import Category, ClinicVisit, MedicationOrder
+from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityJoin
+from p2pmed.medical.record.consent import EPOCHS
+from p2pmed.medical.record.policy import Audience
+from p2pmed.mesh.colleagues import FacilityKeep
+from p2pmed.mesh.programs import ProgramRuns
+
+TABLETS = "Paracetamol 500 mg tablet"
+invited = pytest.mark.parametrize("way", ["invited"])
+
+
+async def register(node, family="Khin"):
+    person = {"given": ["Su"], "birth_date": "1985-04-05", "gender": "female"}
+    return (await node.registration.receive(family=family, **person)).patient
+
+
+async def names(node):
+    return sorted(each.name for each in (await node.facility.show()).devices)
+
+
+@pytest.mark.promise("privacy.md", "A laptop that a clinic")
+async def test_a_laptop_that_worked_alone_brings_its_work_along(laptops):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    ours, hers = await register(east), await register(west, "Moe")
+    await east.search.patients(name="Khin")
+    await west.search.patients(name="Moe")
+    await west.medicines.country("general")
+    await west.medicines.adopt()
+    await west.stockbook.receive(TABLETS, "100", lot="L1", expiry="2039-01")
+    order = MedicationOrder(medicine=TABLETS, dose=1, times=2, days=5)
+    visit = await west.visits.save(hers, ClinicVisit(orders=(order,), no_known_allergy=True))
+    await west.cashier.take(hers, prices=(f"{TABLETS}:0.10",), currency="CNY")
+    await west.visits.record(hers, diagnoses=["HIV infection"])
+    sheet = await west.prescriptions.issue(hers, "Amlodipine 5 mg", "1", times=1, days=5)
+    await west.medicines.book()
+    await laptops.admit(east, west)
+    for each in (east, west):
+        assert await names(each) == ["East", "West"]
+        assert (await each.facility.show()).patients_to_come == 0
+        found = await each.search.patients(birth="1985-04-05")
+        assert {one.patient for one in found.patients} == {ours, hers}
+        assert sum(lot.quantity for lot in each.stockbook.show().lying) == 90
+        assert (await each.cashier.month()).receipts == 1
+        assert len((await each.cashier.bill_of(hers, visit.receipt.id)).receipts) == 1
+        assert [e.name for e in (await each.charts.read(hers)).problems.items] == ["HIV infection"]
+    for written in (
+        await east.prescriptions.cancel(sheet.number, reason="mistake"),
+        await east.visits.withdraw(visit.receipt.id, reason="typing-error"),
+        await east.consent.rotate(hers),
+    ):
+        assert getattr(written, "receipt", written).verdict.applied
+
+
+async def test_both_laptops_say_who_waits_and_one_press_admits(laptops, way):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    await laptops.sync(east, west)
+    if way != "one place":
+        assert (await east.facility.show()).waiting == ()
+        with pytest.raises(Conflict, match="has not named this clinic"):
+            await east.facility.admit(west.key)
+        await west.facility.join("East")
+        await laptops.sync(east, west)
+    short_id = (await west.facility.show()).short_id
+    async with pages_of(east) as clinic, pages_of(west) as newcomer:
+        assert "This computer waits to be admitted" in await newcomer.get("/today")
+        assert short_id in await clinic.get("/today")
+        await clinic.post("/acts/facility.admit", device=west.key.hex())
+        await laptops.sync(east, west)
+        assert await names(west) == ["East", "West"]
+        assert all(["admitted" not in await each.get("/today") for each in (clinic, newcomer)])
+
+
+async def test_a_refused_laptop_stays_apart_and_may_ask_again(laptops):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    patient = await register(east)
+    await laptops.sync(east, west)
+    await west.facility.join("East")
+    await laptops.sync(east, west)
+    assert (await east.facility.refuse(west.key)).waiting == ()
+    await laptops.sync(east, west)
+    assert not west.opener.grants(patient)
+    assert (await west.facility.show()).waits_for == ""
+    await laptops.admit(east, west)
+    assert west.opener.grants(patient)
+
+
+@invited
+async def test_nothing_follows_if_a_stranger_admits_the_clinic_or_joins_unadmitted(laptops):
+    east, stranger = await laptops.open("East"), await laptops.open("Stranger")
+    patient = await register(east)
+    await laptops.sync(east, stranger)
+    await stranger.facility.join("East")
+    await laptops.sync(east, stranger)
+    admission = Draft(body=lambda ids: FacilityAdmit(east.key, ids[0]))
+    _, admit = await stranger.submit_drafts(
+        [stranger.consent.facility.key_with(east.key), admission]
+    )
+    assert not (await stranger.submit(FacilityJoin(admit.id, was_last=True))).verdict.applied
+    await laptops.sync(east, stranger)
+    assert (await names(east), stranger.opener.grants(patient)) == (["East"], [])
+
+
+@invited
+async def test_two_that_admit_each_other_apart_both_stay_until_one_refuses(laptops):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    await laptops.sync(east, west)
+    await east.facility.join("West")
+    await west.facility.join("East")
+    await laptops.sync(east, west)
+    await east.facility.admit(west.key)
+    await west.facility.admit(east.key)
+    await laptops.sync(east, west)
+    assert place_of(east) != place_of(west)
+    await west.facility.refuse(east.key)
+    await laptops.sync(east, west)
+    assert await names(west) == ["East", "West"]
+
+
+@invited
+async def test_two_admissions_that_were_made_apart_both_hold(laptops):
+    every = east, west, north, south = [await laptops.open(each) for each in "EWNS"]
+    await laptops.admit(east, west, north, south)
+    for each in (north, south):
+        await each.facility.join(place_of(east))
+    await laptops.sync(*every)
+    await east.facility.admit(north.key)
+    await west.facility.admit(south.key)
+    await laptops.sync(*every)
+    patient = await register(north)
+    await laptops.sync(*every)
+    assert all(each.opener.grants(patient) for each in every)
+
+
+@invited
+async def test_a_policy_that_keeps_a_category_back_holds_at_an_admission(laptops):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    await east.consent.facility.set_policy({Category.HIV_STI: (Audience.DEVICE,)})
+    patient = await register(east)
+    await east.visits.record(patient, diagnoses=["HIV infection"])
+    sheet = await east.prescriptions.issue(patient, "Dolutegravir 50 mg", "1", times=1, days=5)
+    await laptops.admit(east, west)
+    assert Category.HIV_STI not in west.opener.ring(patient).categories
+    assert "Dolutegravir" not in str(west.prescriptions.show(sheet.number).medicine)
+
+
+@invited
+async def test_a_move_waits_for_an_older_county(laptops, opened_at):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    county = await opened_at("Shan", "county", "shan")
+    await county.submit(ProgramRuns("0.7.0"))
+    with pytest.raises(Conflict, match="until these computers are updated: Shan"):
+        await laptops.admit(east, west, county)
+    await county.submit(ProgramRuns("0.8.0"))
+    await laptops.admit(east, west, county)
+    assert county.desk.describe(west.key).place == place_of(east)
+
+
+@pytest.mark.promise("threats.md", "a stolen laptop that admits")
+async def test_only_those_stay_whom_the_revoker_keeps(laptops, opened_at):
+    stolen, nurse, friend, further = [await laptops.open(each) for each in "SNFG"]
+    county = await opened_at("Shan", "county", "shan")
+    patient = await register(stolen)
+    await laptops.admit(stolen, nurse)
+    await laptops.admit(stolen, friend, nurse)
+    await laptops.admit(friend, further, nurse, county)
+    for author in (stolen, friend, further):
+        kept = await author.submit(FacilityKeep(stolen.key, (friend.key,), ()))
+        assert kept.verdict.code == "issuer_not_above"
+    with pytest.raises(Invalid, match="no computer confirms itself"):
+        await stolen.service("itself").revoke(stolen.key, keep=(friend.key,))
+    revoked = await county.service("itself").revoke(stolen.key, keep=(nurse.key,))
+    assert {each.name for each in revoked.held.admitted} == {*"NFG"}
+    assert {each.name for each in revoked.dropped} == {*"FG"}
+    await laptops.sync(county, nurse)
+    await nurse.visits.record(patient, diagnoses=["Depression"])
+    assert await names(nurse) == ["N"]
+    assert friend.desk.secrets().keys().isdisjoint(EPOCHS.get(nurse.state(), patient).recipients)
+    await laptops.sync(county, nurse, friend, further)
+    assert friend.opener.grants(patient) == further.opener.grants(patient) == []
+    assert all(each.was_dropped for each in (await nurse.facility.show()).waiting)
+
+
+async def test_a_laptop_that_was_dropped_by_mistake_is_kept_later(laptops, opened_at):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    county = await opened_at("Shan", "county", "shan")
+    patient = await register(east)
+    await laptops.admit(east, west, county)
+    itself = county.service("itself")
+    assert (await itself.revoke(east.key, reason=RevocationReason.SUPERSEDED)).dropped == ()
+    assert len((await itself.revoke(east.key)).dropped) == 1
+    await laptops.sync(county, west)
+    assert not west.opener.grants(patient)
+    await itself.revoke(east.key, keep=(west.key,))
+    await laptops.sync(county, west)
+    assert (await west.visits.record(patient, diagnoses=["Cough"])).receipt.verdict.applied
+
+
+@invited
+async def test_a_replacement_may_have_any_name_once_it_names_the_clinic(laptops, opened_at):
+    east, west, spare = [await laptops.open(each) for each in ("East", "West", "Spare")]
+    county = await opened_at("Shan", "county", "shan")
+    patient, itself = await register(east), county.service("itself")
+    await laptops.admit(east, west, spare, county)
+    await itself.revoke(east.key, keep=(west.key,))
+    await itself.replace(east.key, spare.key)
+    await laptops.sync(west, spare, county)
+    assert place_of(spare) == "shan/mu/Spare"  # the county's word alone takes nobody's patients
+    await spare.facility.join(place_of(west))
+    await laptops.sync(west, spare, county)
+    assert (await spare.visits.record(patient, diagnoses=["Cough"])).receipt.verdict.applied
+    assert (await west.facility.show()).waiting == ()
