@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict
-from p2pmed.medical.record.access.shared_wraps import held_keys
+from p2pmed.medical.record.colleague_keys import held_keys
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, acts_as, awaiting_successor, in_office
 from p2pmed.sentences import say

@@ -16,7 +16,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.oversight.reports import Wrap
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.shared_wraps import WRAPS_AT_ONCE, seal_secrets
+from p2pmed.medical.record.colleague_keys import WRAPS_AT_ONCE, seal_secrets
 from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.facilities import WRAPS, facility_keys
 from p2pmed.medical.record.keyring import Wrapped

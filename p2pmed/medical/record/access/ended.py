@@ -10,7 +10,7 @@ from p2pmed.errors import Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access.open_emergencies import is_loan
-from p2pmed.medical.record.access.shared_wraps import held_keys
+from p2pmed.medical.record.colleague_keys import held_keys
 from p2pmed.medical.record.consent import EPOCHS, Grant, ended_with_devices, grants, readers
 from p2pmed.medical.record.emergency import EMERGENCIES
 from p2pmed.medical.record.facilities import current_facility_key

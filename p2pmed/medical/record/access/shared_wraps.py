@@ -1,70 +1,17 @@
-"""Open what was encrypted to a colleague's device before the clinic had a key.
-
-A device's secret key is never shared, since it could not be renewed after a colleague's theft.
-The device instead gives its clinic the X25519 shared secret of each single wrap. That opens nothing
-else, and is useless once the wrap is erased. Implements ``spec/facilities.md``, section 3.
-"""
+"""Collect the secrets of earlier wraps that colleagues have shared (``colleague_keys.py``)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
-from p2pmed.errors import Denied
-from p2pmed.identity.joint import open_by_shared_secret
 from p2pmed.identity.sealing import BoxSecret, box_id
-from p2pmed.medical.record.envelope import Envelope
+from p2pmed.medical.record.colleague_keys import ColleagueKey, wraps_envelope
 from p2pmed.medical.record.facilities import FacilityWraps, shared_wrap_entries
-from p2pmed.medical.record.vault.face import ephemeral_of
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-
-NAME_BYTES: Final = 16
-"""A wrap is named by so much of its ephemeral key."""
-ROW_BYTES: Final = NAME_BYTES + 32
-WRAPS_AT_ONCE: Final = 256
-
-
-def seal_secrets(
-    network: bytes, facility: bytes, public: bytes, secrets: Mapping[bytes, bytes]
-) -> FacilityWraps:
-    """Encrypt, to a facility's key, the secrets of wraps to ``public``, by their ephemeral keys."""
-    rows = b"".join(ephemeral[:NAME_BYTES] + secret for ephemeral, secret in secrets.items())
-    return FacilityWraps(public, _envelope(network, public).wrap_for([facility], rows)[0])
-
-
-def _envelope(network: bytes, public: bytes) -> Envelope:
-    return Envelope("facility wraps", (network, public))
-
-
-class ColleagueKey:
-    """Stands for a colleague's secret key, for the wraps whose secrets it has shared."""
-
-    def __init__(self, public: bytes) -> None:
-        self.public = public
-        self._secrets: dict[bytes, bytes] = {}
-
-    def add(self, rows: bytes) -> None:
-        """Take in the decrypted contents of one ``facility.wraps``."""
-        for at in range(0, len(rows) - ROW_BYTES + 1, ROW_BYTES):
-            self._secrets.setdefault(
-                rows[at : at + NAME_BYTES], rows[at + NAME_BYTES : at + ROW_BYTES]
-            )
-
-    def unwrap(self, wrapped: bytes, *, domain: str, context: Sequence[bytes | str]) -> bytes:
-        """Decrypt a wrap to the colleague's key. Raises ``Denied`` unless it was shared."""
-        secret = self._secrets.get(ephemeral_of(wrapped)[:NAME_BYTES])
-        opened = secret and open_by_shared_secret(secret, self.public, wrapped, domain, context)
-        if not opened:
-            raise Denied("this case is not addressed to this device or its facility")
-        return opened
-
-
-def held_keys(secrets: Mapping[bytes, BoxSecret]) -> set[bytes]:
-    """The ids of the secret keys that are really here, without the stand-ins for colleagues'."""
-    return {name for name, each in secrets.items() if not isinstance(each, ColleagueKey)}
 
 
 class SharedWraps:
@@ -75,9 +22,6 @@ class SharedWraps:
         self._keys: dict[bytes, ColleagueKey] = {}
         self._opened: set[bytes] = set()
         self._seen: object = None
-
-    def __len__(self) -> int:
-        return len(self._opened)
 
     def keys(self, secrets: Mapping[bytes, BoxSecret], seen: object) -> Mapping[bytes, BoxSecret]:
         """Colleagues' keys by id, as far as ``secrets`` open them; ``seen`` stamps the state."""
@@ -94,6 +38,6 @@ class SharedWraps:
         body = self._node.body(entry) if entry else None
         if not isinstance(body, FacilityWraps):
             return  # a snapshot comes before its entries
-        if rows := _envelope(self._node.network, body.public).one_for([body.sealed], secrets):
+        if rows := wraps_envelope(self._node.network, body.public).one_for([body.sealed], secrets):
             self._keys.setdefault(box_id(body.public), ColleagueKey(body.public)).add(rows)
             self._opened.add(name)
