@@ -21,19 +21,11 @@ from p2pmed import Config, medical, open_node
 from p2pmed.testing.homes import PASSPHRASE, until
 from p2pmed.values import replace
 from tests.medical.record.test_typed_model import first
+from tests.released.releases import RELEASES, install
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-ROOT, PROGRAMS = Path(__file__).parents[2], Path(__file__).parent / "programs"
-RELEASES = {
-    "0.1.0": "f4e2a9b",
-    "0.2.0": "14ab8440",
-    "0.3.0": "8e3ccc6e",
-    "0.4.0": "ceddfd85",
-    "0.5.0": "40506b31",
-    "0.6.0": "73347b4e",
-    "0.7.0": "b594fe5b",
-}
+PROGRAMS = Path(__file__).parent / "programs"
 WRITTEN_FOR = {
     "0.1.0": ["packs"],
     "0.2.0": ["stock"],
@@ -53,13 +45,9 @@ def environment(tmp_path_factory):
 
     @cache
     def of(release=""):
-        source, site = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("site")
+        site = tmp_path_factory.mktemp("site")
         if release:
-            command = ["git", "-C", ROOT, "archive", RELEASES[release]]
-            packed = subprocess.run(command, capture_output=True, check=True).stdout
-            subprocess.run(["tar", "-x", "-C", source], input=packed, check=True)
-            pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile"]
-            subprocess.run([*pip, "--no-build-isolation", "--target", site, source], check=True)
+            install(RELEASES[release], site)
         secrets = {"P2PMED_PASSPHRASE": PASSPHRASE, "P2PMED_CHEAP_KEYSTORE": "1"}
         found = {**os.environ, **secrets, "PYTHONPATH": str(site)}
         where = [sys.executable, "-P", "-c", "import p2pmed; print(p2pmed.__file__)"]

@@ -1,0 +1,295 @@
+"""Plays cases with whichever p2pmed is importable, and writes down the facts of each.
+
+``python player.py CASES ANSWERS``. It uses only what every release since 0.6.0 offers.
+The date and all entropy are fixed, so a commit's answers can be kept.
+"""
+
+import html
+import json
+import logging
+import re
+import sys
+from collections import Counter
+from contextlib import AsyncExitStack
+from datetime import date
+from decimal import Decimal
+from itertools import count, permutations
+from pathlib import Path
+
+import aiohttp
+import skipping_time
+
+import p2pmed
+from p2pmed import medical
+from p2pmed.functions.answers import plain
+from p2pmed.node.home.backup import back_up_stopped, restore_home
+from p2pmed.testing import PASSPHRASE, local_network
+from p2pmed.web.server import serve_http
+
+NUMBERS = count(1000)
+DOSAGE = "dose unit evening_dose times frequency every days route lasting amount directions steps"
+
+
+class UnknownFieldError(Exception):
+    """A case has a field of a later version."""
+
+
+def decoded(value):
+    """The inverse of ``cases.encoded``."""
+    if isinstance(value, list):
+        return tuple(map(decoded, value))
+    if not isinstance(value, dict):
+        return value
+    fields = {name: decoded(each) for name, each in value.items() if name != "$"}
+    makers = {None: dict, "date": date, "Decimal": Decimal}
+    make = makers.get(value.get("$")) or getattr(medical, value["$"])
+    if fields.keys() - getattr(make, "__struct_fields__", fields):
+        raise UnknownFieldError
+    return make(**fields)
+
+
+def picked(answer, names):
+    fields = plain(answer)
+    return {name: fields[name] for name in names.split()}
+
+
+def flat(name, value):
+    """One fact for each leaf, so that a correction can name just that one."""
+    if not isinstance(value, dict):
+        return {name: value}
+    return {k: e for key, each in value.items() for k, e in flat(f"{name}.{key}", each).items()}
+
+
+def by_name(pairs):
+    """A dict in which equal names are numbered."""
+    found, seen = {}, Counter()
+    for name, value in sorted(pairs, key=repr):
+        seen[name] += 1
+        found[name if seen[name] == 1 else f"{name} #{seen[name]}"] = value
+    return found
+
+
+def measured(value):
+    if isinstance(value, dict) and value.get("value") is not None:
+        return f"{value['comparator']}{value['value']:g} {value['unit']}"
+    return value
+
+
+class Facility:
+    """A node. Its public methods are the steps of cases; each returns its facts."""
+
+    def __init__(self, network, stack):
+        self._network, self._stack = network, stack
+        self._others, self._shelf, self._client = {}, Counter(), None
+
+    async def _open(self, home):
+        opening = p2pmed.open_node(home, passphrase=PASSPHRASE, network=False)
+        return await self._stack.enter_async_context(opening)
+
+    async def open(self, role, stock=()):
+        self.home = self._network.home(role, place="shan" if role == "county" else "shan/mu")
+        self.node = await self._open(self.home)
+        await self.node.medicines.adopt()
+        for name in stock:
+            await self.node.stock.receive(name, "900000", lot="L1", day=date(2026, 9, 1))
+
+    async def restore(self):
+        await self._stack.aclose()
+        back_up_stopped(self.home, backup := self.home.with_suffix(".backup"))
+        restore_home(backup, restored := self.home.with_suffix(".restored"))
+        self.node = await self._open(restored)
+
+    async def call(self, operation, *given):
+        service, method = operation.split(".")
+        await getattr(getattr(self.node, service), method)(*given)
+
+    # --- care -----------------------------------------------------------------------------------
+
+    async def register(self, born, gender):
+        self.patient, self.visits = self.node.patients.new_pseudonym(), []
+        self.name = "Wang " + "".join("bdfgklmnst"[int(e)] + "a" for e in str(next(NUMBERS)))
+        who = {"names": (medical.PatientName(text=self.name),), "birth_date": born}
+        await self.node.patients.register(
+            medical.Demographics(patient=self.patient, gender=gender, **who)
+        )
+        await self.used()
+
+    def _saved(self, saved):
+        self.visits.append(saved.receipt.id)
+        facts = {"held": len(saved.held), "stopped": sorted(saved.stopped)}
+        facts |= {"questions": len(saved.questions), "danger": plain(saved.danger)["level"]}
+        return facts | {"restricted": sorted(saved.closed)}
+
+    async def save(self, visit, happened=False):
+        return self._saved(await self.node.visits.save(self.patient, visit, happened=happened))
+
+    async def record(self, fields):
+        return self._saved(await self.node.visits.record(self.patient, **fields))
+
+    async def amend(self, visit):
+        return self._saved(await self.node.visits.amend(self.visits.pop(), visit, happened=True))
+
+    async def withdraw(self):
+        await self.node.visits.withdraw(self.visits.pop(), reason="typing-error")
+
+    async def give(self, fields):
+        given = await self.node.medicines.give(self.patient, **fields)
+        return picked(given.check, "medicine quantity directions")
+
+    async def prescribe(self, fields):
+        return picked(await self.node.prescriptions.issue(self.patient, **fields), "quantity")
+
+    async def add(self, resource):
+        text = json.dumps(resource).replace("Patient/", f"Patient/{self.patient.hex()}")
+        await self.node.patients.add(text.encode(), patient=self.patient)
+
+    async def vaccinate(self, vaccine, day):
+        await self.node.vaccines.elsewhere(self.patient, vaccine, day)
+
+    # --- what people then see -------------------------------------------------------------------
+
+    async def read(self):
+        visit = (await self.node.visits.read(self.visits[-1])).visit
+        tests = [(e["name"], measured(e["result"])) for e in plain(visit.tests)]
+        return picked(visit, "complaints procedures takes stopped note next_visit") | {
+            "order": by_name((each.medicine, picked(each, DOSAGE)) for each in visit.orders),
+            "tests": sorted(f"{name} = {result}" for name, result in tests),
+            "diagnoses": sorted(each.text for each in visit.diagnoses),
+            "measured": {n: measured(e) for n, e in plain(visit.measurements).items() if e},
+        }
+
+    async def chart(self):
+        chart = plain(await self.node.charts.show(self.patient))
+        facts = {name: chart[name]["state"] for name in ("death", "pregnancy")}
+        for name in ("must_not_have", "problems", "medicines"):
+            lines = [
+                f"{e['text']} ({e['state']}, until {e['until']}{', ran out' * e['ran_out']})"
+                for e in chart[name]["lines"]
+            ]
+            facts[name] = sorted(lines) or chart[name]["state"]
+        return facts | {"grams": chart["grams"]}
+
+    async def check(self, medicine, dose="1", times=2):
+        found = await self.node.medicines.check(self.patient, medicine, dose, times=times, days=3)
+        outcomes = {each["name"]: each["outcome"] for each in plain(found.checks)}
+        return outcomes | {"warns": bool(found.against), "grave": found.grave}
+
+    async def bill(self):
+        bill = await self.node.cashier.bill_of(self.patient)
+        return sorted(f"{e.name}: {e.quantity} ({e.amount}) costs {e.due}" for e in bill.lines)
+
+    async def used(self):
+        """What has left the shelf since the patient came."""
+        before, self._shelf = self._shelf, Counter()
+        for each in self.node.stock.show().lying:
+            self._shelf[each.item] += each.quantity
+        before.subtract(self._shelf)
+        return sorted(f"{name}: {many}" for name, many in before.items() if many)
+
+    async def vaccines(self):
+        card, due = await self.node.vaccines.show(self.patient), await self.node.vaccines.due()
+        lines = [f"{each.vaccine} {each.dose} {each.stand}" for each in card.lines]
+        return {"card": lines, "missing": [each.missing for each in due.people]}
+
+    async def _post(self, path, form):
+        if self._client is None:
+            port = await self._stack.enter_async_context(serve_http(self.node, 0))
+            origin = f"http://127.0.0.1:{port}"
+            how = {"cookie_jar": aiohttp.CookieJar(unsafe=True), "headers": {"Origin": origin}}
+            self._client = aiohttp.ClientSession(origin, **how)
+            self._stack.push_async_callback(self._client.close)
+            await self._post("/signin", {"person": "keeper", "words": PASSPHRASE, "to": "/find"})
+        async with self._client.post(path, data=form, raise_for_status=True) as page:
+            return page.url.path, html.unescape(await page.text())
+
+    async def letter(self, words):
+        """Which of these words a referral on paper has, with the form's own choices."""
+        path, page = await self._post("/find", {"who": self.name})
+        handle = (re.match(r"/p/(\w+)", path) or re.search(r'href="/p/(\w+)', page))[1]
+        form = {"to": "/paper", "name": "County hospital", "question": "Please advise"}
+        _, page = await self._post(f"/refer?for={handle}", form | {"with": ["needed", "results"]})
+        letter = page.partition("<article")[2].partition("</article>")[0]
+        assert self.name in letter
+        return {each: each in letter for each in words}
+
+    # --- tables ---------------------------------------------------------------------------------
+
+    async def preview(self, kind, table, choose):
+        return {"ready": (await self.node.tables.preview(kind, table, choose=choose)).ready}
+
+    async def load(self, kind, table, choose):
+        await self.node.tables.load(kind, table, choose=choose)
+
+    async def price(self, name):
+        return self.node.prices.check(name, "1", currency="CNY").listed
+
+    async def shelf(self):
+        return {e.lot: picked(e, "item amount expiry") for e in self.node.stock.show().lying}
+
+    # --- who reads what -------------------------------------------------------------------------
+
+    async def meet(self, *devices):
+        """Add devices, each given as its role and place, and let all exchange their entries."""
+        for role, place in map(str.split, devices):
+            self._others[f"{role} {place}"] = await self._open(
+                self._network.home(role, place=place)
+            )
+        file = self._network.folder / "carried.bundle"
+        for other in self._others.values():
+            for sender, receiver in permutations((other, self.node)):
+                await sender.service("bundles").export(file, force=True)
+                await receiver.service("bundles").take_in(file)
+                await receiver.catch_up()
+
+    async def grant(self, device, categories):
+        reader = self._others[device].keys.box_public
+        chosen = tuple(medical.Category[each] for each in categories)
+        await self.node.consent.grant(self.patient, reader, categories=chosen)
+
+    async def refer(self, place, categories):
+        chosen = tuple(medical.Category[each] for each in categories)
+        await self.node.referrals.send(self.patient, place, reason="Back pain", categories=chosen)
+
+    async def readers(self, words):
+        await self.meet()
+        facts = {}
+        for name, node in self._others.items():
+            try:
+                items = await node.patients.timeline(self.patient)
+            except p2pmed.P2pmedError:
+                items = ()
+            text = b"".join(each.resource or b"" for each in items).decode()
+            facts[name] = [each for each in words if each in text]
+        return facts
+
+
+async def play(facility, steps, move_wall):
+    """The facts of each step, up to the first that is refused."""
+    answers = []
+    for verb, *given in steps:
+        move_wall(1_000)  # no two entries of one instant, whose order would follow their ids
+        try:
+            answers.append(flat(verb, await getattr(facility, verb)(*decoded(given))))
+        except UnknownFieldError:
+            break
+        except p2pmed.P2pmedError as error:
+            return [*answers, {"refused": verb, "code": error.code, "words": str(error)}]
+    return answers
+
+
+async def main(move_wall):
+    asked, answers = json.loads(Path(sys.argv[1]).read_text()), {}
+    assert str(date.today()) == asked["today"]
+    assert Path(p2pmed.__file__).is_relative_to(asked["source"])
+    async with local_network() as network, AsyncExitStack() as stack:
+        await (shared := Facility(network, stack)).open("clinic", asked["stock"])
+        for name, steps in asked["cases"].items():
+            async with AsyncExitStack() as own:
+                facility = Facility(network, own) if steps[0][0] == "open" else shared
+                answers[name] = await play(facility, steps, move_wall)
+    Path(sys.argv[2]).write_text(json.dumps(answers))
+
+
+if __name__ == "__main__":
+    logging.disable(logging.WARNING)
+    skipping_time.run(main, 0)
