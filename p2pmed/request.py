@@ -120,6 +120,8 @@ class RequestContext(Discreet, kw_only=True):
 
     opened: OpenRequest | None = None
     call: OperationCall | None = None
+    turn: Any = None
+    """The ``WriteTurn`` of the built-in operation that is changing something."""
 
     # --- who asks ---
     origin: str = ""
@@ -148,6 +150,8 @@ class RequestContext(Discreet, kw_only=True):
     """The table that it previews or loads."""
 
     # --- what its caller is told; each is None while nobody collects it ---
+    watchers: tuple[Callable[[bytes], None], ...] = ()
+    """They hear whose records this request opens."""
     weak_secrets: list[str] | None = None
     found: list[dict[str, str]] | None = None
     """Patients that were found by part of a name."""

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import counted
 from p2pmed.functions.notes import RequestNotes, notes_on
 from p2pmed.kinds.reasons import Rejection
@@ -19,6 +20,7 @@ from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.own_types import failure_of
 from p2pmed.mesh.posts import message_id
+from p2pmed.request import current
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -75,10 +77,10 @@ class Waiters:
         waiting = self._waiting.setdefault(key, {})
         waiting[future] = _Wait(entry.seq, answered)
         try:
-            if seconds is None:
+            if seconds is None and current().turn is None:  # the usual case, which must be quick
                 await future
             else:
-                async with asyncio.timeout(seconds):
+                async with out_of_turn(), asyncio.timeout(seconds):
                     await future
         finally:
             del waiting[future]

@@ -54,6 +54,11 @@ class OperationHost(Protocol):
     ) -> AbstractAsyncContextManager[object]:
         """Return a context manager that runs the node's hooks around an awaited operation."""
 
+    def turn(
+        self, marked: act, method: str, given: Mapping[str, Any]
+    ) -> AbstractAsyncContextManager[object]:
+        """Return a context manager that keeps other calls from between its checks and writes."""
+
     def must_flush(self, marked: act) -> bool:
         """Whether the disk must be flushed after the operation, to save its local writes.
 
@@ -153,6 +158,12 @@ class _CheckedMethod:
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
 
+    async def in_turn(self, method: Callable[..., Any], asked: _Admitted) -> Any:
+        """Await the method; a built-in one waits for its turn first."""
+        host, given = asked.host, self._signature.by_name(asked.by_place, asked.named)
+        async with host.turn(self._marked, method.__name__, given) if host else nullcontext():
+            return await method(*asked.by_place, **asked.named)
+
     def _showing(self, host: OperationHost | None) -> AbstractContextManager[object]:
         """Limit what an application's operation decrypts; lift that for a built-in one's roles."""
         if self.is_built_in:
@@ -219,12 +230,12 @@ def checking(
         asked = checked.admitted(by_place, named)
         if running_call():
             with checked.running(asked, None):
-                return _told_if_partial(await method(*asked.by_place, **asked.named))
+                return _told_if_partial(await checked.in_turn(method, asked))
         host = asked.host
         with calling(is_built_in=checked.is_built_in) as call:
             async with host.around_awaited(marked, call) if host else nullcontext():
                 with checked.running(asked, call):
-                    answer = await method(*asked.by_place, **asked.named)
+                    answer = await checked.in_turn(method, asked)
         return _finished(answer, call)
 
     wrapper = awaited if inspect.iscoroutinefunction(method) else called
@@ -238,6 +249,7 @@ def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Ca
     ``mark`` finds that operation.
     Its result also gets that operation's warnings.
     """
+    signature = CheckedSignature(method)
 
     @wraps(method)
     def called(service: object, /, *by_place: Any, **named: Any) -> Any:
@@ -251,10 +263,15 @@ def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Ca
     @wraps(method)
     async def awaited(service: object, /, *by_place: Any, **named: Any) -> Any:
         host = HOSTS.get(id(service))
-        if host is None or running_call():
+        if host is None:
             return await method(service, *by_place, **named)
+        given = signature.by_name((service, *by_place), named)
+        turn = host.turn(mark(service), method.__name__, given)
+        if running_call():
+            async with turn:
+                return await method(service, *by_place, **named)
         with calling(is_built_in=True) as call:
-            async with host.around_awaited(mark(service), call):
+            async with host.around_awaited(mark(service), call), turn:
                 answer = await method(service, *by_place, **named)
         return _finished(answer, call)
 

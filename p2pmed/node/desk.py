@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import WriteTurns
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, OutOfReach
 from p2pmed.functions.clinic_days import ClinicDays
@@ -607,6 +608,20 @@ class NodeDesk:
     def one_at_a_time(self) -> AbstractAsyncContextManager[object]:
         """A new lock, for acts that check and then write: a second press waits for the first."""
         return asyncio.Lock()
+
+    turn_takers: tuple[str, ...] = ()
+    """The packages whose operations take turns."""
+
+    @cached_property
+    def turns(self) -> WriteTurns:
+        """Internal: keeps other operations from between one's checks and its writes."""
+        return WriteTurns()
+
+    def turn_of(
+        self, act: Act, method: str, given: Mapping[str, Any]
+    ) -> AbstractAsyncContextManager[None]:
+        """Internal: return the turn for a call of an operation that changes something."""
+        return self.turns.turn()
 
     async def give_way(self) -> None:
         """Let other tasks run. The state may be another one afterwards."""

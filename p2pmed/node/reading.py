@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from p2pmed.aio.receipts import FinalPlace
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.functions.program_arguments import id_in_hex
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.ledger.state import Readable, Verdict
@@ -246,4 +247,5 @@ class Reading(Protocol):
 
         Raises the error that stopped it.
         """
-        return await self.inner.news.after(heard)
+        async with out_of_turn():
+            return await self.inner.news.after(heard)

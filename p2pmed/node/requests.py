@@ -19,7 +19,7 @@ from contextlib import (
     suppress,
 )
 from functools import cached_property, partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.calls import HOSTS
@@ -141,6 +141,18 @@ class ServiceHost:
 
     def must_flush(self, marked: act) -> bool:
         return id(marked) in self._leaving_rows
+
+    @cached_property
+    def _taking_turns(self) -> Mapping[int, Act]:
+        """Neither an application's code nor the node's administration ever waits for a turn."""
+        is_among = self._function.service.startswith(self._node.desk.turn_takers)
+        return {mark: e for mark, e in self._operations.items() if is_among and e.changes}
+
+    def turn(
+        self, marked: act, method: str, given: Mapping[str, Any]
+    ) -> AbstractAsyncContextManager[None]:
+        operation = self._taking_turns.get(id(marked))
+        return self._node.desk.turn_of(operation, method, given) if operation else nullcontext()
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         self._node.desk.refuse_anothers(argument, record, patient)

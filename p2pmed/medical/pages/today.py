@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from datetime import date, datetime
 from enum import Enum
 from typing import Any, Final, TypeVar
+from weakref import WeakKeyDictionary
 
 from aiohttp import web
 
@@ -35,6 +36,7 @@ from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.mesh.membership import MEMBERS, device_names, member
 from p2pmed.node.access.staff_roles import has_role, require
+from p2pmed.request import current
 from p2pmed.system.local_time import local
 from p2pmed.values import Discreet
 from p2pmed.web.pages.rights import is_of_here, may_write
@@ -66,14 +68,15 @@ class Saved:
         self._sessions = site.node.sessions
         self._session = 0
         self._visits: dict[bytes, Recorded] = {}
-        self._news: bytes = b""
+        self._news: WeakKeyDictionary[object, bytes] = WeakKeyDictionary()
+        """By sign-in: a colleague is not told of another's patient."""
         site.node.erasure.at_erasure.append(self._visits.clear)
 
     def keep(self, patient: bytes, visit: Recorded, *, news: bool = True) -> None:
         """A visit was saved, or a number of it was put right."""
         self._renew()
         self._visits[patient] = visit
-        self._news = patient if news else b""
+        self._news[current().served or self] = patient if news else b""
 
     def visit(self, patient: bytes) -> Recorded | None:
         """The last visit of ``patient``, if it was saved in this session."""
@@ -83,12 +86,12 @@ class Saved:
     def news(self) -> bytes:
         """Whose visit was saved last, once."""
         self._renew()
-        told, self._news = self._news, b""
-        return told
+        return self._news.pop(current().served or self, b"")
 
     def _renew(self) -> None:
         if self._session != self._sessions.number:
-            self._session, self._news = self._sessions.number, b""
+            self._session = self._sessions.number
+            self._news.clear()
             self._visits.clear()
 
 

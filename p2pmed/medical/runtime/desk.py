@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import TYPE_CHECKING
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager, suppress
+from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Invalid, InvalidArgument, Locked
 from p2pmed.functions.finding import find_one
@@ -19,7 +19,9 @@ from p2pmed.medical.record.public_reasons import IMPORTED, reason_in, refuse_res
 from p2pmed.medical.record.typed_fields import check_patient
 from p2pmed.medical.record.visitors import VISITOR, visitor_body
 from p2pmed.medical.runtime.request_notes import noting
+from p2pmed.medical.runtime.turn_rules import turn_of
 from p2pmed.node.desk import NodeDesk
+from p2pmed.request import changed, current
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
@@ -40,6 +42,12 @@ log = logging.getLogger("p2pmed.node")
 
 class MedicalDesk(NodeDesk):
     _node: Node
+    turn_takers = ("p2pmed.medical.",)
+
+    def turn_of(
+        self, act: Act, method: str, given: Mapping[str, Any]
+    ) -> AbstractAsyncContextManager[None]:
+        return turn_of(self, act, method, given)
 
     def ring(self, patient: bytes) -> KeyRing:
         return self._node.patients.ring(patient)
@@ -105,11 +113,13 @@ class MedicalDesk(NodeDesk):
     @contextmanager
     def watching(self, opened: Callable[[bytes], None]) -> Iterator[None]:
         def heard(opening: Opening) -> None:
-            opened(opening.patient)
+            if opened in current().watchers:  # not what another request reads meanwhile
+                opened(opening.patient)
 
         self._node.opener.watchers.append(heard)
         try:
-            yield
+            with changed(watchers=(*current().watchers, opened)):
+                yield
         finally:
             self._node.opener.watchers.remove(heard)
 

@@ -26,7 +26,7 @@ def noting(node: Any, act: Act | None, call: OperationCall) -> Iterator[None]:
     way, desk, opened = way_in(), node.desk, dict[bytes, None]()
 
     def note_opened(patient: bytes) -> None:
-        if running_call() in (None, call):  # not what another operation reads meanwhile
+        if running_call() in (None, call):  # a request's operations have their own notes
             opened[patient] = None
 
     may_be_partial = desk.counties or desk.scope.held or desk.lacks_keys or desk.asking.has_lost

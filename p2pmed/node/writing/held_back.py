@@ -10,11 +10,11 @@ was thrown away: no node accepts it, and it is no second branch of this device's
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from itertools import filterfalse
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.functions.held_rows import PREFIX
 from p2pmed.functions.references import references
 from p2pmed.identity.credentials import open_credential
@@ -62,7 +62,7 @@ class HeldBack:
 
     def __init__(self, node: Machine) -> None:
         self._node = node
-        self.writing = asyncio.Lock()
+        self.writing = WorkLock()
         """Nothing enters the log from here while somebody holds it."""
         self._is_used: bool | None = None
         self._entries: dict[bytes, Entry] = {}

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, Locked, P2pmedError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import calendar_day
@@ -83,7 +84,7 @@ class Messages:
         self._node = node
         self._occasions = Occasions(node)
         self._inbox = Inbox(node, self._occasions)
-        self._working = asyncio.Lock()
+        self._working = WorkLock()
         self._is_failing = False
         """Whether the last look at the spool failed, as for a file that we may not read."""
         self._last_round = (0, 0)

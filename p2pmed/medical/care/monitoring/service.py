@@ -5,7 +5,6 @@ No reading is dropped: one that cannot be true is kept as it came, and raises an
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import re
 from collections.abc import Iterator, Sequence
@@ -15,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import by_count
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.columns import when
@@ -143,7 +143,7 @@ class Monitoring:
 
     def __init__(self, node: MonitoringContext) -> None:
         self._node = node
-        self._writing = asyncio.Lock()
+        self._writing = WorkLock()
 
     # --- readings come in -------------------------------------------------------------------
 

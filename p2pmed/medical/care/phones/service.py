@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Invalid, Locked
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
@@ -87,7 +88,7 @@ class Phones:
         self._node = node
         self.rows = PhoneRows(node)
         self._visits = PhoneVisits(node, self.rows)
-        self._saving = asyncio.Lock()
+        self._saving = WorkLock()
 
     # --- a list leaves ----------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn, TypeAlias
 
 import msgspec
 
+from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, Facility, Patient
 from p2pmed.functions.desk import Receipt
@@ -285,9 +286,16 @@ class Prescriptions:
         new, gaps = await self.against(found, other.prescribed)
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
-        loose, more = (
-            ([], ()) if scan else await loose_rows(self._node, found, other.prescribed, count, lot)
-        )
+
+        async def from_shelf() -> tuple[list[tuple[bytes, bytes]], tuple[str, ...]]:
+            now = renewed(self._desk, found)
+            return (
+                ([], ())
+                if scan
+                else await loose_rows(self._node, now, other.prescribed, count, lot)
+            )
+
+        await from_shelf()  # a barred lot refuses it before it is reserved
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
@@ -296,6 +304,7 @@ class Prescriptions:
             self._must_be_qualified(found)
         alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
         reached(say("the prescription's reservation"), say("give it again, or release it"))
+        loose, more = await from_shelf()  # others had their turns while it was being reserved
         as_given = replace(found, prescribed=other.prescribed)
         packs = await hand_out(self._node, as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
@@ -475,7 +484,8 @@ class Prescriptions:
         deciding = deciding_ledger(self._desk.chains, written_for, self._node.ledger or b"")
         abroad = self._node.ledger not in (written_for, deciding)
         try:
-            async with asyncio.timeout(2 * WAIT_S if abroad and self._desk.has_peers else WAIT_S):
+            patience_s = 2 * WAIT_S if abroad and self._desk.has_peers else WAIT_S
+            async with out_of_turn(), asyncio.timeout(patience_s):
                 if abroad:
                     verdict = await verdict_abroad(self._node, found, hold.entry)
                 else:
@@ -511,7 +521,8 @@ class Prescriptions:
         for _ in range(int(WAIT_S / POLL_S)):
             if refusal(self._desk, renewed(self._desk, found)) is not PrescriptionRefusal.HELD:
                 return
-            await asyncio.sleep(POLL_S)
+            async with out_of_turn():
+                await asyncio.sleep(POLL_S)
             await self._desk.asking.ask(thing_of(self._desk, found), force=True)
         await self._lost(found, PrescriptionRefusal.HELD.value, abroad=True)
 

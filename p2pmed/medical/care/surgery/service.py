@@ -198,7 +198,6 @@ class Surgery:
 
     def __init__(self, node: SurgeryContext) -> None:
         self._node = node
-        self._writing = asyncio.Lock()
 
     def all(self, patient: bytes | None = None) -> list[bytes]:
         """List the surgical operations known here, of one patient or of all, ordered by id."""
@@ -649,7 +648,7 @@ class Surgery:
         content = msgspec.json.encode({"text": text, "salts": [salt.hex() for salt in salts]})
         node, patient, at = self._node, self._patient(surgery), self._at(occurred_ms)
         note = await decided_note(node, patient, surgery, text, content)
-        async with self._writing:
+        async with self._node.desk.turns.turn():
             body = partial(SurgeryNote, surgery, await self._next_number(surgery), at, committed)
             drafts = await text_drafts(node, patient, note, body, about=surgery, actor=actor)
             return (await node.submit_drafts(drafts))[-1]
@@ -689,12 +688,9 @@ class Surgery:
             if code.expiry is not None and code.expiry < day_at(node.desk.days, at):
                 warnings.append(say("Its last day of use was {0}.", day_text(code.expiry)))
             take_from_shelf(node, records, patient, code)
-        async with self._writing:
-            step = SurgeryEvent(surgery, await self._next_number(surgery), "implant", at)
-            records.also(
-                [Draft(body=step, subject=patient, refs=node.consent.refs(patient, surgery))]
-            )
-            [receipt] = await records.write()
+        step = SurgeryEvent(surgery, await self._next_number(surgery), "implant", at)
+        records.also([Draft(body=step, subject=patient, refs=node.consent.refs(patient, surgery))])
+        [receipt] = await records.write()
         return Implanted(receipt=receipt, implant=implant.words, warnings=tuple(warnings))
 
     async def closing(
@@ -782,10 +778,9 @@ class Surgery:
     async def _write(self, surgery: bytes, make: Callable[[int], Wire], actor: bytes) -> Receipt:
         patient = self._operated(surgery)
         refs = self._node.consent.refs(patient, surgery)
-        async with self._writing:  # two at once would take one number
-            body = make(await self._next_number(surgery))
-            draft = Draft(body=body, subject=patient, refs=refs, actor=actor)
-            return (await self._node.submit_drafts([draft]))[-1]
+        body = make(await self._next_number(surgery))
+        draft = Draft(body=body, subject=patient, refs=refs, actor=actor)
+        return (await self._node.submit_drafts([draft]))[-1]
 
     async def _next_number(self, surgery: bytes) -> int:
         """Above all that this device ever wrote of it, refused entries too."""

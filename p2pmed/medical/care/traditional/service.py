@@ -5,7 +5,6 @@ Rule: a formula passes the gate whole or not at all, since without one ingredien
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from difflib import get_close_matches
@@ -80,7 +79,6 @@ class Traditional:
 
     def __init__(self, node: TraditionalContext) -> None:
         self._node = node
-        self._giving = asyncio.Lock()
 
     @act(ANYBODY, name="list", words=words.book)
     def book(self) -> FormulaBook:
@@ -180,21 +178,20 @@ class Traditional:
             if parts:
                 yield resources.formula(about, name, parts, days, how.strip())
 
-        async with self._giving:  # the same treatment twice at once
-            judged = await visits.preview(patient, orders, words=diagnoses, weight=weight)
-            if not (happened or (at is not None and calendar.begun(at) < calendar.this_day())):
-                _must_pass(judged, because, seconded=bool(second))
-            saved = await visits.record(
-                patient,
-                note=note,
-                wishes=orders,
-                more=more,
-                because=because,
-                second=second,
-                happened=happened,
-                at=at,
-                weight=weight,
-            )
+        judged = await visits.preview(patient, orders, words=diagnoses, weight=weight)
+        if not (happened or (at is not None and calendar.begun(at) < calendar.this_day())):
+            _must_pass(judged, because, seconded=bool(second))
+        saved = await visits.record(
+            patient,
+            note=note,
+            wishes=orders,
+            more=more,
+            because=because,
+            second=second,
+            happened=happened,
+            at=at,
+            weight=weight,
+        )
         return Treated(
             receipt=saved.receipt,
             check=_told(name, judged),

@@ -533,10 +533,9 @@ class Visits:
         changed order are answered; and ``Conflict`` if ``record`` was corrected meanwhile.
         """
         must_fit(visit)
-        async with self._whole.changing:
-            with self._node.reader.once():
-                correction = await self._correction(record, visit, sure=sure)
-                return await correction.write(Overrides(because, second, happened, seen), reason)
+        with self._node.reader.once():
+            correction = await self._correction(record, visit, sure=sure)
+            return await correction.write(Overrides(because, second, happened, seen), reason)
 
     async def _correction(
         self, record: bytes, visit: ClinicVisit, *, sure: bool

@@ -7,7 +7,6 @@ visit's, is named; so is a later treatment, which is an event of its own.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Container, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -127,8 +126,6 @@ class WholeVisits:
         self._is_ours = is_ours
         self._rejudge = rejudge
         self._restage = restage
-        self.changing = asyncio.Lock()
-        """Held from reading a visit to writing its change, so that none is made twice."""
 
     @act(
         CARE,
@@ -139,8 +136,7 @@ class WholeVisits:
     )
     async def withdraw(self, visit: Record, *, reason: CareReason) -> Undone:
         """Withdraw a visit with all that it recorded; its entries stay readable, marked."""
-        async with self.changing:
-            return await self._withdraw(visit, reason)
+        return await self._withdraw(visit, reason)
 
     async def _withdraw(self, visit: bytes, reason: str) -> Undone:
         node = self._node
@@ -161,8 +157,7 @@ class WholeVisits:
         Its measurements and medicines are checked again, for that patient. Its prescriptions are
         cancelled, and must be written again.
         """
-        async with self.changing:
-            return await self._move(visit, patient)
+        return await self._move(visit, patient)
 
     async def _move(self, visit: bytes, patient: bytes) -> Undone:
         node = self._node

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
 from p2pmed.aio.threads import OnLoop, by_size, in_thread
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Conflict
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
@@ -72,7 +73,7 @@ class Epcis:
     def __init__(self, node: Records) -> None:
         self._node = node
         self._desk = node.desk
-        self._capturing = asyncio.Lock()
+        self._capturing = WorkLock()
 
     @cached_property
     def index(self) -> Index:

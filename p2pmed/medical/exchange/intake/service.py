@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import (
     Conflict,
     Invalid,
@@ -111,8 +112,8 @@ class Intake:
         self._node, self._store, self._memory = node, Store(node), Memory(node)
         self._arrived, self._importing, self._binding = (
             asyncio.Event(),
-            asyncio.Lock(),
-            asyncio.Lock(),
+            WorkLock(),
+            WorkLock(),
         )
         self._receiver = Receiver(node, self._store, self._arrived)
         self._holder, self._folders = MessageHolder(node, self._store), Folders(self._receiver)

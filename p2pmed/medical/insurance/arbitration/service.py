@@ -114,7 +114,6 @@ class Arbitration:
 
     def __init__(self, node: ArbitrationContext) -> None:
         self._node, self._desk = node, node.desk
-        self._writing = asyncio.Lock()
 
     # --- arbiters -----------------------------------------------------------------------------
 
@@ -191,7 +190,7 @@ class Arbitration:
         node, about = self._node, (claim or b"", surgery or b"")
         if bool(claim) == bool(surgery):
             raise Invalid("a dispute is about one claim, or about one operation")
-        async with self._writing:
+        async with self._desk.turns.turn():
             await node.catch_up()
             patient = matters.patient_of(node, *about, card)
             with self._lent(patient, card), node.reader.nameless():
@@ -371,7 +370,7 @@ class Arbitration:
         self, what: str, step: Step, dispute: bytes, card: Hand | None, statement: Statement,
         is_private: bool = False,
     ) -> Receipt:  # fmt: skip
-        async with self._writing:
+        async with self._desk.turns.turn():
             await self._node.catch_up()
             file = self._open(dispute, card)
             key, told = self._must(what, file), tuple[Wrapped, ...]()
@@ -407,25 +406,24 @@ class Arbitration:
         ],
     ) -> Receipt:
         """Seat the arbiters of a dispute, in place of any who have not decided."""
-        async with self._writing:
-            await self._node.catch_up()
-            file, state = self._open(dispute), self._desk.state()
-            key = self._must("seat", file)
-            if len(set(arbiters)) != len(arbiters) or len(arbiters) not in rules.PANEL_SIZES:
-                raise Invalid("choose one, three or five different arbiters")
-            offers = [rules.ARBITERS.get(state, person) for person in arbiters]
-            for person, offer in zip(arbiters, offers, strict=True):
-                if unfit := self._unfit(file, person):
-                    raise Invalid(say("{0}: {1}", offer.name if offer else "?", unfit))
-            told = self._tell(key, self._persons(arbiters), file.row.subject)
-            body = rules.PanelSeat(
-                dispute=dispute, arbiters=arbiters, appeal=file.is_on_appeal, told=told
-            )
-            if claim := file.matter.claim:
-                boxes = [self._box(each.device) for each in offers if each]
-                reached(say("the arbiters' access to the claim"), say("seat the arbiters again"))
-                await self._desk.submit(self._node.scheme.book.share(claim, boxes))
-            return await self._desk.submit(body)
+        await self._node.catch_up()
+        file, state = self._open(dispute), self._desk.state()
+        key = self._must("seat", file)
+        if len(set(arbiters)) != len(arbiters) or len(arbiters) not in rules.PANEL_SIZES:
+            raise Invalid("choose one, three or five different arbiters")
+        offers = [rules.ARBITERS.get(state, person) for person in arbiters]
+        for person, offer in zip(arbiters, offers, strict=True):
+            if unfit := self._unfit(file, person):
+                raise Invalid(say("{0}: {1}", offer.name if offer else "?", unfit))
+        told = self._tell(key, self._persons(arbiters), file.row.subject)
+        body = rules.PanelSeat(
+            dispute=dispute, arbiters=arbiters, appeal=file.is_on_appeal, told=told
+        )
+        if claim := file.matter.claim:
+            boxes = [self._box(each.device) for each in offers if each]
+            reached(say("the arbiters' access to the claim"), say("seat the arbiters again"))
+            await self._desk.submit(self._node.scheme.book.share(claim, boxes))
+        return await self._desk.submit(body)
 
     @act(
         DESK | ADMINISTRATOR,
@@ -443,50 +441,42 @@ class Arbitration:
         review: Annotated[bool, Says(help="ask for a review of qualifications")] = False,
     ) -> Receipt:
         """Sign your vote as an arbiter. It cannot be changed."""
-        async with self._writing:
-            await self._node.catch_up()
-            file = self._open(dispute)
-            key, asked, panel = self._must("vote", file), file.complaint, file.panels[-1].id
-            assert asked is not None  # nothing may be done without it
-            if reject == bool(amount.strip()) or not reasons.strip():
-                raise Invalid("either reject the complaint or name an amount, and give reasons")
-            granted = None if reject else minor_units(amount, asked.currency or "XXX")
-            if not asked.admits(granted):
-                sums = (
-                    money(each, asked.currency) for each in sorted((asked.before, asked.sought))
-                )
-                raise Invalid.of("amount", "it must lie between {0} and {1}", *sums)
+        await self._node.catch_up()
+        file = self._open(dispute)
+        key, asked, panel = self._must("vote", file), file.complaint, file.panels[-1].id
+        assert asked is not None  # nothing may be done without it
+        if reject == bool(amount.strip()) or not reasons.strip():
+            raise Invalid("either reject the complaint or name an amount, and give reasons")
+        granted = None if reject else minor_units(amount, asked.currency or "XXX")
+        if not asked.admits(granted):
+            sums = (money(each, asked.currency) for each in sorted((asked.before, asked.sought)))
+            raise Invalid.of("amount", "it must lie between {0} and {1}", *sums)
 
-            def make(sealed: Sealed) -> Wire:
-                word = self._sign(dispute, int(Step.VOTE), panel, sealed.commitment)
-                return rules.Vote(dispute=dispute, panel=panel, sealed=sealed, word=word)
+        def make(sealed: Sealed) -> Wire:
+            word = self._sign(dispute, int(Step.VOTE), panel, sealed.commitment)
+            return rules.Vote(dispute=dispute, panel=panel, sealed=sealed, word=word)
 
-            opinion = Opinion(amount=granted, review=review, reasons=reasons.strip())
-            return await self._write(
-                make, await self._decided(opinion, b""), key, self._subject(file)
-            )
+        opinion = Opinion(amount=granted, review=review, reasons=reasons.strip())
+        return await self._write(make, await self._decided(opinion, b""), key, self._subject(file))
 
     @act(ADMINISTRATOR, example="d15b", does="Close", reads_to="decide")
     async def close(self, dispute: DisputeId) -> Receipt:
         """Make a decision binding, once nobody can appeal. A claim is then paid as decided."""
-        async with self._writing:
-            await self._node.catch_up()
-            file = self._open(dispute)
-            self._must("close", file)
-            self._desk.days.must_be_sure()
-            assert file.outcome is not None  # it was decided
-            assert file.complaint is not None
-            total, order, locked = file.outcome.opinion.amount, None, b""
-            if total is None and file.of(Step.CLOSE):  # a late appeal undoes the first order
-                total = file.complaint.before
-            if file.matter.insurer and total is not None:
-                order = Order.AWARD if total else Order.REVERSE
-                locked = (
-                    self._node.scheme.book.lock_award(file.matter.claim, total) if total else b""
-                )
-            votes = tuple(each.id for each in file.outcome.votes)
-            body = rules.DisputeClose(dispute=dispute, votes=votes, order=order, locked=locked)
-            return await self._desk.submit(body)
+        await self._node.catch_up()
+        file = self._open(dispute)
+        self._must("close", file)
+        self._desk.days.must_be_sure()
+        assert file.outcome is not None  # it was decided
+        assert file.complaint is not None
+        total, order, locked = file.outcome.opinion.amount, None, b""
+        if total is None and file.of(Step.CLOSE):  # a late appeal undoes the first order
+            total = file.complaint.before
+        if file.matter.insurer and total is not None:
+            order = Order.AWARD if total else Order.REVERSE
+            locked = self._node.scheme.book.lock_award(file.matter.claim, total) if total else b""
+        votes = tuple(each.id for each in file.outcome.votes)
+        body = rules.DisputeClose(dispute=dispute, votes=votes, order=order, locked=locked)
+        return await self._desk.submit(body)
 
     # --- reading ------------------------------------------------------------------------------
 

@@ -216,7 +216,6 @@ class Cashier:
     def __init__(self, node: CashierContext) -> None:
         self._node, self._desk, self._scheme = node, node.desk, node.scheme
         self._book, self._receipts = node.scheme.book, ReceiptBook(node)
-        self._writing = node.desk.one_at_a_time()  # a button that is pressed twice books once
 
     # --- a visit's bill --------------------------------------------------------------------
 
@@ -273,26 +272,25 @@ class Cashier:
 
         ``seen`` is the bill's ``stamp`` as it was shown: a bill that has changed since is refused.
         """
-        async with self._writing:
-            # By this view a receipt finds its visit, should an entry be restricted later.
-            await self._desk.views.refresh(DAYS, patients=[patient])
-            bill = await self.bill_of(patient, visit)
-            if seen and seen != bill.stamp:
-                raise Conflict("this visit was paid or changed meanwhile", hint=SEE)
-            if bill.claim_differs:
-                raise Conflict(bill.to_do[0])
-            if not (bill.is_open or prices):
-                raise Conflict("nothing is left to pay", hint=SEE)
-            if not (currency := bill.currency or currency.strip().upper()):
-                raise Invalid.of("currency", "which?", hint="such as --currency CNY")
-            bill, payments = _with_prices(replace(bill, currency=currency), prices), []
-            if claim := bill.claim or bill.void_claim:
-                judged = self._judged(claim)
-                share = self._share(judged, None, method, reference, _paid_of(bill))
-                payments += [UnsignedReceipt(paid=share, claim=judged)] if total_of(share) else []
-            if not (payments := payments + self._sale(bill, None, method, reference)):
-                raise Conflict("nothing is left to pay", hint=SEE)
-            return await self._issue(payments, over=over)
+        # By this view a receipt finds its visit, should an entry be restricted later.
+        await self._desk.views.refresh(DAYS, patients=[patient])
+        bill = await self.bill_of(patient, visit)
+        if seen and seen != bill.stamp:
+            raise Conflict("this visit was paid or changed meanwhile", hint=SEE)
+        if bill.claim_differs:
+            raise Conflict(bill.to_do[0])
+        if not (bill.is_open or prices):
+            raise Conflict("nothing is left to pay", hint=SEE)
+        if not (currency := bill.currency or currency.strip().upper()):
+            raise Invalid.of("currency", "which?", hint="such as --currency CNY")
+        bill, payments = _with_prices(replace(bill, currency=currency), prices), []
+        if claim := bill.claim or bill.void_claim:
+            judged = self._judged(claim)
+            share = self._share(judged, None, method, reference, _paid_of(bill))
+            payments += [UnsignedReceipt(paid=share, claim=judged)] if total_of(share) else []
+        if not (payments := payments + self._sale(bill, None, method, reference)):
+            raise Conflict("nothing is left to pay", hint=SEE)
+        return await self._issue(payments, over=over)
 
     def _sale(
         self, bill: VisitBill, at_most: int | None, method: Method, reference: str
@@ -389,30 +387,29 @@ class Cashier:
         The share of the claim is paid first. What the claim does not have gets a second receipt.
         If the record has changed since the claim, only the share is taken, and ``to_do`` says so.
         """
-        async with self._writing:
-            judged = self._judged(claim)
-            if judged.provider != own_place(self._desk):
-                raise Invalid("this claim is of another facility")
-            given, bill = _signed_amount(amount, judged.currency), await self.bill_of_claim(claim)
-            differs = bill.to_do[:1] if bill and bill.claim_differs else ()
-            if differs and given is None and is_on_page():
-                raise Conflict(differs[0], hint="or name the amount")
-            share, sale = self._share(judged, None, method, reference, _paid_of(bill)), []
-            if bill and bill.claim and not differs:
-                beyond = None if given is None else max(0, given - max(0, total_of(share)))
-                sale = self._sale(bill, beyond, method, reference)
-            if given is not None:
-                given -= sum(total_of(each.paid) for each in sale)
-                share = self._share(judged, given, method, reference, _paid_of(bill))
-            is_first = given is None and not issued(self._desk, "claim = ?", claim)
-            if not (sale or total_of(share) or is_first):
-                raise Conflict("nothing is left to pay", hint=SEE)
-            if share.before + total_of(share) < 0:
-                raise Invalid(say("only {0} was paid", money(share.before, share.currency)))
-            own = [UnsignedReceipt(paid=share, claim=judged)] if total_of(share) or is_first else []
-            unpriced = [words.NO_PRICE for e in (bill.lines if bill else ()) if e.needs_price]
-            answer = await self._issue([*own, *sale], over=over)
-            return replace(answer, to_do=(*differs, *unpriced[:1]))
+        judged = self._judged(claim)
+        if judged.provider != own_place(self._desk):
+            raise Invalid("this claim is of another facility")
+        given, bill = _signed_amount(amount, judged.currency), await self.bill_of_claim(claim)
+        differs = bill.to_do[:1] if bill and bill.claim_differs else ()
+        if differs and given is None and is_on_page():
+            raise Conflict(differs[0], hint="or name the amount")
+        share, sale = self._share(judged, None, method, reference, _paid_of(bill)), []
+        if bill and bill.claim and not differs:
+            beyond = None if given is None else max(0, given - max(0, total_of(share)))
+            sale = self._sale(bill, beyond, method, reference)
+        if given is not None:
+            given -= sum(total_of(each.paid) for each in sale)
+            share = self._share(judged, given, method, reference, _paid_of(bill))
+        is_first = given is None and not issued(self._desk, "claim = ?", claim)
+        if not (sale or total_of(share) or is_first):
+            raise Conflict("nothing is left to pay", hint=SEE)
+        if share.before + total_of(share) < 0:
+            raise Invalid(say("only {0} was paid", money(share.before, share.currency)))
+        own = [UnsignedReceipt(paid=share, claim=judged)] if total_of(share) or is_first else []
+        unpriced = [words.NO_PRICE for e in (bill.lines if bill else ()) if e.needs_price]
+        answer = await self._issue([*own, *sale], over=over)
+        return replace(answer, to_do=(*differs, *unpriced[:1]))
 
     @counts_as("due")
     def bill(self, claim: bytes) -> Bill:
@@ -455,60 +452,56 @@ class Cashier:
 
         ``visit`` is a visit's bill as it was shown: its names, and how many receipts it had.
         """
-        async with self._writing:
-            await self._desk.catch_up()
-            if visit and len(self._receipts.of_visit(visit[0])) != visit[1]:
-                raise Conflict("this visit was paid meanwhile", hint=SEE)
-            typed = [[part.strip() for part in each.rsplit(":", 2)] for each in lines]
-            rows = list(medicines_at(self._desk.state(), own_place(self._desk)).values())
-            found = [list_prices(self._desk, self._book, each[0], rows) for each in typed]
-            named = (
-                {currency.strip().upper()} if currency.strip() else {c for _, e in found for c in e}
-            )
-            named = named or {country_of(self._desk).currency} - {""}
-            if len(named) != 1:
-                raise Invalid.of("currency", "which?", hint="such as --currency CNY")
-            money_of, sold = named.pop(), []
-            for number, (parts, (name, prices)) in enumerate(zip(typed, found, strict=True), 1):
-                item, count, amount = (*parts, "", "")[:3]
-                where, listed = say("line {0}", number), prices.get(money_of)
-                quantity = whole_number(count or "1", where)
-                is_open = listed is None and not amount
-                if is_open and item and not (name or meant(rows, item)) and fitting(rows, item):
-                    raise unlisted(rows, item)
-                if not item or not quantity or is_open:
-                    raise Invalid(
-                        say("line {0} is not whole", number), hint="what, how many, and the sum"
-                    )
-                listed, due = of_line(listed, quantity)
-                taken = minor_units(amount, money_of, where) if amount else due or 0
-                sold.append(PaidLine(*_printed(item, name), quantity, listed, 0, due, taken))
-            day = self._desk.days.this_day()
-            paid = built(lambda: Paid(day, money_of, method, reference, 0, True, tuple(sold)))
-            sale = UnsignedReceipt(paid=paid, visit=visit[0][0] if visit else b"")
-            return await self._issue([sale], over=over)
+        await self._desk.catch_up()
+        if visit and len(self._receipts.of_visit(visit[0])) != visit[1]:
+            raise Conflict("this visit was paid meanwhile", hint=SEE)
+        typed = [[part.strip() for part in each.rsplit(":", 2)] for each in lines]
+        rows = list(medicines_at(self._desk.state(), own_place(self._desk)).values())
+        found = [list_prices(self._desk, self._book, each[0], rows) for each in typed]
+        named = {currency.strip().upper()} if currency.strip() else {c for _, e in found for c in e}
+        named = named or {country_of(self._desk).currency} - {""}
+        if len(named) != 1:
+            raise Invalid.of("currency", "which?", hint="such as --currency CNY")
+        money_of, sold = named.pop(), []
+        for number, (parts, (name, prices)) in enumerate(zip(typed, found, strict=True), 1):
+            item, count, amount = (*parts, "", "")[:3]
+            where, listed = say("line {0}", number), prices.get(money_of)
+            quantity = whole_number(count or "1", where)
+            is_open = listed is None and not amount
+            if is_open and item and not (name or meant(rows, item)) and fitting(rows, item):
+                raise unlisted(rows, item)
+            if not item or not quantity or is_open:
+                raise Invalid(
+                    say("line {0} is not whole", number), hint="what, how many, and the sum"
+                )
+            listed, due = of_line(listed, quantity)
+            taken = minor_units(amount, money_of, where) if amount else due or 0
+            sold.append(PaidLine(*_printed(item, name), quantity, listed, 0, due, taken))
+        day = self._desk.days.this_day()
+        paid = built(lambda: Paid(day, money_of, method, reference, 0, True, tuple(sold)))
+        sale = UnsignedReceipt(paid=paid, visit=visit[0][0] if visit else b"")
+        return await self._issue([sale], over=over)
 
     @act(BILLING, example="7d01 typing-error", does="Cancel")
     async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Written:
         """Cancel a receipt that was a mistake. It keeps its number."""
-        async with self._writing:
-            if self._receipts.is_cancelled(receipt):
-                raise Conflict("this receipt was cancelled before")
-            for _, row in issued(self._desk, "key = ?", receipt):
-                rows = issued(self._desk, "visit = ? AND place = ?", row.body.visit, row.place)
-                if (
-                    sum(
-                        e.total
-                        for e in self._receipts.opened(rows)
-                        if not e.cancelled and e.id != receipt
-                    )
-                    < 0
-                ):
-                    raise Conflict(
-                        "money of this receipt was given back", hint="cancel that receipt first"
-                    )
-            body = built(lambda: CancelReceipt(receipt, reason))
-            return Written(receipt=await self._desk.submit(body))
+        if self._receipts.is_cancelled(receipt):
+            raise Conflict("this receipt was cancelled before")
+        for _, row in issued(self._desk, "key = ?", receipt):
+            rows = issued(self._desk, "visit = ? AND place = ?", row.body.visit, row.place)
+            if (
+                sum(
+                    e.total
+                    for e in self._receipts.opened(rows)
+                    if not e.cancelled and e.id != receipt
+                )
+                < 0
+            ):
+                raise Conflict(
+                    "money of this receipt was given back", hint="cancel that receipt first"
+                )
+        body = built(lambda: CancelReceipt(receipt, reason))
+        return Written(receipt=await self._desk.submit(body))
 
     @act(BILLING, example="RECEIPT7D01", words=words.verified, good="valid", shows=receipt_shown)
     def verify(self, code: Annotated[str, Says(help="on the paper", limit=200)]) -> Verified:

@@ -90,7 +90,6 @@ class Rebates:
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
-        self._writing = desk.one_at_a_time()  # a button that is pressed twice books once
 
     @act(
         ADMINISTRATOR,
@@ -123,12 +122,11 @@ class Rebates:
     @act(ADMINISTRATOR, example="3f2a")
     async def accept(self, contract: ContractId) -> Written:
         """Accept terms that were offered."""
-        async with self._writing:
-            opened = await self._own(contract, pays=False, accepted=False)
-            CONTRACTS.must_be_open(self._desk.state(), contract)
-            if opened.contract.accepted or opened.contract.withdrawn:
-                raise Conflict("this offer is no longer open", hint=SEE)
-            return Written(receipt=await self._write(opened, self._note(opened, Step.ACCEPT)))
+        opened = await self._own(contract, pays=False, accepted=False)
+        CONTRACTS.must_be_open(self._desk.state(), contract)
+        if opened.contract.accepted or opened.contract.withdrawn:
+            raise Conflict("this offer is no longer open", hint=SEE)
+        return Written(receipt=await self._write(opened, self._note(opened, Step.ACCEPT)))
 
     @act(ADMINISTRATOR, example="3f2a", words=words.reconciled)
     async def claim(
@@ -140,43 +138,39 @@ class Rebates:
         ] = "",
     ) -> answers.Reconciled:
         """Claim for the packs that have moved and are not claimed yet, or for those of a list."""
-        async with self._writing:
-            listed = (
-                await self._desk.by_size(len(table), table_file.read_packs, table) if table else []
-            )
-            opened = await self._own(contract, pays=False)
-            packs = listed or sorted([each async for each in self._unclaimed(opened)])
-            if not packs:
-                raise Conflict("no pack has moved that is not claimed yet", hint=SEE)
-            # A list is claimed whole, since a second call would claim its first packs again.
-            starts = range(0, len(listed) or 1, PACKS_MAX)
-            for at in starts:
-                note = self._note(opened, Step.CLAIM, packs=tuple(packs[at : at + PACKS_MAX]))
-                receipt = await self._write(opened, note)
-                opened.contract.add(receipt.id, note, by_payer=False)
-            return answers.Reconciled(
-                receipt=receipt,
-                currency=opened.contract.terms.currency,
-                result=_summed((await self._foreseen(opened))[-len(starts) :]),
-                left=0 if listed else len(packs) - len(note.packs),
-            )
+        listed = await self._desk.by_size(len(table), table_file.read_packs, table) if table else []
+        opened = await self._own(contract, pays=False)
+        packs = listed or sorted([each async for each in self._unclaimed(opened)])
+        if not packs:
+            raise Conflict("no pack has moved that is not claimed yet", hint=SEE)
+        # A list is claimed whole, since a second call would claim its first packs again.
+        starts = range(0, len(listed) or 1, PACKS_MAX)
+        for at in starts:
+            note = self._note(opened, Step.CLAIM, packs=tuple(packs[at : at + PACKS_MAX]))
+            receipt = await self._write(opened, note)
+            opened.contract.add(receipt.id, note, by_payer=False)
+        return answers.Reconciled(
+            receipt=receipt,
+            currency=opened.contract.terms.currency,
+            result=_summed((await self._foreseen(opened))[-len(starts) :]),
+            left=0 if listed else len(packs) - len(note.packs),
+        )
 
     @act(ADMINISTRATOR, example="3f2a", words=words.reconciled)
     async def answer(self, contract: ContractId) -> answers.Reconciled:
         """Answer the oldest claim by the packs that really moved, and take off what went back."""
-        async with self._writing:
-            opened = await self._own(contract, pays=True)
-            note = await self._answer(opened, next(iter(opened.contract.open), b""))
-            if not note.claim and not note.packs:
-                raise Conflict("no claim waits, and no pack has gone back", hint=SEE)
-            receipt = await self._write(opened, note)
-            opened.contract.add(receipt.id, note, by_payer=True)
-            return answers.Reconciled(
-                receipt=receipt,
-                currency=opened.contract.terms.currency,
-                result=_shown(opened.contract.answers[-1]),
-                left=len(opened.contract.open),
-            )
+        opened = await self._own(contract, pays=True)
+        note = await self._answer(opened, next(iter(opened.contract.open), b""))
+        if not note.claim and not note.packs:
+            raise Conflict("no claim waits, and no pack has gone back", hint=SEE)
+        receipt = await self._write(opened, note)
+        opened.contract.add(receipt.id, note, by_payer=True)
+        return answers.Reconciled(
+            receipt=receipt,
+            currency=opened.contract.terms.currency,
+            result=_shown(opened.contract.answers[-1]),
+            left=len(opened.contract.open),
+        )
 
     @act(ADMINISTRATOR, example="3f2a 250.00 --reference CN-1042")
     async def paid(
@@ -189,20 +183,17 @@ class Rebates:
         ] = "",
     ) -> Written:
         """Note a payment or a credit note."""
-        async with self._writing:
-            opened, text = await self._own(contract, pays=True), amount.strip()
-            known, currency = opened.contract, opened.contract.terms.currency
-            is_back, minor = text.startswith("-"), minor_units(text.removeprefix("-"), currency)
-            most = known.paid if is_back else max(0, known.earned - known.paid)
-            if not 0 < minor <= most:
-                raise Invalid.of("amount", "more than 0, and at most {0}", money(most, currency))
-            signed = -minor if is_back else minor
-            if reference and (reference, signed) in [
-                (e.reference, e.amount) for e in known.payments
-            ]:
-                raise Conflict("this was booked before")
-            note = self._note(opened, Step.PAID, amount=signed, reference=reference)
-            return Written(receipt=await self._write(opened, note))
+        opened, text = await self._own(contract, pays=True), amount.strip()
+        known, currency = opened.contract, opened.contract.terms.currency
+        is_back, minor = text.startswith("-"), minor_units(text.removeprefix("-"), currency)
+        most = known.paid if is_back else max(0, known.earned - known.paid)
+        if not 0 < minor <= most:
+            raise Invalid.of("amount", "more than 0, and at most {0}", money(most, currency))
+        signed = -minor if is_back else minor
+        if reference and (reference, signed) in [(e.reference, e.amount) for e in known.payments]:
+            raise Conflict("this was booked before")
+        note = self._note(opened, Step.PAID, amount=signed, reference=reference)
+        return Written(receipt=await self._write(opened, note))
 
     @act(ADMINISTRATOR, example="3f2a", does="End")
     async def end(self, contract: ContractId) -> Written:
@@ -210,10 +201,9 @@ class Rebates:
 
         Packs that were received until then can still be claimed.
         """
-        async with self._writing:
-            opened = await self._own(contract, pays=None, accepted=False)
-            self._desk.days.must_be_sure()
-            return Written(receipt=await self._write(opened, self._note(opened, Step.END)))
+        opened = await self._own(contract, pays=None, accepted=False)
+        self._desk.days.must_be_sure()
+        return Written(receipt=await self._write(opened, self._note(opened, Step.END)))
 
     @act(ADMINISTRATOR, example="3f2a", words=words.contracts)
     async def show(self, contract: ContractId | None = None) -> answers.Contracts:

@@ -109,8 +109,6 @@ class Scheme:
         self.book = Book(node.desk, node.opener.lent_records.for_claims)
         self._insuring = Insuring(node, self.book)
         self.drafts = Claiming(node, self._insuring, self.book)
-        self._one_by_one = asyncio.Lock()
-        """Held from calculating a promise, a decision or a policy until it is written."""
         self._new_product = asyncio.Event()
 
     def heard(self, entries: Sequence[Entry]) -> None:
@@ -276,9 +274,8 @@ class Scheme:
         start, key = start_of(found.terms.dues, day), self._desk.entropy.token(KEY)
         people = {min((e, *self._node.linking.person(e))): e for e in members}.values()
         self._insuring.must_take(found, len(people), start)
-        async with self._one_by_one:
-            entries = [await self._insuring.entry(found, key, each, start) for each in people]
-            receipt = await self._insuring.begin(found, key, day, start, entries)
+        entries = [await self._insuring.entry(found, key, each, start) for each in people]
+        receipt = await self._insuring.begin(found, key, day, start, entries)
         return self._insuring.enrolled(receipt, self.book.family(found.insurer, key), receipt.id)
 
     @act(BILLING, example="3f2a", words=words.enrolled, reads_to="show")
@@ -296,23 +293,22 @@ class Scheme:
         Within the product's grace, the new period follows without a gap and nobody waits again.
         Members whose death is recorded are left out.
         """
-        async with self._one_by_one:
-            (family, _, _), day = self._insuring.policy(patient, product), self._insuring.day(None)
-            last = family.policies[-1]
-            if last.start > day or (
-                last.paid < last.due() and last.accepted is None and day <= last.last_day
-            ):
-                raise Conflict(say("the policy from {0} comes first", day_text(last.start)))
-            code = last.product.terms.successor or last.product.code
-            found = self._insuring.in_force(family.insurer, code, max(day, last.last_day + 1))
-            start, written = start_of(found.terms.dues, day, last), family.insured()
-            staying = [each for each in last.members if each.left is None]
-            if members:  # the only way to leave out somebody whose record was erased
-                staying = self._insuring.among(family, staying, (patient, *members))
-            living = await self._insuring.living(family, staying, patient)
-            self._insuring.must_take(found, len(living), start)
-            entries = [written[each.name] for each in living]
-            receipt = await self._insuring.begin(found, family.key, day, start, entries)
+        (family, _, _), day = self._insuring.policy(patient, product), self._insuring.day(None)
+        last = family.policies[-1]
+        if last.start > day or (
+            last.paid < last.due() and last.accepted is None and day <= last.last_day
+        ):
+            raise Conflict(say("the policy from {0} comes first", day_text(last.start)))
+        code = last.product.terms.successor or last.product.code
+        found = self._insuring.in_force(family.insurer, code, max(day, last.last_day + 1))
+        start, written = start_of(found.terms.dues, day, last), family.insured()
+        staying = [each for each in last.members if each.left is None]
+        if members:  # the only way to leave out somebody whose record was erased
+            staying = self._insuring.among(family, staying, (patient, *members))
+        living = await self._insuring.living(family, staying, patient)
+        self._insuring.must_take(found, len(living), start)
+        entries = [written[each.name] for each in living]
+        receipt = await self._insuring.begin(found, family.key, day, start, entries)
         renewed = self._insuring.enrolled(receipt, family, receipt.id)
         return replace(renewed, died=len(staying) - len(living))
 
@@ -370,18 +366,17 @@ class Scheme:
     @act(BILLING, example="3f2a", words=words.enrolled)
     async def cancel(self, patient: Patient, *, product: WhichProduct = "") -> Enrolled:
         """Take back a family's policy that was made by mistake: it has never covered anybody."""
-        async with self._one_by_one:
-            family, policy, _ = self._insuring.policy(patient, product)
-            if len(family.policies) > 1:
-                raise Conflict(say("a renewal is not taken back: if it is not paid, it lapses"))
-            if policy.paid:
-                raise Conflict(say("pay the premium back first"))
-            if family.known():
-                raise Conflict(say("take the family's claims back first"))
-            self._insuring.in_force(family.insurer, policy.product.code, policy.start)
-            everybody = tuple(each.name for each in policy.members)
-            body = SchemeMember(family.id, policy.id, policy.start - 1, leaves=everybody)
-            receipt = await self._insuring.write(body, policy.id)
+        family, policy, _ = self._insuring.policy(patient, product)
+        if len(family.policies) > 1:
+            raise Conflict(say("a renewal is not taken back: if it is not paid, it lapses"))
+        if policy.paid:
+            raise Conflict(say("pay the premium back first"))
+        if family.known():
+            raise Conflict(say("take the family's claims back first"))
+        self._insuring.in_force(family.insurer, policy.product.code, policy.start)
+        everybody = tuple(each.name for each in policy.members)
+        body = SchemeMember(family.id, policy.id, policy.start - 1, leaves=everybody)
+        receipt = await self._insuring.write(body, policy.id)
         return self._insuring.enrolled(receipt, family, policy.id)
 
     @act(BILLING, example="3f2a 100.00 R-2041", words=words.enrolled)
@@ -396,17 +391,14 @@ class Scheme:
         product: WhichProduct = "",
     ) -> Enrolled:
         """Take a premium, or a part of it, for a patient's family."""
-        async with self._one_by_one:
-            (family, policy, keys), day = (
-                self._insuring.policy(patient, product),
-                self._insuring.day(date),
-            )
-            unpaid = [e for e in present(family, keys.name, day) if e.paid < e.due()]
-            policy = unpaid[0] if unpaid and not back else policy
-            self._insuring.in_force(family.insurer, policy.product.code, max(day, policy.start))
-            return await self._insuring.take_premium(
-                family, policy, amount, receipt, day, back=back
-            )
+        (family, policy, keys), day = (
+            self._insuring.policy(patient, product),
+            self._insuring.day(date),
+        )
+        unpaid = [e for e in present(family, keys.name, day) if e.paid < e.due()]
+        policy = unpaid[0] if unpaid and not back else policy
+        self._insuring.in_force(family.insurer, policy.product.code, max(day, policy.start))
+        return await self._insuring.take_premium(family, policy, amount, receipt, day, back=back)
 
     @act(BILLING, example="3f2a", reads=True, words=words.covered, reads_to="show")
     def cover(self, patient: Patient) -> Covered:
@@ -502,11 +494,10 @@ class Scheme:
         date: Annotated[Day | None, Says(help="the day of payment, if before today")] = None,
     ) -> Enrolled:
         """Enter a premium that was paid to the insurer itself."""
-        async with self._one_by_one:
-            family, found = self._insuring.insured_here(policy)
-            return await self._insuring.take_premium(
-                family, found, amount, receipt, self._insuring.day(date), back=False
-            )
+        family, found = self._insuring.insured_here(policy)
+        return await self._insuring.take_premium(
+            family, found, amount, receipt, self._insuring.day(date), back=False
+        )
 
     # --- claiming --------------------------------------------------------------------------
 
@@ -547,22 +538,21 @@ class Scheme:
         claimed only if it is named as an item.
         """
         opened = await self.drafts.open_insured(patient)
-        async with self._one_by_one:
-            seen = self.drafts.visit(patient, opened, visit, product)
-            made = self.drafts.draft(
-                patient, opened, seen, items, kind=kind, nights=nights, product=product
-            )
-            if not made.case.bill.lines:
-                raise Invalid(say("a claim has 1 to {0} lines", LINES_MAX))
-            body = writing.claim(
-                *(self._desk, self.book, made.family, made.keys, made.case, made.verdict),
-                patient=patient,
-                closed=made.closed,
-            )
-            refs = filter(None, (made.case.product.id, made.case.policy))
-            name = writing.claim_name(self._node, patient)
-            receipt = await self._insuring.write(body, *refs, name=name)
-            return Sent(receipt=receipt, quote=made.quote)
+        seen = self.drafts.visit(patient, opened, visit, product)
+        made = self.drafts.draft(
+            patient, opened, seen, items, kind=kind, nights=nights, product=product
+        )
+        if not made.case.bill.lines:
+            raise Invalid(say("a claim has 1 to {0} lines", LINES_MAX))
+        body = writing.claim(
+            *(self._desk, self.book, made.family, made.keys, made.case, made.verdict),
+            patient=patient,
+            closed=made.closed,
+        )
+        refs = filter(None, (made.case.product.id, made.case.policy))
+        name = writing.claim_name(self._node, patient)
+        receipt = await self._insuring.write(body, *refs, name=name)
+        return Sent(receipt=receipt, quote=made.quote)
 
     @act(BILLING, example="c4c4", does="Withdraw")
     async def withdraw(self, claim: ClaimId) -> Written:
@@ -602,39 +592,34 @@ class Scheme:
         and arbiters' orders are carried out too. A diagnosis that waits to be coded excludes
         nothing; the answer names those claims.
         """
-        async with self._one_by_one:
-            today, named, state = self._insuring.day(None), set(claims), self._desk.state()
-            heads = ((f, c, rules.claim_head(state, c)) for f, c in self.book.to_do())
-            to_do = by_family(
-                (f, c) for f, c, h in heads if h and stands_for(self._desk, h.insurer)
-            )
-            if not to_do or not named <= {claim for some in to_do.values() for claim in some}:
-                self._must_be_insurer(named)
-            bodies, unjudged = list[SchemeSettle](), set[bytes]()
-            decided, owed, waits, closed = list[bytes](), Counter[str](), 0, 0
-            for number, some in to_do.items():
-                if named and named.isdisjoint(some):
-                    continue
-                family, opened = self.book.open(number, some)
-                waiting = list(filter(None, map(family.waiting, opened))) if family else []
-                closed += len(some) - len(waiting)
-                if family is None:
-                    continue
-                waiting = _up_to(waiting, named)
-                done = list(steps(waiting, family.settled(), today, family.is_final))
-                unjudged |= {
-                    e.claim for e in waiting if e.case.bill.excluded is None and not e.order
-                }
-                currencies = {each.claim: each.case.product.currency for each in waiting}
-                for each in done:
-                    decided.append(each.claim)
-                    owed[currencies[each.claim]] += each.decision.owed
-                waits += len(waiting) - len(done)
-                bodies += writing.settlements(self._desk, family, opened, done)
-                if len(bodies) >= AT_ONCE:
-                    await self._desk.submit_all(bodies)
-                    bodies = []
-            await self._desk.submit_all(bodies)
+        today, named, state = self._insuring.day(None), set(claims), self._desk.state()
+        heads = ((f, c, rules.claim_head(state, c)) for f, c in self.book.to_do())
+        to_do = by_family((f, c) for f, c, h in heads if h and stands_for(self._desk, h.insurer))
+        if not to_do or not named <= {claim for some in to_do.values() for claim in some}:
+            self._must_be_insurer(named)
+        bodies, unjudged = list[SchemeSettle](), set[bytes]()
+        decided, owed, waits, closed = list[bytes](), Counter[str](), 0, 0
+        for number, some in to_do.items():
+            if named and named.isdisjoint(some):
+                continue
+            family, opened = self.book.open(number, some)
+            waiting = list(filter(None, map(family.waiting, opened))) if family else []
+            closed += len(some) - len(waiting)
+            if family is None:
+                continue
+            waiting = _up_to(waiting, named)
+            done = list(steps(waiting, family.settled(), today, family.is_final))
+            unjudged |= {e.claim for e in waiting if e.case.bill.excluded is None and not e.order}
+            currencies = {each.claim: each.case.product.currency for each in waiting}
+            for each in done:
+                decided.append(each.claim)
+                owed[currencies[each.claim]] += each.decision.owed
+            waits += len(waiting) - len(done)
+            bodies += writing.settlements(self._desk, family, opened, done)
+            if len(bodies) >= AT_ONCE:
+                await self._desk.submit_all(bodies)
+                bodies = []
+        await self._desk.submit_all(bodies)
         uncoded = tuple(each for each in decided if each in unjudged)
         return Decided(
             claims=tuple(decided), owed=dict(owed), waiting=waits, closed=closed, uncoded=uncoded
@@ -704,17 +689,16 @@ class Scheme:
         reason: Why,
     ) -> Judged:
         """Settle a claim with fewer units of one line, as its examiner. Earlier cuts stay."""
-        async with self._one_by_one:
-            family, opened, waiting = self._ours(claim)
-            if self._shown(claim).status is Status.REVERSED:
-                raise Conflict("this claim was taken back before", hint="reopen it first")
-            lines = waiting.case.bill.lines
-            if not 0 < line <= len(lines) or not 0 <= units < lines[line - 1].units:
-                raise Invalid(say("no line of this claim has more units than that"))
-            if not reason.strip():
-                raise Invalid(say("{0} is needed", "reason"), code="required")
-            cuts = [each for each in family.cuts(opened) if each.line != line - 1]
-            return await self._decide(claim, Order.REOPEN, [*cuts, Cut(line - 1, units, reason)])
+        family, opened, waiting = self._ours(claim)
+        if self._shown(claim).status is Status.REVERSED:
+            raise Conflict("this claim was taken back before", hint="reopen it first")
+        lines = waiting.case.bill.lines
+        if not 0 < line <= len(lines) or not 0 <= units < lines[line - 1].units:
+            raise Invalid(say("no line of this claim has more units than that"))
+        if not reason.strip():
+            raise Invalid(say("{0} is needed", "reason"), code="required")
+        cuts = [each for each in family.cuts(opened) if each.line != line - 1]
+        return await self._decide(claim, Order.REOPEN, [*cuts, Cut(line - 1, units, reason)])
 
     @act(
         ADMINISTRATOR,
@@ -725,18 +709,16 @@ class Scheme:
     )
     async def reverse(self, claim: ClaimId, reason: Why) -> Judged:
         """Reverse a claim: nothing is owed, and ceiling, deductible and units are given back."""
-        async with self._one_by_one:
-            if self._shown(claim).status is Status.REVERSED:
-                raise Conflict("this claim was taken back before")
-            if not reason.strip():
-                raise Invalid(say("{0} is needed", "reason"), code="required")
-            return await self._decide(claim, Order.REVERSE, why=reason)
+        if self._shown(claim).status is Status.REVERSED:
+            raise Conflict("this claim was taken back before")
+        if not reason.strip():
+            raise Invalid(say("{0} is needed", "reason"), code="required")
+        return await self._decide(claim, Order.REVERSE, why=reason)
 
     @act(ADMINISTRATOR, example="c4c4", words=words.shown, does="Settle", reads_to="show")
     async def reopen(self, claim: ClaimId) -> Judged:
         """Calculate a decided claim again, without cuts; the difference is owed or taken back."""
-        async with self._one_by_one:
-            return await self._decide(claim, Order.REOPEN)
+        return await self._decide(claim, Order.REOPEN)
 
     @act(ADMINISTRATOR, example="shan/mu")
     async def waive(

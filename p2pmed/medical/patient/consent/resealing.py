@@ -10,13 +10,13 @@ old. Implements ``spec/records.md``, clause 20.1. ``node.consent.resealing``.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from functools import partial
 from typing import TYPE_CHECKING
 
 from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
@@ -41,7 +41,7 @@ class Resealing:
     def __init__(self, node: Records) -> None:
         self._node = node
         self.upkeep = Upkeep(node, "access.revoke", "access.rotate")
-        self._turn = asyncio.Lock()
+        self._turn = WorkLock()
         """Held while sealing, so that two callers do not both seal one record again."""
 
     def due(self, patient: bytes) -> list[Entry]:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypedDict, Unpack
 
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.functions import finding
 from p2pmed.functions.asked import Day
@@ -122,7 +123,7 @@ class Roster:
 
     def __init__(self, node: RosterContext) -> None:
         self._node = node
-        self._adding = asyncio.Lock()
+        self._adding = WorkLock()
 
     @act(
         DESK | ADMINISTRATOR,

@@ -65,7 +65,6 @@ class Feedback:
 
     def __init__(self, node: Records) -> None:
         self._node, self._desk = node, node.desk
-        self._writing = asyncio.Lock()
         self._opened: dict[bytes, list[Slip]] = {}
         """By bag: its answers for this council."""
 
@@ -113,7 +112,7 @@ class Feedback:
         self, box: Box, returned: Annotated[int, Says(help="unused slips that came back")]
     ) -> Receipt:
         """Publish the answers of a box that was given back, if there are ten or more new ones."""
-        async with self._writing:
+        async with self._desk.turns.turn():
             row = self._own(box)
             if not self._is_over(row):
                 raise Conflict(
@@ -201,19 +200,18 @@ class Feedback:
         if not is_own and self._week() is None:
             raise Invalid("this device takes no slips", hint="`p2pmed feedback collect`")
         sealed = slips.sealed(built(lambda: Slip(secret, ticks, text.strip())), council.box_key)
-        async with self._writing:
-            table = _OWN if is_own else _OUT
-            held, mark = self._waiting(table), slips.mark_of(desk.key, secret)
-            before = next((key for key in held if key.endswith(mark)), None)
-            if before and not correct:
-                hint = "if that was a typing error, say so (--correct)"
-                raise Conflict("this slip was typed in here already", hint=hint)
-            if correct and not before:
-                hint = "the council can type it in, and that counts"
-                raise NotFound("no answer of this slip waits here", hint=hint)
-            key = before or len(held).to_bytes(4, "big") + mark
-            table.put(desk.disk, key, sealed)
-            await desk.flush()
+        table = _OWN if is_own else _OUT
+        held, mark = self._waiting(table), slips.mark_of(desk.key, secret)
+        before = next((key for key in held if key.endswith(mark)), None)
+        if before and not correct:
+            hint = "if that was a typing error, say so (--correct)"
+            raise Conflict("this slip was typed in here already", hint=hint)
+        if correct and not before:
+            hint = "the council can type it in, and that counts"
+            raise NotFound("no answer of this slip waits here", hint=hint)
+        key = before or len(held).to_bytes(4, "big") + mark
+        table.put(desk.disk, key, sealed)
+        await desk.flush()
         return SlipTaken(waiting=len(self._waiting(_OUT)))
 
     @act(BILLING, reads_to="decide")
@@ -238,7 +236,7 @@ class Feedback:
     # --- how ----------------------------------------------------------------------------------
 
     async def _send(self, *, last: bool = False) -> Receipt:
-        async with self._writing:
+        async with self._desk.turns.turn():
             desk, waiting = self._desk, self._waiting(_OUT)
             slots = list(waiting.values())
             while not slots or len(slots) % BAG_SLOTS:

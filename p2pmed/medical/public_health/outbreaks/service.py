@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH
@@ -81,7 +82,7 @@ class Outbreaks:
 
     def __init__(self, node: OutbreaksContext) -> None:
         self._node = node
-        self._writing = asyncio.Lock()
+        self._writing = WorkLock()
 
     # --- the table ----------------------------------------------------------------------------
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -49,7 +48,6 @@ class Reserves:
 
     def __init__(self, node: ReservesContext) -> None:
         self._node, self._desk = node, node.desk
-        self._writing = asyncio.Lock()  # a button that is pressed twice moves goods once
 
     @property
     def is_officer(self) -> bool:
@@ -156,65 +154,62 @@ class Reserves:
         source, target = self._place(source), self._place(target)
         if not many or source == target:
             raise Invalid("a transfer needs a quantity and two different places")
-        async with self._writing:
-            orders = reading.transfers_under(desk, source)
-            same = goods.code, source, target, many
-            if any((e.code, e.source, e.target, e.to_send) == same for e in orders):
-                raise Conflict("this transfer is signed already")
-            levels = reading.levels_at(desk, source, self._node.medicines.loose, orders)
-            lines = (line for _, line in levels if line.code == goods.code)
-            spare = sum(each.usable - each.reserved - each.minimum for each in lines)
-            if many > spare and not anyway:
-                raise Conflict(
-                    say("{0} has only {1} above its minimum", source, max(0, spare)),
-                    hint="order less, or add --anyway",
-                )
-            day = desk.days.this_day()
-            body = ResourceTransfer(
-                item=goods.code, day=day, quantity=many, source=source, target=target
+        orders = reading.transfers_under(desk, source)
+        same = goods.code, source, target, many
+        if any((e.code, e.source, e.target, e.to_send) == same for e in orders):
+            raise Conflict("this transfer is signed already")
+        levels = reading.levels_at(desk, source, self._node.medicines.loose, orders)
+        lines = (line for _, line in levels if line.code == goods.code)
+        spare = sum(each.usable - each.reserved - each.minimum for each in lines)
+        if many > spare and not anyway:
+            raise Conflict(
+                say("{0} has only {1} above its minimum", source, max(0, spare)),
+                hint="order less, or add --anyway",
             )
-            return await desk.submit(built(lambda: body))
+        day = desk.days.this_day()
+        body = ResourceTransfer(
+            item=goods.code, day=day, quantity=many, source=source, target=target
+        )
+        return await desk.submit(built(lambda: body))
 
     @act(STOCK, example="3f2a91c7", words=stockbook.moved_lines)
     async def send(self, transfer: Order, quantity: Amount = "", *, lot: Lot = "") -> Moved:
         """Send the goods of a signed transfer from the store: all, or a part."""
-        async with self._writing:
-            desk, row = self._desk, self._own(transfer, "source")
-            rest = reading.transfer_of(desk, transfer, row).to_send
-            goods = stockbook.find_goods(desk, row.order.item, lot)
-            many = _part(quantity, goods.item, rest)
-            store = End(place=row.order.source, kind=Kept.STORE)
-            lot = stockbook.which_lot(desk, goods, store)
-            if why := stockbook.unfit(desk, goods.code, lot):
-                raise Invalid(why)
-            there = self._node.medicines.loose.lying(store).get(goods.code, {}).get(lot, (0, 0))[0]
-            if many > there:
-                raise Conflict(
-                    say("the store has only {0} of this lot", counted(goods.item, max(0, there))),
-                    hint="send a part, or count the store first",
-                )
-            return await self._node.stockbook.move(
-                goods.code,
-                str(many),
-                row.order.target,
-                lot=lot,
-                evidence=reading.evidence(transfer),
+        desk, row = self._desk, self._own(transfer, "source")
+        rest = reading.transfer_of(desk, transfer, row).to_send
+        goods = stockbook.find_goods(desk, row.order.item, lot)
+        many = _part(quantity, goods.item, rest)
+        store = End(place=row.order.source, kind=Kept.STORE)
+        lot = stockbook.which_lot(desk, goods, store)
+        if why := stockbook.unfit(desk, goods.code, lot):
+            raise Invalid(why)
+        there = self._node.medicines.loose.lying(store).get(goods.code, {}).get(lot, (0, 0))[0]
+        if many > there:
+            raise Conflict(
+                say("the store has only {0} of this lot", counted(goods.item, max(0, there))),
+                hint="send a part, or count the store first",
             )
+        return await self._node.stockbook.move(
+            goods.code,
+            str(many),
+            row.order.target,
+            lot=lot,
+            evidence=reading.evidence(transfer),
+        )
 
     @act(STOCK, example="3f2a91c7", words=stockbook.moved_lines)
     async def receive(self, transfer: Order, quantity: Amount = "", *, lot: Lot = "") -> Moved:
         """Confirm that the goods of a transfer have come: all of one lot, or a part."""
-        async with self._writing:
-            row = self._own(transfer, "target")
-            _, lots = reading.carried(self._desk, transfer, row)
-            goods = stockbook.find_goods(self._desk, row.order.item, lot)
-            if lots and (goods.lot not in lots if lot else len(lots) > 1 and "" not in lots):
-                raise Invalid.of("lot", "which one? There are {0}", ", ".join(lots))
-            lot = goods.lot or min(lots, default="")
-            many = _part(quantity, goods.item, lots.get(lot, 0))
-            return await self._node.stockbook.receive(
-                goods.code, str(many), lot=lot, sent=True, evidence=reading.evidence(transfer)
-            )
+        row = self._own(transfer, "target")
+        _, lots = reading.carried(self._desk, transfer, row)
+        goods = stockbook.find_goods(self._desk, row.order.item, lot)
+        if lots and (goods.lot not in lots if lot else len(lots) > 1 and "" not in lots):
+            raise Invalid.of("lot", "which one? There are {0}", ", ".join(lots))
+        lot = goods.lot or min(lots, default="")
+        many = _part(quantity, goods.item, lots.get(lot, 0))
+        return await self._node.stockbook.receive(
+            goods.code, str(many), lot=lot, sent=True, evidence=reading.evidence(transfer)
+        )
 
     @act(STOCK, example='3f2a91c7 "the road is closed"', reads_to="decide")
     async def cancel(

@@ -12,6 +12,7 @@ from collections import Counter
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, by_digits, own_place
@@ -86,7 +87,7 @@ class Sums:
 
     def __init__(self, node: SumsContext) -> None:
         self._node = node
-        self._writing = asyncio.Lock()
+        self._writing = WorkLock()
         self._checked: set[bytes] = set()
         self.upkeep = Upkeep(node, "sum.", SUCCEED)
 

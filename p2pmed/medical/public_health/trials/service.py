@@ -79,7 +79,6 @@ class Trials:
 
     def __init__(self, node: TrialsContext) -> None:
         self._node, self._desk = node, node.desk
-        self._writing = asyncio.Lock()
 
     # --- for everybody ------------------------------------------------------------------------
 
@@ -334,8 +333,7 @@ class Trials:
         day: Annotated[Day | None, Says(help="the day of consent; else today")] = None,
     ) -> Receipt:
         """Record a patient's consent to a version of a trial; the first one enrols."""
-        async with self._writing:
-            return await (await self.site(trial)).consent(patient, version, ConsentBy(by), day)
+        return await (await self.site(trial)).consent(patient, version, ConsentBy(by), day)
 
     @act(CARE, example="9c1e 3f2a 1 answers.json", reads_to="decide")
     async def fill(
@@ -376,7 +374,7 @@ class Trials:
         """Commit validated answers."""
         if not (response := filled.response())["item"]:
             raise Invalid("nothing was answered")
-        async with self._writing:
+        async with self._desk.turns.turn():
             return await (await self.site(trial)).form(patient, visit, response, reason)
 
     @act(CARE, example="9c1e 3f2a 2 'did not come'", reads_to="decide")
@@ -388,8 +386,7 @@ class Trials:
         reason: Reason,
     ) -> Receipt:
         """Declare that a visit has no form, and why."""
-        async with self._writing:
-            return await (await self.site(trial)).missing(patient, visit, reason)
+        return await (await self.site(trial)).missing(patient, visit, reason)
 
     @act(CARE, example="9c1e 3f2a", reads_to="decide")
     async def withdraw(
@@ -403,8 +400,7 @@ class Trials:
         ] = None,
     ) -> Receipt:
         """Record that a participant leaves a trial; what was committed stays counted."""
-        async with self._writing:
-            return await (await self.site(trial)).withdraw(patient, reason, day)
+        return await (await self.site(trial)).withdraw(patient, reason, day)
 
     @act(CARE, example="9c1e 3f2a 77c0 'wrong participant'", does="Take back", reads_to="decide")
     async def retract(
@@ -415,8 +411,7 @@ class Trials:
         reason: Reason,
     ) -> Receipt:
         """Take back an entry, such as one under the wrong participant; it is still revealed."""
-        async with self._writing:
-            return await (await self.site(trial)).retract(patient, entry, reason)
+        return await (await self.site(trial)).retract(patient, entry, reason)
 
     @act(CARE, example="9c1e 3f2a serious 'in hospital with jaundice'", reads_to="decide")
     async def safety(

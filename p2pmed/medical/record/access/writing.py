@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.write_turns import shelf_release
 from p2pmed.errors import Denied, Invalid, InvalidTransaction
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.drafts import Draft
@@ -231,7 +232,12 @@ class Together:
         """All receipts, in order; durable on return. Raises ``ConfigError`` for a wrong date."""
         await self.check()
         await self._decide()
-        local = (lambda _: self.local) if self.local else None
+        release_shelf = shelf_release()
+
+        def local(_: object) -> list[tuple[bytes, bytes | None]]:
+            release_shelf()  # this step stages the rows, so the next visit need not await the flush
+            return self.local
+
         written = await self._node.submit_drafts(self._drafts, local=local)
         for step in dict.fromkeys(self.afterwards):
             await step()

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.turns import give_way
+from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import ConfigError, DecodeError, Denied, Locked, P2pmedError, StorageError
 from p2pmed.functions.hooks import load
 from p2pmed.functions.views import Row, View
@@ -212,7 +213,8 @@ class Views:
                 if self._yielding is not None:
                     self._yielding.cancel()
                 either: list[asyncio.Future[None]] = [feeding, batch_done]
-                await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+                async with _while_feeding(unread):
+                    await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
                 if feeding.done() and not feeding.cancelled():
                     feeding.result()
                 await follower.catch_up()
@@ -496,3 +498,8 @@ def _log_failure(task: asyncio.Task[None]) -> None:
     if not task.cancelled() and (error := task.exception()):
         level = logging.INFO if isinstance(error, P2pmedError) else logging.ERROR
         log.log(level, "the views are not complete: %s", type(error).__name__)
+
+
+def _while_feeding(unread: int) -> contextlib.AbstractAsyncContextManager[None]:
+    """Building a view may take minutes, in which other operations go on."""
+    return out_of_turn() if unread > FEW else contextlib.nullcontext()

@@ -10,12 +10,12 @@ book still tells. Other computers know nothing of what waits, so they say that t
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from p2pmed.aio.write_turns import WorkLock
 from p2pmed.functions.local import put_rows
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.supply.behind import is_behind
@@ -85,7 +85,7 @@ class LooseGoods:
 
     def __init__(self, node: MedicinesContext) -> None:
         self._node = node
-        self._writing = asyncio.Lock()
+        self._writing = WorkLock()
 
     @property
     def store(self) -> End:

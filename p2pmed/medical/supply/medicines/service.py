@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
+from p2pmed.aio.write_turns import hold_shelf
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import EPOCH
@@ -592,6 +593,7 @@ class Medicines:
             return ()
         day = day or today(self._node)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
+        await hold_shelf()  # only now: reading the record may have waited for a flush
         asked = _how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))
         for ordered, read in zip(products, with_infusions(products), strict=True):
             rest = self._running(known[0], ordered.added_to)

@@ -1,0 +1,199 @@
+"""Lets a node's operations take turns from their checks to their writes.
+
+A turn is exclusive, or shared by operations on different patients, so that those share a flush.
+It takes up to three locks, always in this order: its patient's, the node's, and the shelf's.
+Nested operations run in their caller's turn. See ``docs/develop/turns.md``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncIterator, Awaitable, Callable, Hashable
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from weakref import WeakValueDictionary
+
+from p2pmed.request import changed, current
+
+
+class _SharedLock:
+    """A readers-writer lock that serves in the order of arrival."""
+
+    def __init__(self) -> None:
+        self._holders, self._is_shared = 0, False
+        self._waiting: deque[tuple[asyncio.Future[None], bool]] = deque()
+
+    async def acquire(self, *, shared: bool = False) -> None:
+        admitted = asyncio.get_running_loop().create_future()
+        self._waiting.append((admitted, shared))
+        self._admit()
+        try:
+            await admitted
+        except asyncio.CancelledError:
+            if admitted.cancelled():
+                self._admit()  # those behind it may have waited only for it
+            else:
+                self.release()
+            raise
+
+    def release(self) -> None:
+        self._holders -= 1
+        self._admit()
+
+    def _admit(self) -> None:
+        while self._waiting:
+            admitted, shared = self._waiting[0]
+            if not admitted.cancelled():
+                if self._holders and not (shared and self._is_shared):
+                    return
+                self._holders, self._is_shared = self._holders + 1, shared
+                admitted.set_result(None)
+            self._waiting.popleft()
+
+
+class WriteTurn:
+    """The locks of one running operation. Only its own task takes or releases them."""
+
+    def __init__(self, turns: WriteTurns, patient: _SharedLock, *, shared: bool) -> None:
+        self.turns, self.task, self.is_shared = turns, asyncio.current_task(), shared
+        self.keeps_shelf = False
+        self._locks = patient, turns.node, turns.shelf
+        self.held = 0
+        """How many of its locks it has, from the first on."""
+
+    async def hold(self, count: int) -> None:
+        while self.held < count:
+            lock = self._locks[self.held]
+            await lock.acquire(shared=self.is_shared and lock is self.turns.node)
+            self.held += 1
+
+    def keep_only(self, count: int) -> None:
+        while self.held > count:
+            self.held -= 1
+            self._locks[self.held].release()
+
+    @asynccontextmanager
+    async def paused(self, kept: int) -> AsyncIterator[None]:
+        held, cancelled = self.held, None
+        self.keep_only(kept)
+        try:
+            yield
+        finally:
+            # An operation may catch its own timeout, and must not go on without its turn.
+            while self.held < held:
+                try:
+                    await self.hold(held)
+                except asyncio.CancelledError as error:
+                    cancelled = error
+            if cancelled:
+                raise cancelled
+
+
+_NOTHING, _PATIENT, _NODE, _SHELF = range(4)
+
+
+class WriteTurns:
+    """Gives one node's operations their turns."""
+
+    def __init__(self) -> None:
+        self.node, self.shelf = _SharedLock(), _SharedLock()
+        self._by_key: WeakValueDictionary[Hashable, _SharedLock] = WeakValueDictionary()
+
+    @property
+    def _is_nested(self) -> bool:
+        turn = current().turn
+        return turn is not None and turn.turns is self and turn.task is not None
+
+    @asynccontextmanager
+    async def turn(
+        self, patient: Callable[[], Awaitable[bytes]] | None = None, *, shared: bool = False
+    ) -> AsyncIterator[None]:
+        """Run a block in a turn. ``patient`` gives one id for all of a person's registrations."""
+        if self._is_nested:
+            if not shared:  # its caller may run beside others, and it may not
+                await hold_shelf(to_the_end=True)
+            yield
+            return
+        while True:
+            key = await patient() if patient else object()
+            turn = WriteTurn(self, self._lock_of(key), shared=shared)
+            try:
+                await turn.hold(_NODE)
+                # Two registrations may have been joined while it waited.
+                if patient is None or key == await patient():
+                    with changed(turn=turn):
+                        yield
+                    return
+            finally:
+                turn.keep_only(_NOTHING)
+                turn.task = None  # tasks that outlive it take turns of their own
+
+    @asynccontextmanager
+    async def long_work(self, key: Hashable) -> AsyncIterator[None]:
+        """Run a block without a turn, after earlier blocks of the same ``key``."""
+        lock = self._lock_of(object() if self._is_nested else key)
+        await lock.acquire()
+        try:
+            yield
+        finally:
+            lock.release()
+
+    def _lock_of(self, key: Hashable) -> _SharedLock:
+        return self._by_key.setdefault(key, _SharedLock())
+
+
+def _own_turn() -> WriteTurn | None:
+    turn: WriteTurn | None = current().turn
+    return turn if turn is not None and turn.task is asyncio.current_task() else None
+
+
+def out_of_turn() -> AbstractAsyncContextManager[None]:
+    """Let other operations run while a block waits, as for a peer. Check again afterwards.
+
+    Only those that name the same patient go on waiting.
+    """
+    return turn.paused(_PATIENT) if (turn := _own_turn()) else nullcontext()
+
+
+async def hold_shelf(*, to_the_end: bool = False) -> None:
+    """Keep other patients' operations from the stock, until this one's records are staged."""
+    if turn := _own_turn():
+        turn.keeps_shelf |= to_the_end
+        await turn.hold(_SHELF)
+
+
+def shelf_release() -> Callable[[], None]:
+    """Return the function that ends ``hold_shelf``; the step that stages the records calls it."""
+    turn = _own_turn()
+
+    def release() -> None:
+        if turn and not turn.keeps_shelf:
+            turn.keep_only(_NODE)
+
+    return release
+
+
+class WorkLock:
+    """A lock whose holder may call operations or wait for peers.
+
+    Whoever waits for it gives up the turn, which the holder may need in order to finish.
+    """
+
+    def __init__(self) -> None:
+        self._lock, self._users = asyncio.Lock(), 0
+
+    async def __aenter__(self) -> None:
+        turn, is_held = _own_turn() if self._users else None, False
+        self._users += 1
+        try:
+            async with turn.paused(_NOTHING) if turn else nullcontext():
+                is_held = await self._lock.acquire()
+        except BaseException:
+            self._users -= 1
+            if is_held:
+                self._lock.release()
+            raise
+
+    async def __aexit__(self, *_: object) -> None:
+        self._users -= 1
+        self._lock.release()

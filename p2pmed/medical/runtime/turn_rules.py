@@ -1,0 +1,77 @@
+"""Chooses the turn of a medical operation that changes something (``docs/develop/turns.md``).
+
+Methods are named by their function and their Python name. One that is not listed runs alone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import AbstractAsyncContextManager, nullcontext
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.medical.record.links import person_of
+
+if TYPE_CHECKING:
+    from p2pmed.functions.function import Act
+    from p2pmed.node.desk import NodeDesk
+
+SHARED: Final = frozenset(
+    {"visits.save", "visits.record", "medicines.give", "patient.write", "patient.add_bundle"}
+)
+"""These check only one patient's record and the shelf, so several patients' calls overlap."""
+
+WITHOUT_TURN: Final = frozenset(
+    {
+        # These only add: no outcome depends on another call's write.
+        *("patient.add", "patient.register", "card.enrol"),
+        # These go through all patients or entries.
+        *("patient.hand_out", "patient.share_restricted", "patient.exposed", "find.index_all"),
+        *("closure.run", "reports.sign", "supervision.seal", "sums.give", "sums.work"),
+        *("outbreaks.send", "epcis.keep", "import.answer", "import.tie", "tables.undo"),
+        # These wait for another system or a colleague.
+        *("reports.send", "province.exchange", "messages.exchange", "emergency.ask_colleague"),
+    }
+)
+"""The operations that these call in turn take their own."""
+
+LONG_FILE: Final = 4_096
+"""Characters of a table or document, about 60 lines, from which its load holds nobody up."""
+
+
+def turn_of(
+    desk: NodeDesk, act: Act, method: str, given: Mapping[str, Any]
+) -> AbstractAsyncContextManager[None]:
+    """Return the context in which a call of ``method`` runs, which is or counts as ``act``."""
+    name, patient = f"{act.function}.{method}", given.get("patient")
+    if name in WITHOUT_TURN or any(e.is_path and given.get(e.argument) for e in act.parameters):
+        return nullcontext()
+    if _has_long_file(act, given):
+        return desk.turns.long_work((name, given.get("kind"), patient))
+    if not isinstance(patient, bytes):
+        return desk.turns.turn()
+
+    async def person() -> bytes:
+        await desk.catch_up()
+        return person_of(desk.state(), patient)[0]
+
+    return desk.turns.turn(person, shared=name in SHARED)
+
+
+def _has_long_file(act: Act, given: Mapping[str, Any]) -> bool:
+    names = (e.argument for e in act.parameters if e.says.form in ("table", "json", "text"))
+    files = map(given.get, (*names, "raw"))
+    return any(_is_long(each) for each in files)
+
+
+def _is_long(file: object) -> bool:
+    """Whether a file's text or JSON is long. A typed value, such as a visit, never is."""
+    size, ahead = 0, [file]
+    while ahead and size <= LONG_FILE:
+        match ahead.pop():
+            case str() | bytes() as text:
+                size += len(text)
+            case dict() as members:
+                ahead += members.values()
+            case list() | tuple() as items:
+                ahead += items
+    return size > LONG_FILE

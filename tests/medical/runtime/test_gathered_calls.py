@@ -1,0 +1,158 @@
+"""Calls that are gathered on one node give the result of some order of them.
+
+The model is the node itself: the same calls, one after the other, for new patients and a new shelf.
+"""
+
+import asyncio
+from datetime import date, timedelta
+from itertools import count, permutations
+from random import Random
+
+import pytest
+
+from p2pmed import P2pmedError
+from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientName
+
+NUMBERS = count(100)
+
+
+async def registered(node, days_old=15_000):
+    who = Demographics(
+        patient=node.patients.new_pseudonym(),
+        names=(PatientName(text="Wang"),),
+        birth_date=str(date.today() - timedelta(days_old)),
+        gender="male",
+    )
+    return (await node.patients.register(who))[0]
+
+
+def visit(medicine, days=10):
+    order = MedicationOrder(medicine=medicine, dose=1, times=1, days=days)
+    return ClinicVisit(complaints=("Cough",), orders=(order,))
+
+
+class Scene:
+    """Three patients, a visit, a prescription, and two lots of a medicine that only they use."""
+
+    async def set_up(self, node):
+        self.node, self.item = node, f"Loratadine 1.{next(NUMBERS)}1 mg tablet"
+        self.patients = [await registered(node, age) for age in (15_000, 16_000, 300)]
+        self.one, self.other, self.child = self.patients
+        await node.medicines.add(self.item, unit="tablet")
+        for lot, many, expiry in (("A", "10", "2045-01"), ("B", "500", "2046-01")):
+            await node.stock.receive(self.item, many, lot=lot, expiry=expiry)
+        self.visit = (await node.visits.save(self.one, visit("Zinc 20 mg tablet"))).receipt.id
+        issued = await node.prescriptions.issue(
+            self.other, "Iron 60 mg tablet", "1", times=1, days=5
+        )
+        self.prescription = issued.receipt.id.hex()
+        return self
+
+    async def outcome(self, name):
+        try:
+            answer = await CALLS[name](self.node, self)
+        except P2pmedError as error:
+            return error.code
+        receipt = getattr(answer, "receipt", None)
+        return receipt and receipt.verdict.code, len(getattr(answer, "held", ()))
+
+    async def facts(self):
+        node = self.node
+        charts = [await node.charts.show(each) for each in self.patients]
+        return (
+            [
+                sorted(e.text.replace(self.item, "") for e in each.medicines.lines)
+                for each in charts
+            ],
+            [len(await node.patients.timeline(each)) for each in self.patients],
+            {e.lot: e.quantity for e in node.stock.show(item=self.item).lying},
+        )
+
+
+def giving(medicine, dose="1", times=1):
+    return lambda node, s: node.medicines.give(s.one, medicine, dose, times=times, days=5)
+
+
+CALLS = {
+    "warfarin": giving("Warfarin 5 mg tablet"),
+    "ibuprofen": giving("Ibuprofen 200 mg tablet"),
+    "paracetamol": giving("Paracetamol 500 mg tablet", "2", 4),
+    "aspirin": lambda node, s: node.visits.save(s.one, visit("Aspirin 100 mg tablet")),
+    "prescribe": lambda node, s: node.prescriptions.issue(
+        s.one, "Ibuprofen 400 mg tablet", "1", times=2, days=3
+    ),
+    "fill": lambda node, s: node.prescriptions.give(s.prescription),
+    "cancel": lambda node, s: node.prescriptions.cancel(s.prescription, "typing-error"),
+    "visit": lambda node, s: node.visits.save(s.one, visit(s.item)),
+    "another": lambda node, s: node.visits.save(s.other, visit(s.item)),
+    "give": lambda node, s: node.medicines.give(s.other, s.item, "1", times=1, days=10),
+    "count": lambda node, s: node.stock.count(s.item, "400", lot="B"),
+    "waste": lambda node, s: node.stock.move(s.item, "10", "waste", lot="A", reason="broken"),
+    "book": lambda node, s: node.medicines.book(),
+    "amend": lambda node, s: node.visits.amend(s.visit, visit(s.item)),
+    "withdraw": lambda node, s: node.visits.withdraw(s.visit, reason="typing-error"),
+    "move": lambda node, s: node.visits.move(s.visit, s.other),
+    "measles": lambda node, s: node.vaccines.give(s.child, "mr", lot="M1"),
+    "arrive": lambda node, s: node.visits.arrive(s.child),
+    "death": lambda node, s: node.episodes.death(s.one, "Stroke"),
+}
+CLASHES = (
+    *(
+        "warfarin ibuprofen",
+        "warfarin aspirin",
+        "warfarin prescribe",
+        "visit another",
+        "visit give",
+    ),
+    *("amend withdraw", "amend another", "fill cancel"),
+    *(f"{e} {e}" for e in ("paracetamol", "measles", "count", "fill", "withdraw", "arrive")),
+)
+
+
+@pytest.fixture
+async def node(opened_at):
+    node = await opened_at("Mu")
+    await node.found_mesh()  # so that filling a prescription waits for finality
+    await node.medicines.adopt()
+    return node
+
+
+async def is_as_in_turn(node, names):
+    scene = await Scene().set_up(node)
+    gathered = await asyncio.gather(*map(scene.outcome, names)), await scene.facts()
+    for order in permutations(range(len(names))):
+        scene = await Scene().set_up(node)
+        outcomes = {at: await scene.outcome(names[at]) for at in order}
+        if gathered == ([outcomes[at] for at in sorted(order)], await scene.facts()):
+            return True
+    return False
+
+
+async def test_calls_that_clash_give_the_result_of_some_order(node):
+    assert [each for each in CLASHES if not await is_as_in_turn(node, each.split())] == []
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("seed", range(4))
+async def test_so_do_any_three_calls(node, seed):
+    dice = Random(seed)
+    drawn = [dice.choices([*CALLS], k=3) for _ in range(15)]
+    assert [each for each in drawn if not await is_as_in_turn(node, each)] == []
+
+
+@pytest.mark.lengthy
+async def test_each_call_succeeds_alone(node):
+    outcomes = {name: await (await Scene().set_up(node)).outcome(name) for name in CALLS}
+    assert {name: e for name, e in outcomes.items() if e not in (("applied", 0), (None, 0))} == {}
+
+
+async def test_all_calls_at_once_end_also_if_some_are_cancelled(node):
+    dice = Random(0)
+    for _ in range(3):
+        scene = await Scene().set_up(node)
+        tasks = [asyncio.create_task(scene.outcome(e)) for e in dice.sample([*CALLS], len(CALLS))]
+        for task in dice.sample(tasks, 6):
+            await node.desk.give_way()
+            task.cancel()
+        await asyncio.wait(tasks)
+        assert not any(each.exception() for each in tasks if not each.cancelled())
