@@ -79,7 +79,8 @@ def _texts(old, new):
 def _text(value):
     if isinstance(value, list):
         return " & ".join(map(_text, value))
-    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    return text.replace("\N{NO-BREAK SPACE}", " ")
 
 
 def unexplained(found, changes):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -10,7 +11,6 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.aio.turns import give_way
-from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.desk import Receipt
@@ -62,7 +62,7 @@ class Fraud:
         self._node, self._desk = node, node.desk
         self._last: list[Findings] = []
         """The last search, until the node is locked."""
-        self._searching = WorkLock()
+        self._searching = asyncio.Lock()
 
     def _has(self, device: bytes, *roles: str) -> bool:
         known = member(self._desk.state(), device)

@@ -11,7 +11,6 @@ from copy import copy
 from functools import cache, partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.asked import DeviceKey, Facility, Hidden, reason_code
@@ -247,7 +246,7 @@ class Payments:
         self._journals: dict[tuple[bytes, tuple[bytes, ...]], Journal] = {}
         self.texts: dict[bytes, str] = {}
         """Of the last statement's open lines, to match them by; the journal keeps no text."""
-        self._writing = WorkLock()  # a long statement is booked without a turn
+        self._writing = desk.one_at_a_time()  # a button that is pressed twice books once
 
     # --- what is owed ----------------------------------------------------------------------
 
