@@ -30,6 +30,8 @@ WITHOUT_TURN: Final = frozenset(
         *("outbreaks.send", "epcis.keep", "import.answer", "import.tie", "tables.undo"),
         # These wait for another system or a colleague.
         *("reports.send", "province.exchange", "messages.exchange", "emergency.ask_colleague"),
+        # All of this function: its accounts have a log and a lock of their own.
+        "payments",
     }
 )
 """The operations that these call in turn take their own."""
@@ -43,7 +45,8 @@ def turn_of(
 ) -> AbstractAsyncContextManager[None]:
     """Return the context in which a call of ``method`` runs, which is or counts as ``act``."""
     name, patient = f"{act.function}.{method}", given.get("patient")
-    if name in WITHOUT_TURN or any(e.is_path and given.get(e.argument) for e in act.parameters):
+    has_path = any(each.is_path and given.get(each.argument) for each in act.parameters)
+    if has_path or WITHOUT_TURN & {name, act.function}:
         return nullcontext()
     if _has_long_file(act, given):
         return desk.turns.long_work((name, given.get("kind"), patient))

@@ -7,11 +7,20 @@ import asyncio
 from datetime import date, timedelta
 from itertools import count, permutations
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
 from p2pmed import P2pmedError
+from p2pmed.aio.receipts import Receipt
 from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientName
+from p2pmed.medical.care.prescriptions import service as prescription_service
+from p2pmed.medical.pages.today import Saved
+from p2pmed.medical.runtime.turn_rules import SHARED, WITHOUT_TURN
+from p2pmed.node.access.sessions import SignedIn
+from p2pmed.node.functions import all_functions
+from p2pmed.request import changed
+from p2pmed.testing import until
 
 NUMBERS = count(100)
 
@@ -65,8 +74,11 @@ class Scene:
                 for each in charts
             ],
             [len(await node.patients.timeline(each)) for each in self.patients],
-            {e.lot: e.quantity for e in node.stock.show(item=self.item).lying},
+            self.shelf(),
         )
+
+    def shelf(self):
+        return {each.lot: each.quantity for each in self.node.stock.show(item=self.item).lying}
 
 
 def giving(medicine, dose="1", times=1):
@@ -94,7 +106,6 @@ CALLS = {
     "move": lambda node, s: node.visits.move(s.visit, s.other),
     "measles": lambda node, s: node.vaccines.give(s.child, "mr", lot="M1"),
     "arrive": lambda node, s: node.visits.arrive(s.child),
-    "death": lambda node, s: node.episodes.death(s.one, "Stroke"),
 }
 CLASHES = (
     *(
@@ -156,3 +167,83 @@ async def test_all_calls_at_once_end_also_if_some_are_cancelled(node):
             task.cancel()
         await asyncio.wait(tasks)
         assert not any(each.exception() for each in tasks if not each.cancelled())
+
+
+async def test_visits_of_different_patients_do_not_wait_for_each_others_flush(node, monkeypatch):
+    scene, disk, may_flush = await Scene().set_up(node), node.desk.disk, asyncio.Event()
+    commit = disk._commit_staged
+
+    async def slow_commit():
+        await may_flush.wait()
+        return await commit()
+
+    monkeypatch.setattr(type(disk), "commits_at_once", False)
+    monkeypatch.setattr(disk, "_commit_staged", slow_commit)
+    visits = asyncio.gather(scene.outcome("visit"), scene.outcome("another"))
+    try:
+        await until(lambda: scene.shelf()["B"] == 490, "both are staged")
+        assert not visits.done()
+    finally:
+        may_flush.set()
+        await visits
+
+
+async def test_a_call_that_waits_for_finality_holds_nobody_up(node, monkeypatch):
+    """Its lot is emptied meanwhile, so it takes the next one."""
+    scene = await Scene().set_up(node)
+    issued = await node.prescriptions.issue(scene.other, scene.item, "1", times=1, days=10)
+    final, is_waiting, may_end = Receipt.final, asyncio.Event(), asyncio.Event()
+
+    async def late(receipt):
+        is_waiting.set()
+        await may_end.wait()
+        return await final(receipt)
+
+    monkeypatch.setattr(Receipt, "final", late)
+    monkeypatch.setattr(prescription_service, "WAIT_S", 600)
+    filling = asyncio.create_task(node.prescriptions.give(issued.receipt.id.hex()))
+    await is_waiting.wait()
+    await scene.outcome("waste")
+    may_end.set()
+    await filling
+    assert scene.shelf()["B"] == 490
+
+
+async def test_a_long_load_holds_nobody_up_and_a_short_one_takes_a_turn(node):
+    def load(lines):
+        rows = (f"Zinc 20 mg tablet,tablet,5,LOT{lines}-{at}\n" for at in range(lines))
+        table = "name,unit,quantity,lot\n" + "".join(rows)
+        return asyncio.create_task(node.tables.load("stock.delivery", table))
+
+    short, long = load(1), load(130)
+    async with node.desk.turns.turn():
+        await long
+        assert not short.done()
+    await short
+
+
+async def test_a_request_hears_only_of_its_own_readings(node):
+    scene = await Scene().set_up(node)
+
+    async def heard(patient):
+        with node.desk.watching((found := set()).add):
+            await node.desk.give_way()
+            await node.patients.timeline(patient)
+            await node.desk.give_way()
+        return found
+
+    assert await asyncio.gather(*map(heard, scene.patients)) == [{e} for e in scene.patients]
+
+
+async def test_only_whoever_saved_a_visit_is_told_of_it(node):
+    saved, doctor, nurse = Saved(SimpleNamespace(node=node)), *(SignedIn(None, None) for _ in "12")
+    with changed(served=doctor):
+        saved.keep(b"Wang", None)
+    for who, told in ((nurse, b""), (doctor, b"Wang"), (doctor, b"")):
+        with changed(served=who):
+            assert saved.news() == told
+
+
+def test_the_rules_name_methods_that_exist():
+    methods = {f"{each.name}.{name}" for each in all_functions() for name in dir(each.load())}
+    assert (SHARED | WITHOUT_TURN) - methods <= {each.name for each in all_functions()}

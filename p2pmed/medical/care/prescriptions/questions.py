@@ -33,6 +33,8 @@ from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 
+LINES_MAX: Final = 8
+"""Of what could not be checked, on a prescription."""
 ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""
 SECONDED_BEFORE: Final = f"{CONSIDERED} A second person agreed before."
@@ -233,3 +235,10 @@ def refuse_alone(
         raise BoxUnseen(
             say("{0}: is the box on the sheet empty, but for your own stamps?", why), hint=STAMP_IT
         )
+
+
+def fitting_lines(unchecked: Sequence[str]) -> tuple[str, ...]:
+    """As many lines as a prescription holds, and how many more there are."""
+    most = LINES_MAX if len(unchecked) <= LINES_MAX else LINES_MAX - 1
+    more = [say("{0} more: ask the prescriber", len(unchecked) - most)] if unchecked[most:] else []
+    return tuple(line[:200] if line[200:] else line for line in (*unchecked[:most], *more))

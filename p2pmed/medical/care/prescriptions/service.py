@@ -92,9 +92,11 @@ from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
 from p2pmed.medical.care.prescriptions.questions import (
+    LINES_MAX,
     accepted,
     ask_about,
     ask_about_findings,
+    fitting_lines,
     left_of,
     refusal,
     refuse_alone,
@@ -186,8 +188,6 @@ Prescription: TypeAlias = Annotated[
     str, Says(help="the code on its sheet, or its number", limit=4_096)
 ]
 
-LINES_MAX: Final = 8
-"""Of what could not be checked, on a prescription."""
 LooseLot: TypeAlias = Annotated[
     str, Says(help="the lot of loose goods; else the one that expires first", limit=20)
 ]
@@ -622,7 +622,7 @@ class Prescriptions:
             origin = wanted.origin if wanted.origin.event else outside_a_visit(self._node, record)
             note = NoteAside(noted, judged.marks, origin)
             issued = await self._issue(patient, terms, prescribed, note)
-            return replace(issued, unchecked=_fitting(judged.whole.unchecked))
+            return replace(issued, unchecked=fitting_lines(judged.whole.unchecked))
 
     def order_of(self, wish: Wish, unit: Unit | None = None) -> MedicineOrder:
         """Internal: the order of a prescription that is counted in ``unit``, or as its name says.
@@ -681,7 +681,7 @@ class Prescriptions:
         on_sheet = msgspec.structs.replace(
             prescribed,
             checked=checked.checked[:LINES_MAX],
-            unchecked=_fitting(checked.unchecked),
+            unchecked=fitting_lines(checked.unchecked),
             accepted=against[:8],
             agreed=self._node.medicines.agreed(second if against else (), said) or check.agreed,
         )
@@ -997,10 +997,3 @@ class Prescriptions:
 def _must_be_own(card: Card | None, patient: bytes) -> None:
     if card is not None and card.patient != patient:
         raise Invalid("that card is another patient's")
-
-
-def _fitting(unchecked: Sequence[str]) -> tuple[str, ...]:
-    """As many lines as a prescription holds, and how many more there are."""
-    most = LINES_MAX if len(unchecked) <= LINES_MAX else LINES_MAX - 1
-    more = [say("{0} more: ask the prescriber", len(unchecked) - most)] if unchecked[most:] else []
-    return tuple(line[:200] if line[200:] else line for line in (*unchecked[:most], *more))

@@ -352,7 +352,7 @@ class LooseGoods:
         desk, named = self._node.desk, {each.hex(): each for each in numbers}
         found = dict[bytes, tuple[bytes, ...]]()
         for entry_id, row in history(desk.state(), own_place(desk), since) if named else ():
-            for number in {named[move.evidence] for move in row.moves if move.evidence in named}:
+            for number in sorted({named[e.evidence] for e in row.moves if e.evidence in named}):
                 found[number] = (*found.get(number, ()), entry_id)
         return found
 
