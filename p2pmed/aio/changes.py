@@ -14,6 +14,8 @@ import asyncio
 import math
 from collections.abc import AsyncIterator, Callable
 
+from p2pmed.aio.write_turns import out_of_turn
+
 __all__ = ["Changes"]
 
 
@@ -68,11 +70,14 @@ class Changes:
     async def until(self, holds: Callable[[], object], seconds: float = math.inf) -> bool:
         """Wait until ``holds()`` is true, or ``seconds`` have passed; returns whether it is."""
         end = self._loop.time() + seconds
-        while not holds():
-            if self.is_past(end):
-                return False
-            await self.after(self.count)
-        return True
+        if holds():
+            return True
+        async with out_of_turn():
+            while not self.is_past(end):
+                await self.after(self.count)
+                if holds():
+                    return True
+        return False
 
     def rounds(self, pause_s: float) -> AsyncIterator[None]:
         """Yield now and after each state change, with at least ``pause_s`` between two yields.

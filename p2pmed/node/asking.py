@@ -16,7 +16,6 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AbsentDevice, AsOf, NewsGap, PlaceNews
 from p2pmed.functions.desk import Receipt
@@ -122,9 +121,7 @@ class Asking:
         return self.is_checked(thing)
 
     async def _until(self, is_done: Callable[[], bool]) -> None:
-        if not is_done():
-            async with out_of_turn():
-                await self._node.inner.changes.until(is_done, WAIT_MS / 1000)
+        await self._node.inner.changes.until(is_done, WAIT_MS / 1000)
 
     @property
     def is_answered_here(self) -> bool:

@@ -4,6 +4,7 @@ import asyncio
 from contextlib import contextmanager
 from random import Random
 
+from p2pmed.aio.changes import Changes
 from p2pmed.aio.turns import give_way
 from p2pmed.aio.write_turns import WorkLock, WriteTurns, hold_shelf, out_of_turn, shelf_release
 
@@ -127,3 +128,18 @@ async def test_registrations_that_are_joined_meanwhile_take_turns_as_one():
         person["b"] = "a"
     await visits
     assert order == [*"aabb"]
+
+
+async def test_waiting_for_a_change_lets_others_take_their_turns():
+    turns, changes, answers = WriteTurns(), Changes(), []
+
+    async def ask():
+        async with turns.turn():
+            await changes.until(lambda: answers)
+
+    async def answer():
+        async with turns.turn():
+            answers.append("yes")
+            changes.announce()
+
+    await asyncio.gather(ask(), answer())
