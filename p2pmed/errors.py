@@ -177,6 +177,16 @@ class Locked(LocalProtocolError):
     category = "locked"
 
 
+def wrong_loop() -> LocalProtocolError:
+    """The error for a call of a node from another thread or event loop."""
+    return LocalProtocolError(
+        "the node was called from another thread or event loop than its own",
+        hint="call it on the loop that opened it, as from an `async def` route; "
+        "or use `p2pmed.NodeThread`",
+        code="wrong-loop",
+    )
+
+
 class CommandFailed(LocalProtocolError):
     """A command of a ``Machine`` raised, and changed nothing.
 

@@ -10,9 +10,18 @@ What travels or is signed is a ``Wire`` (``wire/codec.py``).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar, dataclass_transform
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ClassVar,
+    Final,
+    Generic,
+    TypeAlias,
+    TypeVar,
+    dataclass_transform,
+)
 
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
@@ -36,6 +45,10 @@ class Discreet(Value):
         return f"<{type(self).__name__}>"
 
 
+T = TypeVar("T")
+TupleOf: TypeAlias = tuple[T, ...]
+NO_ITEMS: Final[Any] = ()
+
 if TYPE_CHECKING:
     Read = TypeVar("Read")
     Given = TypeVar("Given")
@@ -45,6 +58,11 @@ if TYPE_CHECKING:
 
         def __get__(self, value: object, owner: type | None = None) -> Read: ...
         def __set__(self, value: object, given: Given) -> None: ...
+
+    Items: TypeAlias = Converted[tuple[T, ...], Sequence[T] | T]
+    """A field that also takes a list, or a single item; its default is ``NO_ITEMS``."""
+else:
+    Items = TupleOf
 
 
 class Moment(int):

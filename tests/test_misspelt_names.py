@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -54,6 +55,24 @@ async def visit(node: p2pmed.Node, record: bytes) -> None:
         print(seen.typed.period_start[:10])
     Encounter(patient=record, period_start=20270301)  # wrong
 
+async def conversions(node: p2pmed.Node, patient: str) -> None:
+    visit = ClinicVisit(complaints=["Cough"], takes="Warfarin")
+    print(visit.complaints + ("Fever",))
+    await node.visits.save(patient, visit, close=["Cough"], leave_open="Fever")
+    await node.visits.save(patient, {"complaints": ["Cough"]})
+    await node.visits.record(patient, reasons=["Cough"])
+    await node.visits.record(patient, reasons=[3])  # wrong
+    await node.patients.register(family="Wang", given="Mei")
+    await node.patients.register(famly="Wang")  # wrong
+    node.service("mesh").stauts  # wrong
+    node.service("beds").anything
+    p2pmed.from_json(ClinicVisit, {}).ordres  # wrong
+
+from p2pmed.functions import Patient
+
+def own_operation(patient: Patient) -> str:
+    return patient.hex()
+
 from p2pmed.medical import Records
 from p2pmed.testing import local_network
 
@@ -74,14 +93,33 @@ async def every_way_to_a_node(records: Records) -> None:
     async with local_network("clinic") as network:
         network.nodes[0].patients.is_known(b"")
 """
-PAGES = [Path(__file__).parents[1] / f"docs/library/{e}.md" for e in ("records", "visits", "embed")]
-BLOCKS = [
-    e
-    for page in PAGES
-    for e in re.findall(r"(?ms)^```py(?:thon)?\n(.*?)^```$", page.read_text("utf-8"))
+ROOT = Path(__file__).parents[1]
+EXAMPLES = [
+    each for name in ("function", "join", "web") for each in ROOT.glob(f"examples/{name}/*.py")
 ]
+FRAGMENT = """\
+import p2pmed
+async def main(node: p2pmed.Node) -> None:
+"""
+
+
+def programs():
+    """Each page's ``python`` blocks, which run as one program, and its calls on a ``node``."""
+    for page in (ROOT / "README.md", *ROOT.glob("docs/library/*.md")):
+        text, name = page.read_text("utf-8"), page.stem.replace("-", "_")
+        yield name, "".join(re.findall(r"(?ms)^```python\n(.*?)^```$", text))
+        for number, block in enumerate(re.findall(r"(?ms)^```py\n(.*?)^```$", text)):
+            if re.match(r"(\w+ = )?await node\.", block):
+                yield f"{name}{number}", FRAGMENT + textwrap.indent(block, "    ")
+
+
 CHECKERS = {
-    "mypy": ["--follow-imports=silent"],
+    "mypy": [
+        "--follow-imports=silent",
+        "--check-untyped-defs",
+        "--config-file=",
+        "--cache-dir=.mypy_cache/callers",
+    ],
     "pyright": ["--pythonpath", sys.executable],
 }
 
@@ -90,15 +128,19 @@ CHECKERS = {
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("checker", CHECKERS)
 def test_exactly_the_wrong_lines_are_reported(checker, tmp_path):
-    """``tox -e types`` runs it. The manual's blocks on records and visits have no wrong line."""
+    """``tox -e types`` runs it. The manual's programs and the examples have no wrong line."""
     pytest.importorskip(checker)
     (tmp_path / "program.py").write_text(PROGRAM)
-    for number, block in enumerate(BLOCKS):
-        (tmp_path / f"block{number}.py").write_text(block)
+    for name, text in programs():
+        (tmp_path / f"page_{name}.py").write_text(text, "utf-8")
+    for each in EXAMPLES:
+        (tmp_path / each.name).write_bytes(each.read_bytes())
     done = subprocess.run(
         [sys.executable, "-m", checker, *CHECKERS[checker], *tmp_path.glob("*.py")],
         cwd=Path(__file__).parents[1],
-        env=os.environ | {"PYRIGHT_PYTHON_IGNORE_WARNINGS": "1"},  # it asks no registry then
+        # Pyright asks no registry then, and finds what the examples import.
+        env=os.environ
+        | {"PYRIGHT_PYTHON_IGNORE_WARNINGS": "1", "PYTHONPATH": str(ROOT / "examples/web")},
         capture_output=True,
         text=True,
         check=False,
@@ -106,4 +148,4 @@ def test_exactly_the_wrong_lines_are_reported(checker, tmp_path):
     reported = {int(line) for line in re.findall(r"program\.py:(\d+):.* error", done.stdout)}
     wrong = {n for n, line in enumerate(PROGRAM.splitlines(), 1) if line.endswith("# wrong")}
     assert reported == wrong, done.stdout + done.stderr
-    assert not re.findall(r"block\d+\.py:\d+:.* error.*", done.stdout)
+    assert not re.findall(r".*(?<!program)\.py:\d+:.* error.*", done.stdout)

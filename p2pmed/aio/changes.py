@@ -12,9 +12,11 @@ from __future__ import annotations
 
 import asyncio
 import math
+import threading
 from collections.abc import AsyncIterator, Callable
 
 from p2pmed.aio.write_turns import out_of_turn
+from p2pmed.errors import wrong_loop
 
 __all__ = ["Changes"]
 
@@ -29,9 +31,20 @@ class Changes:
         self.count = 0
         """Announcements so far. Read it before checking a condition, and pass it to ``after``."""
         self._loop = asyncio.get_running_loop()
+        self._thread = threading.get_ident()
         self._waiting: dict[asyncio.Future[None], None] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = math.inf
+
+    def must_be_own_thread(self) -> None:
+        """Raise ``LocalProtocolError`` in another thread than the node's."""
+        if threading.get_ident() != self._thread:
+            raise wrong_loop()
+
+    def must_be_own_loop(self) -> None:
+        """Raise ``LocalProtocolError`` on another event loop, where nothing would end a wait."""
+        if asyncio.get_running_loop() is not self._loop:
+            raise wrong_loop()
 
     def announce(self) -> None:
         """Wake all waiters, because something may have changed."""
@@ -60,6 +73,7 @@ class Changes:
     async def after(self, seen: int) -> None:
         """Wait for the next state change, unless the change counter is already past ``seen``."""
         if self.count == seen:
+            self.must_be_own_loop()
             future = self._loop.create_future()
             self._waiting[future] = None
             try:

@@ -128,12 +128,19 @@ class Finder:
         try:
             yield
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-            if self._mdns is not None:
-                await self._mdns.close()
-            self._sockets.close()
+            stopping = asyncio.create_task(self._stop(tasks))
+            try:
+                await asyncio.shield(stopping)
+            finally:  # a cancellation meanwhile must not leave sockets open
+                await asyncio.shield(stopping)
+
+    async def _stop(self, tasks: list[asyncio.Task[None]]) -> None:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        if self._mdns is not None:
+            await self._mdns.close()
+        self._sockets.close()
 
     def _work(self, port: int) -> list[Coroutine[Any, Any, None]]:
         work = [self._keep(self._dialling.run), self._keep(self._watch)]

@@ -234,6 +234,9 @@ class Receipt:
         *,
         copies: bool = False,
     ) -> None:
+        if answered():
+            return
+        self._node.inner.changes.must_be_own_loop()
         try:
             await self._node.inner.waiters.until(self._entry, answered, seconds, copies=copies)
         except TimeoutError:

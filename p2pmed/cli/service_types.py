@@ -49,14 +49,12 @@ Written by ``make reference``. It imports every service, so only pages and serve
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 __all__ = ["Node"]
 
 if TYPE_CHECKING:
-{imports}    from p2pmed.node import node
-    from p2pmed.node.admin.meshes import Meshes
-
+{imports}
     class MedicalMeshes(Meshes):
         """``node.mesh``, whose nodes in adopted villages have medicine too."""
 
@@ -68,9 +66,20 @@ if TYPE_CHECKING:
 
         mesh: MedicalMeshes
 {members}
+        if FOR_CALLERS:
+
+{services}            @overload
+            def service(self, attribute: str) -> Any: ...
+            def service(self, attribute: str) -> Any: ...
+
 else:
     from p2pmed.node.node import Node
 '''
+
+_SERVICE: Final = """\
+            @overload
+            def service(self, attribute: Literal["{0}"]) -> {1}: ...
+"""
 
 _CONTEXT: Final = '''\
 """What this folder's service may use of its node. Written by ``make reference``."""
@@ -99,7 +108,15 @@ def type_files() -> dict[Path, str]:
     for each in (*functions, *SHARED):
         classes |= dict.fromkeys(each.attributes if each.is_served else (), each.service)
     lines = "".join(f"        {name}: {_name(classes[name])}\n" for name in sorted(classes))
-    node = _NODE.format(imports=_imports(classes.values()), members=lines)
+    named = {each.attribute: each.service for each in (*OWN, *SHARED, *functions) if each.is_served}
+    services = "".join(_SERVICE.format(name, _name(named[name])) for name in sorted(named))
+    used = (
+        *classes.values(),
+        *named.values(),
+        "p2pmed.node:node",
+        "p2pmed.functions.dated:FOR_CALLERS",
+    )
+    node = _NODE.format(imports=_imports(used), members=lines, services=services)
 
     classes |= {each.attribute: each.service for each in OWN}
     folders: dict[Path, list[Function]] = defaultdict(list)

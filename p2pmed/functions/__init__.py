@@ -13,12 +13,12 @@ from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
     from p2pmed.functions.answers import Written
-    from p2pmed.functions.asked import Patient
     from p2pmed.functions.desk import Desk
     from p2pmed.functions.function import Function, Says, act
     from p2pmed.functions.hooks import Erased, Link, Result, TimelineSource
     from p2pmed.functions.local import LocalTable
     from p2pmed.functions.notes import NotedAnswer
+    from p2pmed.functions.own_arguments import Patient
     from p2pmed.functions.purposes import reads_to
     from p2pmed.functions.views import OpenedRecord, View
     from p2pmed.sentences import say, say_check, say_stop

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.dated import IntOrDate
+from p2pmed.functions.dated import IdOrHex, IntOrDate
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN, calendar_day, moment_ms
 from p2pmed.functions.function import Says
@@ -115,14 +115,14 @@ def _until(desk: Desk, text: str) -> int:
 
 Hidden: TypeAlias = Annotated[bytes, Says(hidden=True)]
 """An argument for programs in Python only."""
-Record: TypeAlias = Annotated[bytes, Says(help="first digits of the record", find=_record)]
+Record: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the record", find=_record)]
 """A record, by the transaction that wrote it (32 bytes)."""
 PatientRecord: TypeAlias = Annotated[
-    bytes, Says(help="first digits of the record: `patient timeline`", find=_record, of="patient")
+    IdOrHex, Says(help="first digits of the record: `patient timeline`", find=_record, of="patient")
 ]
 """One of the records of the ``patient`` that was named before it."""
 ReaderKey: TypeAlias = Annotated[
-    bytes, Says(help="a device by name, or place:shan/county", find=_reader)
+    IdOrHex, Says(help="a device by name, or place:shan/county", find=_reader)
 ]
 """The X25519 key to which something is opened."""
 Resource: Final = Says(
@@ -160,10 +160,12 @@ Card: TypeAlias = Annotated[
     Any, Says(form="card", help="what the scanner reads from the patient’s card")
 ]
 """The patient's own keys, from the card on the table."""
-Patient: TypeAlias = Annotated[bytes, Says(help="first digits, card number or name", find=_patient)]
+Patient: TypeAlias = Annotated[
+    IdOrHex, Says(help="first digits, card number or name", find=_patient)
+]
 """A patient's pseudonym (16 bytes)."""
 CardHolder: TypeAlias = Annotated[
-    bytes, Says(help="first digits, card number or name", find=_patient, of="card")
+    IdOrHex, Says(help="first digits, card number or name", find=_patient, of="card")
 ]
 """The same, or that on an ``UncheckedCard``."""
 People: TypeAlias = Annotated[
@@ -171,7 +173,7 @@ People: TypeAlias = Annotated[
 ]
 """People who are here in person, by their key files."""
 DeviceKey: TypeAlias = Annotated[
-    bytes, Says(help="its name, short number, or first digits of its key", find=_device)
+    IdOrHex, Says(help="its name, short number, or first digits of its key", find=_device)
 ]
 """A member's device key (32 bytes)."""
 Day: TypeAlias = Annotated[IntOrDate, Says(metavar="DATE", find=_day)]

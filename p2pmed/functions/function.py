@@ -484,8 +484,14 @@ def _asked(value: Callable[..., Any] | None, first: int = 0) -> tuple[Parameter,
     return tuple(found for each in declared for found in parameters_of(each, hints[each.name]))
 
 
+def _merged(own: tuple[Parameter, ...], around: tuple[Parameter, ...]) -> tuple[Parameter, ...]:
+    """A method may repeat the parameters of its ``within`` block, for type checkers."""
+    names = [each.argument for each in around]
+    return (*(each for each in own if each.argument not in names), *around)
+
+
 def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
-    given = (*_asked(value, 1), *_asked(marked.within))
+    given = _merged(_asked(value, 1), _asked(marked.within))
     if function.public and all(each.name != "patient" for each in given):
         given = tuple(replace(each, says=replace(each.says, seen_by="members")) for each in given)
     text = inspect.getdoc(value) or ""

@@ -196,6 +196,7 @@ class Node(Reading, Orders):
         """The node's status as a dictionary with typed attributes; after closing, its last one."""
         if self.last_status is not None:
             return Status(self.last_status)
+        self.inner.changes.must_be_own_thread()
         return status_of(self)
 
     def discrepancies(self) -> list[OpenDiscrepancy]:

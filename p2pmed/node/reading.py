@@ -95,6 +95,7 @@ class Reading(Protocol):
 
     def state(self) -> Readable:
         """The ledger's current state, including transactions that are not final yet."""
+        self.inner.changes.must_be_own_thread()
         core = self.inner.core
         state = core.answers.over(self.desk.held_back.over(core.overlay.state()))
         return with_answer(self.desk, state)

@@ -158,6 +158,7 @@ class ServiceHost:
         self._node.desk.refuse_anothers(argument, record, patient)
 
     def around_awaited(self, marked: act, call: OperationCall) -> AbstractAsyncContextManager[None]:
+        self._node.inner.changes.must_be_own_loop()
         operation, call.must_flush = self._operations.get(id(marked)), self.must_flush(marked)
         return around_operation(self._node, operation, call) if operation else nullcontext()
 

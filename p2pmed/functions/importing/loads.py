@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
 import msgspec
 
 from p2pmed.errors import Conflict
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.importing.choices import Choices, Summary, fingerprint
 from p2pmed.functions.local import LocalTable
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
 
 Choose: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(
         option="choose",
         metavar="KEY=ANSWER",

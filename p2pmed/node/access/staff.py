@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 
 from p2pmed.errors import ConfigError, Conflict, Invalid, StorageError
 from p2pmed.functions.asked import People
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole
 from p2pmed.identity.chosen_secrets import is_strict
@@ -85,7 +86,7 @@ NewWords: TypeAlias = Annotated[
     ),
 ]
 Roles: TypeAlias = Annotated[
-    tuple[StaffRole, ...], Says(help="what the person does here; left out: all", option="role")
+    OneOrMore[StaffRole], Says(help="what the person does here; left out: all", option="role")
 ]
 Given: TypeAlias = Annotated[
     bool, Says(help="you chose the passphrase: the person must change it at the first sign-in")

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, Conflict, Denied, NotFound, StorageError
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.stretching import CHARS_MAX
@@ -124,7 +125,7 @@ class _Kept(Value):
 
 
 May: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(
         help="an act such as claim.submit, claim.* for a whole function; left out: all",
         option="may",

@@ -9,6 +9,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, NotFound
 from p2pmed.functions.answers import Written, outcome
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
@@ -54,14 +55,15 @@ OWN_ROWS: Final = "x/"
 
 
 AnyDevice: TypeAlias = Annotated[
-    bytes, Says(help="its name, short number, or first digits of its key", find=find_any_device)
+    IdOrHex, Says(help="its name, short number, or first digits of its key", find=find_any_device)
 ]
 """A member's device key, or the whole key of a device that has no log, such as a gateway."""
 RevokedDevice: TypeAlias = Annotated[
-    bytes, Says(help="the revoked device: its name, or first digits of its key", find=find_revoked)
+    IdOrHex,
+    Says(help="the revoked device: its name, or first digits of its key", find=find_revoked),
 ]
 WorkingDevice: TypeAlias = Annotated[
-    bytes, Says(help="its replacement: its name, or first digits of its key", find=find_working)
+    IdOrHex, Says(help="its replacement: its name, or first digits of its key", find=find_working)
 ]
 
 
@@ -251,7 +253,7 @@ class Itself:
         ] = RevocationReason.KEY_COMPROMISED,
         text: Annotated[str, Says(help="for people; names no patient", limit=256)] = "",
         keep: Annotated[
-            tuple[WorkingDevice, ...],
+            OneOrMore[WorkingDevice],
             Says(help="a computer that it admitted, and that stays in the clinic", items=32),
         ] = (),
     ) -> Revoked:
@@ -315,12 +317,12 @@ class Itself:
         ],
         *,
         patient: Annotated[
-            bytes,
+            IdOrHex,
             Says(help="the patient's pseudonym in hex", find=_key("patient", 16), metavar="HEX"),
         ] = b"",
         version: Annotated[int, Says(help="the transaction type's version")] = 1,
         refs: Annotated[
-            tuple[bytes, ...],
+            OneOrMore[bytes],
             Says(
                 help="id of a transaction that it follows from",
                 find=_key("refs", 32),

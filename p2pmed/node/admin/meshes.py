@@ -14,6 +14,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, NotFound
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.columns import moment_text
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
@@ -102,7 +103,7 @@ Faulty: TypeAlias = Annotated[
     ),
 ]
 Devices: TypeAlias = Annotated[
-    tuple[DeviceKey, ...],
+    OneOrMore[DeviceKey],
     Says(metavar="DEVICE", help="names or first digits", items=VALIDATORS_MAX),
 ]
 Together: TypeAlias = Annotated[Devices, Says(together=True)]
@@ -136,7 +137,7 @@ class Meshes:
     async def found(
         self,
         members: Annotated[
-            tuple[str, ...], Says(help="names, as `peers` shows them", items=VALIDATORS_MAX)
+            OneOrMore[str], Says(help="names, as `peers` shows them", items=VALIDATORS_MAX)
         ] = (),
         *,
         engine: Annotated[

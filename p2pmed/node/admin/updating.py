@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.node.admin.progress import Report, silent
@@ -65,7 +66,7 @@ class Updating:
         ] = None,
         version: Annotated[str, Says(help="a version of p2pmed, such as 0.6.0", limit=32)] = "",
         installed: Annotated[
-            tuple[str, ...], Says(help="versions that are installed, and need no download")
+            OneOrMore[str], Says(help="versions that are installed, and need no download")
         ] = (),
         report: Report = silent,
     ) -> Fetched:

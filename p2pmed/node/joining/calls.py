@@ -109,6 +109,7 @@ class CallQueue:
 
     def put(self, name: str, arguments: bytes, key: bytes = b"") -> asyncio.Future[Answer]:
         """Queue a call."""
+        self._node.inner.changes.must_be_own_loop()
         call = _Call(name, arguments, key, self._loop.create_future())
         self._waiting.append(call)
         if self._sender is None:

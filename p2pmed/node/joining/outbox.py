@@ -51,6 +51,7 @@ class Outbox:
     def put(self, topic: str, data: bytes) -> asyncio.Future[Receipt]:
         """Queue a message; it is dropped if the future is cancelled before its group leaves."""
         self._node.inner.refuse_if_stopped()
+        self._node.inner.changes.must_be_own_loop()
         stored: asyncio.Future[Receipt] = self._loop.create_future()
         self._waiting.append(_Waiting(topic, self._node.sessions.actor, data, stored))
         if self._sender is None or self._sender.done():

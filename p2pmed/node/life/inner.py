@@ -55,6 +55,7 @@ class Inner:
     async def ask(self, make: Callable[[int], node_events.Command]) -> node_events.Reply:
         """Give the node a command and wait for its reply; the reply's error is raised."""
         self.refuse_if_stopped()
+        self.changes.must_be_own_loop()
         self._requests += 1
         future: asyncio.Future[node_events.Reply] = asyncio.get_running_loop().create_future()
         self._replies[self._requests] = future
@@ -104,6 +105,7 @@ class Inner:
 
     async def ended(self, at_halt: bool | None) -> None:
         """See ``Node.ended``."""
+        self.changes.must_be_own_loop()
         stopped = self.shell.stopped
         while (self.ends_at_halt if at_halt is None else at_halt) and not stopped.done():
             self.refuse_if_halted()

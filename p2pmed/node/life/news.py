@@ -124,6 +124,7 @@ class News:
 
     async def after(self, heard: asyncio.Event) -> bool:
         """Wait for ``heard``; ``False`` if the node was closed. Raises what stopped it."""
+        self._node.inner.changes.must_be_own_loop()
         stopped = self._node.inner.shell.stopped
         waiting: asyncio.Future[Any] = asyncio.ensure_future(heard.wait())
         try:

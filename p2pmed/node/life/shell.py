@@ -280,6 +280,7 @@ class Shell:
 
         Raises ``StorageError``; the disk is then broken, as the node's next commit finds.
         """
+        self.changes.must_be_own_loop()
         await self._disk.commit()
 
     def _on_link(self, event: wire.LinkEvent) -> None:

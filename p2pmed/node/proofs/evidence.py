@@ -8,6 +8,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -169,13 +170,13 @@ class Evidence:
     @act(ADMINISTRATOR, example="3f2a9c01 restored --reason power_cut")
     async def settle(
         self,
-        case: Annotated[bytes, Says(help="the first digits of the case's number", find=_known)],
+        case: Annotated[IdOrHex, Says(help="the first digits of the case's number", find=_known)],
         judgement: Annotated[
             Judgement, Says(help="restored lifts the suspension; confirmed keeps it")
         ],
         *,
         device: Annotated[
-            bytes | None, Says(help="whose, if the case names several", find=_device, of="case")
+            IdOrHex | None, Says(help="whose, if the case names several", find=_device, of="case")
         ] = None,
         reason: Annotated[
             str, Says(help="a code; names no patient", limit=64, seen_by="members")

@@ -53,6 +53,10 @@ class Repeated(Conflict):
 
     code = "repeated"
 
+    def __init__(self, message: str, *, last: bytes = b"") -> None:
+        super().__init__(message)
+        self.written = (last,) if last else ()
+
 
 class Attempt:
     """One request while it is served."""
@@ -174,7 +178,9 @@ class Repeats:
         while running := self.running(key):
             await running[1].wait()
         if before := self.before(key, digest):
-            raise Repeated(say("this was done before, as {0}", (before.last or key).hex()))
+            raise Repeated(
+                say("this was done before, as {0}", (before.last or key).hex()), last=before.last
+            )
         async with self.attempt(key, digest) as attempt:
             yield attempt
 

@@ -18,6 +18,7 @@ import msgspec
 
 from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, by_digits, own_place
 from p2pmed.functions.function import Says, act
@@ -120,7 +121,7 @@ def _lasts(_: Desk, text: str) -> int:
     return minutes
 
 
-SlotName: TypeAlias = Annotated[bytes, Says(help="the number of a time", find=_slot)]
+SlotName: TypeAlias = Annotated[IdOrHex, Says(help="the number of a time", find=_slot)]
 Booking: TypeAlias = Annotated[str, Says(help="the code on the slip, or its number", limit=2_000)]
 
 SOON_MS: Final = 30 * DAY_MS
@@ -149,7 +150,7 @@ class Appointments:
         day: Annotated[Day, Says(help="the day of the first slots")],
         *,
         at: Annotated[
-            tuple[int, ...],
+            OneOrMore[int],
             Says(help="when it begins; twice for two beds", find=_minute, items=SLOTS_MAX),
         ],
         lasts: Annotated[int, Says(help="20m, 2h or 3d", find=_lasts)] = 20,
@@ -408,6 +409,8 @@ class Appointments:
         slot: SlotName,
         *,
         why: Annotated[str, Says(help="what the hospital should know beforehand", limit=200)] = "",
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Booked:
         """Book one of this device's slots for a patient.
 

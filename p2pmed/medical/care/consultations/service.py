@@ -18,6 +18,7 @@ import msgspec
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, LocalProtocolError
 from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.finding import by_digits, moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
@@ -143,9 +144,9 @@ def attachments_of(question: Question, answers: Sequence[Answered]) -> list[Atta
 
 _consultation = by_digits(CONSULTS, "consultation", "see `p2pmed consult list`", after=16)
 _answer = by_digits(REPLIES, "answer", "see `p2pmed consult show`", after=32)
-AnswerId: TypeAlias = Annotated[bytes, Says(help="the first digits of its number", find=_answer)]
+AnswerId: TypeAlias = Annotated[IdOrHex, Says(help="the first digits of its number", find=_answer)]
 ConsultationId: TypeAlias = Annotated[
-    bytes, Says(name="consultation", help="the first digits of its number", find=_consultation)
+    IdOrHex, Says(name="consultation", help="the first digits of its number", find=_consultation)
 ]
 
 
@@ -172,10 +173,10 @@ class Consultations:
         question: Annotated[str, Says(help="sealed to the specialist", limit=WORDS_MAX)],
         *,
         also: Annotated[
-            tuple[ReaderKey, ...], Says(help="a further specialist", items=SPECIALISTS_MAX - 1)
+            OneOrMore[ReaderKey], Says(help="a further specialist", items=SPECIALISTS_MAX - 1)
         ] = (),
         attachments: Files = (),
-        records: Annotated[tuple[Record, ...], Says(help="a record to be copied into it")] = (),
+        records: Annotated[OneOrMore[Record], Says(help="a record to be copied into it")] = (),
         deadline_ms: Annotated[
             Until, Says(name="deadline", help="by when an answer is of use")
         ] = 0,

@@ -22,6 +22,7 @@ from p2pmed.aio.threads import by_count
 from p2pmed.errors import ConfigError, Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.asked import Patient, When
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
@@ -268,7 +269,14 @@ class Forms:
         reads_to="show",
     )
     async def fill(
-        self, patient: Patient, form: FormName, answers: Answers, *, at: When = None
+        self,
+        patient: Patient,
+        form: FormName,
+        answers: Answers,
+        *,
+        at: When = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> FilledIn:
         """Fill in a form for a patient.
 

@@ -24,6 +24,7 @@ from p2pmed.errors import (
     LocalProtocolError,
 )
 from p2pmed.functions.asked import Day
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -163,7 +164,7 @@ def _window(desk: Desk, text: str) -> tuple[str, int]:
 
 
 ReferralId: TypeAlias = Annotated[
-    bytes, Says(name="referral", help="the first digits of its number", find=_referral)
+    IdOrHex, Says(name="referral", help="the first digits of its number", find=_referral)
 ]
 Orders: TypeAlias = Annotated[
     Iterable[str], Says(option="order", help="an examination, by LOINC code", items=64)
@@ -548,7 +549,7 @@ class Referrals:
         self,
         *,
         days: Annotated[
-            tuple[Window, ...],
+            OneOrMore[Window],
             Says(
                 option="days",
                 metavar="CODE=DAYS",

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Conflict, DecodeError, Denied, Invalid, LocalProtocolError
 from p2pmed.functions.asked import Card, LeaveEnd, ReaderKey
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import by_digits
 from p2pmed.functions.function import Says, act
@@ -93,12 +94,12 @@ def _number(desk: Desk, text: str) -> int:
     return whole_number(text, "picture") or 0
 
 
-CaseId: TypeAlias = Annotated[bytes, Says(help="the first digits of its number", find=_case)]
+CaseId: TypeAlias = Annotated[IdOrHex, Says(help="the first digits of its number", find=_case)]
 Folder: TypeAlias = Annotated[
     Path | None, Says(option="into", help="write the pictures there", form="new", find=local_path)
 ]
 Covers: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(option="cover", help="black out: 1:top, or 1:10,0,60,25 in hundredths", items=100),
 ]
 
@@ -272,10 +273,10 @@ class Teaching:
         *,
         text: Annotated[str, Says(help="in place of the draft's", limit=TEXT_MAX)] = "",
         readers: Annotated[
-            tuple[ReaderKey, ...], Says(help="who learns, beside this place", items=READERS_MAX)
+            OneOrMore[ReaderKey], Says(help="who learns, beside this place", items=READERS_MAX)
         ] = (),
         pictures: Annotated[
-            tuple[int, ...], Says(help="its number in the draft", find=_number, items=PICTURES_MAX)
+            OneOrMore[int], Says(help="its number in the draft", find=_number, items=PICTURES_MAX)
         ] = (),
         covers: Covers = (),
         reviewed: Annotated[

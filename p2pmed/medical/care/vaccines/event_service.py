@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import DecodeError, Invalid, NotFound
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
@@ -62,7 +63,7 @@ def _event(desk: Desk, text: str) -> bytes:
 
 
 EventId: TypeAlias = Annotated[
-    bytes, Says(help="first digits of the event: `vaccines events`", find=_event)
+    IdOrHex, Says(help="first digits of the event: `vaccines events`", find=_event)
 ]
 Shows: TypeAlias = Callable[[Entry, Category | None], bool]
 """From a report and its restricted category, whether its details are shown."""

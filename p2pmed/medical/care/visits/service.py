@@ -16,6 +16,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Invalid, InvalidArgument
 from p2pmed.functions.asked import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.dated import FOR_CALLERS, OneOrMore
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
@@ -150,8 +151,13 @@ Closed: TypeAlias = Annotated[
     Says(option="closed-test", help="a test that others read only if the patient allows it"),
 ]
 TABLE_CHARS_MAX: Final = 200_000
+if TYPE_CHECKING and FOR_CALLERS:
+    VisitOrJson: TypeAlias = ClinicVisit | Mapping[str, Any]
+else:
+    from p2pmed.medical.care.visits.value import ClinicVisit as VisitOrJson
+
 VisitValue: TypeAlias = Annotated[
-    ClinicVisit,
+    VisitOrJson,
     Says(
         form="json",
         help='its fields as JSON: {"complaints": ["Cough"], "measurements": {"pulse": 72}}',
@@ -271,13 +277,27 @@ class Visits:
 
     @act(DESK, example="3f2a 'May I take the tablets before food?'",
          within=by_hand, partly=True, reads_to="decide")  # fmt: skip
-    async def question(self, patient: Patient, words: Words) -> Receipt:
+    async def question(
+        self,
+        patient: Patient,
+        words: Words,
+        *,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
+    ) -> Receipt:
         """Record a patient's question; it stays under Today until it is answered."""
         return await self._tell(patient, words)
 
     @act(CARE, example="77c0 'Yes, with a glass of water.'",
          within=by_hand, partly=True, reads_to="decide")  # fmt: skip
-    async def answer(self, question: Record, words: Words) -> Receipt:
+    async def answer(
+        self,
+        question: Record,
+        words: Words,
+        *,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
+    ) -> Receipt:
         """Answer a question that a patient left; both stand in the record."""
         entry = self._node.find(question)
         assert entry is not None  # it was found here
@@ -353,6 +373,8 @@ class Visits:
         signs: Signs = (),
         pregnant: Pregnant = False,
         at: When = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Receipt:
         """Check a patient in; patients with a danger sign are seen first."""
         must_be_few(reasons, signs)
@@ -448,6 +470,8 @@ class Visits:
         seen: Seen = None,
         more: More = None,
         follows: Follows = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Recorded:
         """Save a visit.
 
@@ -525,6 +549,8 @@ class Visits:
         second: Second = (),
         happened: Happened = False,
         seen: Seen = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Amended:
         """Correct a saved visit: the chart, the stock and the prescriptions change together.
 
@@ -599,6 +625,8 @@ class Visits:
         seen: Seen = None,
         more: More = None,
         at: When = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
         **numbers: Unpack[Numbers],
     ) -> Recorded:
         """Record a visit from single texts, as `visits save` does from one typed value."""

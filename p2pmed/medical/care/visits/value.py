@@ -30,7 +30,7 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder as Medi
 from p2pmed.medical.supply.medicines.order_values import OrderedProduct as OrderedProduct
 from p2pmed.medical.supply.medicines.order_values import exact_number as exact_number
 from p2pmed.sentences import say
-from p2pmed.values import replace
+from p2pmed.values import NO_ITEMS, Items, replace
 
 Measure: TypeAlias = Quantity | int | float | Decimal | str | None
 
@@ -109,7 +109,7 @@ class Measurements(CheckedValue, kw_only=True):
     """Height of the uterine fundus, in cm."""
     fetal_heart_rate: Measured = _NONE
     """Heart rate of the fetus, in /min."""
-    confirmed: tuple[str, ...] = ()
+    confirmed: Items[str] = NO_ITEMS
     """The names of those that somebody has checked again: unusual values raise no question."""
 
     def __post_init__(self) -> None:
@@ -218,22 +218,22 @@ class ClinicVisit(CheckedValue, kw_only=True):
     It is stored as an Encounter and the resources that reference it.
     """
 
-    complaints: tuple[str, ...] = ()
+    complaints: Items[str] = NO_ITEMS
     """Why the patient came: the Encounter's reasons. A code may follow: ``Gout (M10)``."""
     measurements: Measurements = Measurements()
-    diagnoses: tuple[VisitDiagnosis, ...] = ()
-    tests: tuple[LabTest, ...] = ()
-    procedures: tuple[str, ...] = ()
+    diagnoses: Items[VisitDiagnosis] = NO_ITEMS
+    tests: Items[LabTest] = NO_ITEMS
+    procedures: Items[str] = NO_ITEMS
     """What was done, such as a dressing: each a Procedure."""
-    orders: tuple[MedicationOrder, ...] = ()
-    left_out: tuple[MedicationOrder, ...] = ()
+    orders: Items[MedicationOrder] = NO_ITEMS
+    left_out: Items[MedicationOrder] = NO_ITEMS
     """Orders that were not given after their skin test. Only the results are saved, as entries that
     are read back among the visit's ``others``."""
-    stopped: tuple[str, ...] = ()
+    stopped: Items[str] = NO_ITEMS
     """The names of the chart's medicines that the patient no longer takes."""
-    takes: tuple[str, ...] = ()
+    takes: Items[str] = NO_ITEMS
     """Medicines that the patient has from elsewhere: each a MedicationStatement."""
-    danger_signs: tuple[str, ...] = ()
+    danger_signs: Items[str] = NO_ITEMS
     """Those that were seen or told. Measurements and tests add their own."""
     danger_handled: Ended | None = None
     """What was done about a danger sign."""

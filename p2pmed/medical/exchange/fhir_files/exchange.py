@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import Invalid
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.notes import NotedAnswer
@@ -132,7 +133,7 @@ class Imports:
     async def fhir(
         self,
         paths: Annotated[
-            tuple[Path, ...],
+            OneOrMore[Path],
             Says(
                 help="folder, or a .json, .ndjson or .zip file",
                 form="path",
@@ -192,15 +193,15 @@ class Imports:
     @act(CARE, name="card", typed=False, does="Save", reads_to="show")
     async def card(
         self,
-        chunks: Annotated[tuple[str, ...], Says(help="QR texts, or a card file's", items=32)],
+        chunks: Annotated[OneOrMore[str], Says(help="QR texts, or a card file's", items=32)],
         *,
-        issuers: Annotated[tuple[str, ...], Says(help="key files in base64", items=64)],
+        issuers: Annotated[OneOrMore[str], Says(help="key files in base64", items=64)],
         issuer_names: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(help="name of each; ADDRESS= before it if it signs for that alone", items=64),
         ] = (),
         revoked: Annotated[
-            tuple[str, ...], Says(help="ids on the issuer's list", items=100_000)
+            OneOrMore[str], Says(help="ids on the issuer's list", items=100_000)
         ] = (),
         patient: Patient | None = None,
         same_person: Annotated[

@@ -21,6 +21,7 @@ from p2pmed.errors import (
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Act, Parameter, Says, act
 from p2pmed.functions.hooks import load as load_hook
@@ -74,7 +75,7 @@ class How(TypedDict, total=False):
 
     choose: Choose
     given: Annotated[
-        tuple[str, ...],
+        OneOrMore[str],
         Says(option="with", metavar="NAME=VALUE", help="such as currency=CNY, or sensor=fridge-1"),
     ]
     patient: Patient | None

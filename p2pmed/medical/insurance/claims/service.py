@@ -14,6 +14,7 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Day, DeviceKey, Patient
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row
 from p2pmed.functions.function import Says, act
@@ -185,11 +186,11 @@ ProductId: TypeAlias = Annotated[bytes, _named(PRODUCTS, "product")]
 PolicyId: TypeAlias = Annotated[bytes, _named(POLICIES, "policy")]
 ClaimId: TypeAlias = Annotated[bytes, _named(CLAIMS, "claim")]
 Visits: TypeAlias = Annotated[
-    tuple[Annotated[bytes, _named(RECORDS, "record")], ...],
+    OneOrMore[Annotated[bytes, _named(RECORDS, "record")]],
     Says(help="first digits of the visit's record", items=ENCOUNTERS_MAX),
 ]
 Lines: TypeAlias = Annotated[
-    tuple[ClaimLine, ...],
+    OneOrMore[ClaimLine],
     Says(
         help="consult:1:1500, the amount for the whole line in minor units",
         metavar="ITEM:QUANTITY:AMOUNT",
@@ -210,7 +211,7 @@ def _member(desk: Desk, text: str) -> object:
 
 
 Member: TypeAlias = Annotated[
-    bytes, Says(help="as `p2pmed claim name` says, or the record's first digits", find=_member)
+    IdOrHex, Says(help="as `p2pmed claim name` says, or the record's first digits", find=_member)
 ]
 
 
@@ -246,7 +247,7 @@ class Claims:
         self,
         product: ProductId,
         *,
-        members: Annotated[tuple[Member, ...], Says(items=MEMBERS_MAX)],
+        members: Annotated[OneOrMore[Member], Says(items=MEMBERS_MAX)],
         start: Annotated[Day, Says(help="the first day")],
         end: Annotated[Day, Says(help="the last day")],
     ) -> Insured:

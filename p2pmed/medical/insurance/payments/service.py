@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.asked import DeviceKey, Facility, Hidden, reason_code
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -116,7 +117,7 @@ Bank: TypeAlias = Annotated[
     str, Says(help="a name for the account; else the file's, or the only one", limit=64)
 ]
 Columns: TypeAlias = Annotated[
-    tuple[str, ...], Says(metavar="MEANING=NAME", help="such as date=Day, if unusual", items=10)
+    OneOrMore[str], Says(metavar="MEANING=NAME", help="such as date=Day, if unusual", items=10)
 ]
 Dates: TypeAlias = Annotated[DateOrder | None, Says(help="if the file leaves it open")]
 Alone: TypeAlias = Annotated[
@@ -466,7 +467,7 @@ class Payments:
         self,
         line: LineTag,
         *,
-        payments: Annotated[tuple[Reference, ...], Says(items=500)] = (),
+        payments: Annotated[OneOrMore[Reference], Says(items=500)] = (),
         provider: Annotated[Facility | None, Says(help="who paid back, or got more")] = None,
         kind: Annotated[LineKind, Says(help="what else it is")] = None,
         fee: Annotated[bool, Says(help="book a difference to the payment as a fee")] = False,
@@ -519,7 +520,7 @@ class Payments:
         self,
         quarter: QuarterName,
         *,
-        auditors: Annotated[tuple[DeviceKey, ...], Says(items=8)] = (),
+        auditors: Annotated[OneOrMore[DeviceKey], Says(items=8)] = (),
         unreported: Annotated[Money, Says(help="an estimate of claims still to come")] = "",
         currency: Currency = "",
     ) -> answers.QuarterSealed:

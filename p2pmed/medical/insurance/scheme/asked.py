@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import Invalid
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.finding import by_digits
 from p2pmed.functions.function import Says
 from p2pmed.functions.typed_numbers import whole_number
@@ -28,14 +29,14 @@ def counted(text: str) -> tuple[str, int]:
 
 
 _claim = by_digits(HEADS, "claim", "see `p2pmed scheme show`")
-ClaimId: TypeAlias = Annotated[bytes, Says(help="first digits of the claim", find=_claim)]
+ClaimId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the claim", find=_claim)]
 ProductName: TypeAlias = Annotated[str, Says(help="its code, or first digits: `scheme products`")]
 WhichProduct: TypeAlias = Annotated[str, Says(help="its code, if the patient has several")]
 TermsTable: TypeAlias = Annotated[
     str, Says(help="the product, as a table", form="table", sheet=SHEET, limit=2_000_000)
 ]
 Items: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(
         help="adds an item, by code or name, or sets how many; 0 leaves it out",
         metavar="ITEM=UNITS",

@@ -23,6 +23,7 @@ from p2pmed.errors import (
 )
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import by_digits, find_one
 from p2pmed.functions.function import Says, act
@@ -102,9 +103,9 @@ class Cases:
             OperationId, Says(help="the first digits of the operation's number")
         ] = b"",
         patient: Annotated[Patient, Says(help="whose records, by the first digits")] = b"",
-        records: Annotated[tuple[str, ...], Says(help="a record", items=RECORDS_MAX)] = (),
+        records: Annotated[OneOrMore[str], Says(help="a record", items=RECORDS_MAX)] = (),
         reviewers: Annotated[
-            tuple[bytes, ...],
+            OneOrMore[bytes],
             Says(help="a key that `case key` told, in hex", items=REVIEWERS_MAX, find=_reviewer),
         ] = (),
         reason: CareReason,
@@ -219,7 +220,7 @@ class Cases:
     @act(ADMINISTRATOR, name="export", example="77c0 surgery.case", words=exported, reads_to="show")
     async def write(
         self,
-        case: Annotated[bytes, Says(help="the first digits of its number", find=_case)],
+        case: Annotated[IdOrHex, Says(help="the first digits of its number", find=_case)],
         file: Annotated[Path, Says(help="a new file", form="new", find=local_path)],
         *,
         reveal: Annotated[

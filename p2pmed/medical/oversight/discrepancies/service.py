@@ -7,6 +7,7 @@ from typing import Annotated, Any
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Says, act
@@ -168,7 +169,7 @@ class Discrepancies:
     @act(ADMINISTRATOR, example="9a31 first scanned-twice", alone=True, words=verdict_lines)
     async def resolve(
         self,
-        discrepancy: Annotated[bytes, Says(help="first digits of its number", find=_found)],
+        discrepancy: Annotated[IdOrHex, Says(help="first digits of its number", find=_found)],
         ruling: Annotated[
             Ruling,
             Says(

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.receipts import Receipt
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Until
-from p2pmed.functions.dated import IntOrDate
+from p2pmed.functions.dated import IdOrHex, IntOrDate
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, find_one, moment_ms
 from p2pmed.functions.function import Says, act
@@ -91,7 +91,7 @@ def _since(desk: Desk, text: str) -> int:
 
 
 Person: TypeAlias = Annotated[
-    bytes, Says(help="a name, or the key that `staff add` and `card person` print", find=_person)
+    IdOrHex, Says(help="a name, or the key that `staff add` and `card person` print", find=_person)
 ]
 Scopes: TypeAlias = Annotated[
     Iterable[str],
@@ -103,7 +103,7 @@ Scopes: TypeAlias = Annotated[
     ),
 ]
 QualificationId: TypeAlias = Annotated[
-    bytes, Says(help="its first digits: `qual list`", find=_qualification)
+    IdOrHex, Says(help="its first digits: `qual list`", find=_qualification)
 ]
 ReasonGiven: TypeAlias = Annotated[str, Says(help="a code, such as inquiry", limit=64)]
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
@@ -143,7 +144,7 @@ class Coding:
         self,
         text: Annotated[str, Says(help="the words, as the list has them", limit=12_000)],
         rows: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(help="an id, name or code; of a test also 'malaria-test: positive'", items=8),
         ],
         *,

@@ -28,7 +28,7 @@ from p2pmed.errors import (
 )
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.columns import field_lines
-from p2pmed.functions.dated import TextOrDate
+from p2pmed.functions.dated import OneOrMore, TextOrDate
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -505,6 +505,8 @@ class Attachments:
             tuple[int, int] | None, Says(metavar="K/M", help=SPREAD_HELP, find=_spread)
         ] = None,
         report: Annotated[Progress, Says(hidden=True)] = silent,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> AttachedFile | SpreadFile:
         """Attach a file to a patient's record."""
         attached, receipt = await self.attach(

@@ -21,6 +21,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, Invalid, LocalProtocolError
 from p2pmed.functions.asked import Card as PresentedCard
 from p2pmed.functions.asked import Patient, People, ReaderKey
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, moment_text
 from p2pmed.functions.function import Says, act, counts_as
@@ -638,7 +639,7 @@ class Cards:
         catchment: Annotated[
             str, Says(help="whose patient, such as county/village", seen_by="members")
         ] = "",
-        readers: tuple[ReaderKey, ...] = (),
+        readers: OneOrMore[ReaderKey] = (),
         pin: NewPin = "",
         guardian_card: Annotated[
             PresentedCard | None, Says(help="what the scanner reads from the guardian’s card")
@@ -693,7 +694,8 @@ class Cards:
         self,
         patient: Patient,
         id: Annotated[
-            bytes, Says(help="first digits of the card's id: `card list`", find=_card, of="patient")
+            IdOrHex,
+            Says(help="first digits of the card's id: `card list`", find=_card, of="patient"),
         ],
         *,
         reason: CareReason = "lost",
@@ -767,9 +769,9 @@ class Cards:
         ] = None,
         blood: Annotated[str, Says(help="blood group", limit=16)] = "",
         allergies: Annotated[
-            tuple[str, ...], Says(help="an allergy, such as penicillin", option="allergy", items=8)
+            OneOrMore[str], Says(help="an allergy, such as penicillin", option="allergy", items=8)
         ] = (),
-        drugs: Annotated[tuple[str, ...], Says(help="taken for long", items=8)] = (),
+        drugs: Annotated[OneOrMore[str], Says(help="taken for long", items=8)] = (),
     ) -> EmergencyCode:
         """Print an emergency card.
 

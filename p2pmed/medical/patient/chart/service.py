@@ -48,8 +48,10 @@ from p2pmed.medical.record.access.asking_again import note_asked
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.people import People
 from p2pmed.medical.record.asked_again import GapQuestion
+from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.timeline import Mark
+from p2pmed.request import running_call
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Discreet, replace
 
@@ -125,6 +127,7 @@ class Charts:
     async def show(self, patient: Patient) -> PatientChart:
         """Show a patient's current chart."""
         opened, day = await self.open(patient), today(self._node)
+        self._note_if_unknown(patient)
         who, chart = describe_person(opened.registration, day.isoformat()), await self.build(opened)
         age, pregnancy, weight = chart.age, chart.pregnancy, chart.weight
         registered = (i for i in opened.items if i.kind == "Patient" and GONE.isdisjoint(i.marks))
@@ -162,6 +165,12 @@ class Charts:
             earlier_namesakes=opened.earlier_namesakes,
         )
         return shown if shown.closed or shown.missing else _with_nothing_closed(shown)
+
+    def _note_if_unknown(self, patient: bytes) -> None:
+        """The empty chart of a wrong id must not pass for that of a healthy patient."""
+        if patient_row(self._node.state(), patient) is None and (call := running_call()):
+            call.notes["no_match"] = say("no such patient is registered here")
+            call.notes["record_incomplete"] = True
 
     @act(COUNTER, example="3f2a", does="Save")
     async def asked(self, patient: Patient) -> Receipt:

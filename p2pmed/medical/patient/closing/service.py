@@ -16,6 +16,7 @@ from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.asked import Card, Patient, PatientRecord
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached
@@ -98,11 +99,11 @@ ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
 Steps: TypeAlias = list[tuple[bytes, Category]]
 Texts: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(help="a reason, diagnosis, test or note", limit=10_000, items=TEXTS_MAX),
 ]
 Medicines: TypeAlias = Annotated[
-    tuple[str, ...], Says(option="medicine", help="a medicine, or its directions", items=TEXTS_MAX)
+    OneOrMore[str], Says(option="medicine", help="a medicine, or its directions", items=TEXTS_MAX)
 ]
 
 

@@ -19,6 +19,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, Invalid, LocalProtocolError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import CardHolder, UncheckedCard
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act, counts_as
@@ -140,10 +141,10 @@ def _request(desk: Desk, text: str, patient: bytes) -> bytes:
 
 
 GrantId: TypeAlias = Annotated[
-    bytes, Says(help="first digits of the grant", find=_grant, of="patient")
+    IdOrHex, Says(help="first digits of the grant", find=_grant, of="patient")
 ]
 RequestId: TypeAlias = Annotated[
-    bytes, Says(help="the request that it answers", find=_request, of="patient")
+    IdOrHex, Says(help="the request that it answers", find=_request, of="patient")
 ]
 Ticked: TypeAlias = Annotated[
     Iterable[CategoryName], Says(option="category", help="a sensitive one to open too", items=32)
@@ -823,7 +824,7 @@ class Consent:
         *,
         category: Annotated[AnyCategory | None, Says(help="change this one")] = None,
         audiences: Annotated[
-            tuple[Audience, ...],
+            OneOrMore[Audience],
             Says(option="to", metavar="WHOM", help="to whom"),
         ] = (),
     ) -> PolicyNow:
@@ -843,7 +844,7 @@ class Consent:
         self,
         *,
         devices: Annotated[
-            tuple[DeviceKey, ...], Says(help="instead of all staff's", items=32)
+            OneOrMore[DeviceKey], Says(help="instead of all staff's", items=32)
         ] = (),
     ) -> RenewedKey:
         """Renew the key that this facility's devices share.

@@ -15,6 +15,7 @@ import msgspec
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Invalid, LocalProtocolError
 from p2pmed.functions.asked import Card, Patient
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.finding import by_digits, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE, DESK
@@ -78,7 +79,7 @@ class Dispute(Discreet, kw_only=True):
 
 
 _dispute = by_digits(DISPUTES, "dispute", "see `p2pmed patient disputes`", after=16)
-DisputeId: TypeAlias = Annotated[bytes, Says(help="first digits of the dispute", find=_dispute)]
+DisputeId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the dispute", find=_dispute)]
 Words: TypeAlias = Annotated[str, Says(limit=WORDS_BYTES_MAX)]
 
 

@@ -25,6 +25,7 @@ from p2pmed.errors import (
     Locked,
     P2pmedError,
 )
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import by_digits
 from p2pmed.functions.function import Says, act
@@ -111,8 +112,8 @@ def _holder(desk: Desk, text: str) -> bytes:
     return found
 
 
-Opening: TypeAlias = Annotated[bytes, Says(help="first digits of the emergency", find=_opening)]
-AskId: TypeAlias = Annotated[bytes, Says(help="first digits of the request", find=_ask)]
+Opening: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the emergency", find=_opening)]
+AskId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the request", find=_ask)]
 OpeningReason: TypeAlias = Annotated[Reason, Says(help="why the record must be opened")]
 Minutes: TypeAlias = Annotated[int, Says(help="how many minutes, at most 240", limit=240)]
 Signer: TypeAlias = Annotated[
@@ -486,7 +487,7 @@ class Emergencies:
         *,
         people: Annotated[People, Says(help="who holds a share; at least two")] = (),
         holders: Annotated[
-            tuple[bytes, ...],
+            OneOrMore[bytes],
             Says(metavar="CODE", help="from `emergency holder`", items=32, find=_holder),
         ] = (),
     ) -> KeyMade:
@@ -506,7 +507,7 @@ class Emergencies:
     @act(CARE, name="admit", example="3f2a 81b2")
     async def let_in(
         self,
-        patients: tuple[Patient, ...] = (),
+        patients: OneOrMore[Patient] = (),
         *,
         all: Annotated[
             bool, Says(help="everybody here, as far as each was admitted before")

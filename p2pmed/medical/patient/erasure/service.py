@@ -18,6 +18,7 @@ import msgspec
 
 from p2pmed.errors import Denied, Invalid, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.asked import Patient, People
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import by_digits, moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
@@ -174,7 +175,7 @@ class Erasure:
     async def erase_records(
         self,
         records: Annotated[
-            tuple[bytes, ...],
+            OneOrMore[bytes],
             Says(help="first digits of the record", items=RECORDS_MAX, find=_record),
         ],
         *,

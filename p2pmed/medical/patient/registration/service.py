@@ -23,6 +23,7 @@ from p2pmed.functions.answers import notes_of
 from p2pmed.functions.as_of import NOT_CHECKED
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.asked import UncheckedCard
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.program_arguments import check_names
@@ -597,7 +598,7 @@ class Registration:
             str, Says(seen_by="members", help="whose patient, such as county/village", limit=256)
         ] = "",
         readers: Annotated[
-            tuple[ReaderKey, ...], Says(help="a device that may read", items=16)
+            OneOrMore[ReaderKey], Says(help="a device that may read", items=16)
         ] = (),
         another_person: Compared = False,
         close_secrets: CloseSecrets = False,
@@ -771,7 +772,7 @@ class Registration:
 
     @act(ANYBODY, name="who", typed=False, reads_to="list")
     async def who(
-        self, patients: Annotated[tuple[Patient, ...], Says(help="digits of each", items=64)]
+        self, patients: Annotated[OneOrMore[Patient], Says(help="digits of each", items=64)]
     ) -> Found:
         """Identify the given patients, so that a user can pick the right one."""
         lives = self._node.people.lives(patients)

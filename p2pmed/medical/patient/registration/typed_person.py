@@ -7,7 +7,7 @@ from typing import Annotated, Final, TypedDict, TypeVar
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH, age_date, lived_date
-from p2pmed.functions.dated import TextOrDate
+from p2pmed.functions.dated import OneOrMore, TextOrDate
 from p2pmed.functions.desk import Days, Desk
 from p2pmed.functions.function import Says
 from p2pmed.medical.countries import country_of
@@ -37,7 +37,7 @@ class Typed(TypedDict, total=False):
     """What somebody typed of a person; ``None`` or nothing where it was left out."""
 
     family: Annotated[str | None, Says(seen_by="readers", help="family name, or the only name")]
-    given: Annotated[tuple[str, ...], Says(seen_by="readers", help="given name", items=8)]
+    given: Annotated[OneOrMore[str], Says(seen_by="readers", help="given name", items=8)]
     birth_date: Annotated[
         TextOrDate | None,
         Says(
@@ -52,7 +52,7 @@ class Typed(TypedDict, total=False):
         Says(help="the patient's sex", choices={gender: gender for gender in Demographics.GENDERS}),
     ]
     phones: Annotated[
-        tuple[str, ...],
+        OneOrMore[str],
         Says(
             metavar="NUMBER",
             seen_by="readers",
@@ -70,7 +70,7 @@ class Typed(TypedDict, total=False):
     ]
     address: Annotated[str | None, Says(help="where the patient lives", seen_by="readers")]
     identifiers: Annotated[
-        tuple[str, ...],
+        OneOrMore[str],
         Says(
             metavar="NUMBER",
             seen_by="readers",

@@ -18,7 +18,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.calendars import typed_date
-from p2pmed.functions.dated import TextOrDate
+from p2pmed.functions.dated import OneOrMore, TextOrDate
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
@@ -392,7 +392,7 @@ class Search:
     async def find_people(
         self,
         words: Annotated[
-            tuple[str, ...], Says(help="a name or its first letters, in any script and order")
+            OneOrMore[str], Says(help="a name or its first letters, in any script and order")
         ] = (),
         *,
         name: Annotated[str, Says(help="the same as an option", limit=256)] = "",

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import Day, Patient
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import day_at, day_of, day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
@@ -87,6 +88,8 @@ class Reactions:
         lot: Annotated[str, Says(help="else the one that the record has", limit=40)] = "",
         serious: Annotated[Seriousness | None, Says(help="how serious the event is")] = None,
         day: Annotated[Day | None, Says(help="the day it began; else today")] = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> ReactionKept:
         """Report a suspected side effect; a report that lacks something is kept all the same."""
         node = self._node

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 from p2pmed.errors import ConfigError, Invalid, LocalProtocolError
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says
 from p2pmed.medical.record.attachments import attached_in
 from p2pmed.medical.record.case_keys import Attachment
@@ -33,7 +34,7 @@ UNKNOWN: Final = "application/octet-stream"
 
 
 Files: TypeAlias = Annotated[
-    tuple[Attachment | Path, ...],
+    OneOrMore[Attachment | Path],
     Says(
         help="an image or a document to attach",
         option="attach",

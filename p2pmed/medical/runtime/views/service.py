@@ -435,6 +435,7 @@ class Views:
     @contextlib.contextmanager
     def _guarded(self) -> Iterator[None]:
         """Delete the databases if one is damaged or cannot be written: they are built again."""
+        self._node.desk.changes.must_be_own_thread()  # a database is bound to its opener's thread
         try:
             yield
         except errors() as error:

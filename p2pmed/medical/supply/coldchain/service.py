@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Conflict, Invalid, InvalidArgument
 from p2pmed.functions.asked import ReasonCode, When, reason_code
-from p2pmed.functions.dated import FOR_CALLERS
+from p2pmed.functions.dated import FOR_CALLERS, IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms, own_place
 from p2pmed.functions.function import Says, act
@@ -106,12 +106,14 @@ Shipment: TypeAlias = Annotated[
     bool, Says(help="it travelled with a shipment, whose limits are other ones")
 ]
 Kept: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(help="a GTIN or lot that was beside it, if not all was", metavar="CODE", items=100),
 ]
-HoldId: TypeAlias = Annotated[bytes, Says(help="first digits of the hold: `cold list`", find=_hold)]
+HoldId: TypeAlias = Annotated[
+    IdOrHex, Says(help="first digits of the hold: `cold list`", find=_hold)
+]
 Lots: TypeAlias = Annotated[
-    tuple[str, ...], Says(help="a lot that was checked", option="lot", items=100)
+    OneOrMore[str], Says(help="a lot that was checked", option="lot", items=100)
 ]
 
 
@@ -266,7 +268,7 @@ class ColdChain:
         reason: ReasonCode,
         *,
         serials: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(
                 option="serial", help="only this pack; left empty: the WHOLE lot", items=ITEMS_MAX
             ),

@@ -8,6 +8,7 @@ from typing import Annotated, Any
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, moment, who
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -127,7 +128,7 @@ class Alerts:
     @act(STOCK, example="3f2a copy")
     async def settle(
         self,
-        alert: Annotated[bytes, Says(help="first digits, from `drugs alerts`", find=_alert)],
+        alert: Annotated[IdOrHex, Says(help="first digits, from `drugs alerts`", find=_alert)],
         finding: Annotated[CopyFinding, Says(help="what it was")],
     ) -> Written:
         """Record the outcome of a duplicate-pack alert, after both facilities have checked."""

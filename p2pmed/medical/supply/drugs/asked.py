@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import NotFound
-from p2pmed.functions.dated import TextOrDate
+from p2pmed.functions.dated import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_row
 from p2pmed.functions.function import Says
@@ -31,10 +31,10 @@ Expiry: TypeAlias = Annotated[
 LotNumber: TypeAlias = Annotated[str, Says(help="the lot number on the pack")]
 SerialNumber: TypeAlias = Annotated[str, Says(help="the serial number on the pack")]
 Serials: TypeAlias = Annotated[
-    tuple[str, ...], Says(help="the packs' serial numbers", metavar="serial", items=UNITS_MAX)
+    OneOrMore[str], Says(help="the packs' serial numbers", metavar="serial", items=UNITS_MAX)
 ]
 Missing: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(
         help="packs that have not come yet",
         metavar="SERIAL",
@@ -63,10 +63,10 @@ def find_taker(desk: Desk, text: str) -> bytes:
 
 
 Taker: TypeAlias = Annotated[
-    bytes, Says(help="its name, short number, or first digits of its key", find=find_taker)
+    IdOrHex, Says(help="its name, short number, or first digits of its key", find=find_taker)
 ]
 Shipment: TypeAlias = Annotated[
-    bytes,
+    IdOrHex,
     Says(help="first digits of its number, or the scan of a pack or box in it", find=find_shipment),
 ]
 Full: TypeAlias = Annotated[

@@ -9,6 +9,7 @@ from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.columns import columns, verdict_lines, who
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
@@ -118,7 +119,7 @@ def _box_thing(desk: Desk, name: str) -> Thing:
 
 Box: TypeAlias = Annotated[str, Says(help="its number (SSCC), typed or scanned", find=_box)]
 Scans: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(help="all that the scanner read of each pack or box", metavar="code", items=UNITS_MAX),
 ]
 
@@ -165,7 +166,7 @@ class Boxes:
         box: Box,
         *,
         serials: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(option="serial", help="only this pack; left empty: ALL that are in it", items=500),
         ] = (),
     ) -> PackedBox:

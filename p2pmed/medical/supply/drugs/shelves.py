@@ -7,6 +7,7 @@ from typing import Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import ReasonCode, When
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act
@@ -119,7 +120,7 @@ class Shelves:
     async def stocktake(
         self,
         scans: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(help="every pack on the shelf, as scanned", metavar="code", items=UNITS_MAX),
         ],
         *,
@@ -243,7 +244,7 @@ class Shelves:
         gtin: Scanned,
         reason: ReasonCode,
         serials: Annotated[
-            tuple[str, ...], Says(metavar="serial", items=UNITS_MAX, help="none: the one scanned")
+            OneOrMore[str], Says(metavar="serial", items=UNITS_MAX, help="none: the one scanned")
         ] = (),
     ) -> MovedPacks:
         """Say that packs were destroyed."""

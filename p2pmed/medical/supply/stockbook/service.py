@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, Patient
-from p2pmed.functions.dated import TextOrDate
+from p2pmed.functions.dated import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -141,10 +141,10 @@ class Stockbook:
         *,
         unit: Annotated[str, Says(help="the smallest thing that is counted", limit=80)] = "piece",
         packs: Annotated[
-            tuple[str, ...], Says(option="pack", help="a larger unit: box=100", items=4)
+            OneOrMore[str], Says(option="pack", help="a larger unit: box=100", items=4)
         ] = (),
         gtins: Annotated[
-            tuple[str, ...], Says(option="gtin", help="the number under its bar code", items=20)
+            OneOrMore[str], Says(option="gtin", help="the number under its bar code", items=20)
         ] = (),
     ) -> Named:
         """Name an item, and say what it is counted in."""
@@ -401,7 +401,9 @@ class Stockbook:
     @act(STOCK, example="3f2a91c7", reads_to="decide")
     async def undo(
         self,
-        entry: Annotated[bytes, Says(help="first digits of its number: `stock book`", find=_step)],
+        entry: Annotated[
+            IdOrHex, Says(help="first digits of its number: `stock book`", find=_step)
+        ],
         *,
         item: Item = "",
         lot: LotTyped = "",

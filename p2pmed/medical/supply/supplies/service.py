@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import Day
-from p2pmed.functions.dated import TextOrDate
+from p2pmed.functions.dated import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Says, act
@@ -91,18 +91,18 @@ class Supplies:
         self,
         giver: Annotated[str, Says(help="the organisation that gives", limit=160)],
         items: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(metavar="item", help="each as net=200, or soap=500@2028-06", items=100),
         ],
         *,
         goods: Annotated[Goods, Says(help="other things are asked of each")] = Goods.SUPPLY,
         facts: Annotated[
-            tuple[Fact, ...], Says(option="fact", help="what somebody made sure of", items=20)
+            OneOrMore[Fact], Says(option="fact", help="what somebody made sure of", items=20)
         ] = (),
         arrives: Annotated[Day, Says(help="the expected day of arrival")] = 0,
         carton_kg: Annotated[int, Says(help="its heaviest carton", limit=100_000)] = 0,
         wards: Annotated[
-            tuple[str, ...], Says(option="ward", help="the only wards that may get it", items=20)
+            OneOrMore[str], Says(option="ward", help="the only wards that may get it", items=20)
         ] = (),
         place: Annotated[str, Says(help="to which it is given (default: this one)")] = "",
     ) -> Pledge:
@@ -211,7 +211,7 @@ class Supplies:
     @act(STOCK, example="77c0", words=words.allocated)
     async def approve(
         self,
-        request: Annotated[bytes, Says(help="first digits of its number", find=_request)],
+        request: Annotated[IdOrHex, Says(help="first digits of its number", find=_request)],
         quantity: Annotated[str, Says(help="if it is less than was asked for", limit=80)] = "",
         *,
         second: Second = (),

@@ -7,6 +7,7 @@ from typing import Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import When
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, moment_text
 from p2pmed.functions.function import Says, act
@@ -136,16 +137,16 @@ class Waste:
     @act(STOCK, example="77c0 --weight 60.9 --missing 0013", words=words.handed_over)
     async def take(
         self,
-        hand_over: Annotated[bytes, Says(help="first digits of its number", find=_given)],
+        hand_over: Annotated[IdOrHex, Says(help="first digits of its number", find=_given)],
         *,
         missing: Annotated[
-            tuple[str, ...], Says(help="a bag that has not come", items=BAGS_MAX)
+            OneOrMore[str], Says(help="a bag that has not come", items=BAGS_MAX)
         ] = (),
         weight: Annotated[
             str, Says(label="weight in kg", help="the weight of all bags together", limit=20)
         ] = "",
         weighed: Annotated[
-            tuple[str, ...], Says(option="bag", help="one by one: 0012=2.05", items=BAGS_MAX)
+            OneOrMore[str], Says(option="bag", help="one by one: 0012=2.05", items=BAGS_MAX)
         ] = (),
         at: When = None,
         second: Second = (),

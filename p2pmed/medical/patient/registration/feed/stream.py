@@ -44,6 +44,7 @@ class Stream(AsyncGenerator[T, None]):
 
     async def asend(self, value: None) -> T:
         """Wait for the next event."""
+        self._node.desk.changes.must_be_own_loop()
         if self._is_running:
             raise RuntimeError("another task is reading this feed")
         self._is_running = True
