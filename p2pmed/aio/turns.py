@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import sys
+from collections.abc import Iterable
 from typing import Final
+
+from p2pmed.exports import imported, loading
 
 TURNS: Final = 4
 """A timer or a message takes up to three turns of the event loop to reach its task. After a
@@ -14,3 +18,12 @@ async def give_way() -> None:
     """Return when the tasks have run whose timers are due or whose messages have arrived."""
     for _ in range(TURNS):
         await asyncio.sleep(0)
+
+
+async def import_in_turns(modules: Iterable[str]) -> None:
+    """Import modules one by one, and let other tasks run in between."""
+    with loading():
+        for name in modules:
+            if name not in sys.modules:
+                imported(name)
+                await give_way()

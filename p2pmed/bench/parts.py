@@ -121,6 +121,7 @@ PARTS: Final[Mapping[str, Part]] = {
         prepare=lambda side: side.run("node_work.py", "fill_charts", side.folder, 0),
     ),
     "resume": Part(measure=lambda side: side.run("node_work.py", "resume", side.folder, 4_096)),
+    "visits": Part(measure=lambda side: side.run("visit_work.py", side.folder, 40)),
     "program": Part(measure=_program),
     "transactions": Part(
         measure=lambda side: side.run("node_work.py", "transactions", side.folder, side.size.load_s)

@@ -107,6 +107,12 @@ TABLES: Final[Mapping[str, tuple[Row, ...]]] = {
         Row("`follow`, 60 charts of 5 records, each", "follow", "many charts", "ms", times=0.25),
         Row("resume `follow` behind 4,096 closed records", "resume", "time", "ms", bound=200),
     ),
+    "visits": (
+        Row("save a visit with one medicine", "visits", "save", "ms", times=0.75),
+        Row("read a visit of a patient who has 4", "visits", "read short", "ms", times=1),
+        Row("of one who has 40, against that", "visits", "read growth", "times", bound=1.3),
+        Row("longest hold of the loop, up to the first visit", "visits", "hold", "ms", bound=100),
+    ),
     "node": (
         Row("start without medicine", "start", "plain start", "ms"),
         Row("start with medicine", "start", "clinic start", "ms"),

@@ -167,6 +167,8 @@ class StoredRows:
         start = self._ledger + prefix
         end = start + b"\xff" * 64
         if (rows := self._scanned.get(prefix)) is None:
+            if len(prefix) > OF_A_TABLE and not self._may_have_rows(prefix[:OF_A_TABLE]):
+                return
             rows = self._disk.scan(Space.STATE, start, end, limit=512)
             if len(self._scanned) >= SCANS_CACHED_MAX:
                 self._scanned.clear()

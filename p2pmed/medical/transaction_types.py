@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Kind, Registry
 
-_KINDS_IN: Final = (
+KINDS_IN: Final = (
     "p2pmed.medical.record.records",
     "p2pmed.medical.record.disputes",
     "p2pmed.medical.record.consent",
@@ -49,6 +49,6 @@ def kinds() -> tuple[Kind[Any], ...]:
     from p2pmed.medical.functions import functions
     from p2pmed.mesh.kinds import mesh_kinds
 
-    shared = (kind for name in _KINDS_IN for kind in import_module(name).KINDS)
+    shared = (kind for name in KINDS_IN for kind in import_module(name).KINDS)
     declared = (kind for each in functions() for kind in each.transaction_types())
     return (*mesh_kinds(), *shared, *declared)

@@ -8,6 +8,7 @@ caller and known to the disk), and the node is never between two states.
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import (
     AsyncIterator,
     Awaitable,
@@ -18,10 +19,13 @@ from collections.abc import (
 )
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from functools import cached_property, partial
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.threads import in_thread
+from p2pmed.aio.turns import import_in_turns
 from p2pmed.errors import (
     ConfigError,
     InvalidTransaction,
@@ -56,6 +60,7 @@ from p2pmed.node.home.options import NetworkOptions, Options
 from p2pmed.node.home.setup import load_keys
 from p2pmed.node.hosting import bundled
 from p2pmed.node.hosting.applications import check_timeline_types, checked, contained
+from p2pmed.node.hosting.bundled import medical_modules
 from p2pmed.node.hosting.services import Services, missing_attribute
 from p2pmed.node.joining import recent_keys
 from p2pmed.node.joining.adoption import Adoptions
@@ -431,6 +436,14 @@ def _node(
         )
 
 
+async def _import_ahead(*, medicine: bool, network: bool) -> None:
+    """Import the large packages that opening needs, without holding the program's event loop."""
+    await import_in_turns(medical_modules() if medicine else ())
+    if network and "aiohttp" not in sys.modules:  # one step, which reads the system's certificates
+        await in_thread(import_module, "aiohttp")
+    await import_in_turns(["aiohttp.web"] if network else ())
+
+
 def _declared(
     functions: Iterable[Function], applications: Iterable[Application], *, medicine: bool
 ) -> tuple[Function, ...]:
@@ -499,6 +512,7 @@ async def open_node(
         keys = await asyncio.to_thread(load_keys, folder, passphrase)
         opened = await stack.enter_async_context(open_home(folder, patience_s=patience_s))
         medicine = choose_medicine(opened, medicine)
+        await _import_ahead(medicine=medicine, network=network)
         config, own = chosen.applied(opened, config, medicine=medicine)
         kinds, given = (*kinds, *own), tuple(applications)
         declared = _declared(functions, given, medicine=medicine)

@@ -6,6 +6,7 @@ of the place, and a program that does not know the country goes on with the gene
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Annotated, Final
 
 import msgspec
@@ -51,6 +52,7 @@ def adopted(state: Readable, place: str, part: str) -> Adopted | None:
     return row.adopted if row else None
 
 
+@lru_cache(maxsize=64)
 def choice_of(code: str) -> Adopted:
     """The part by which a place chooses a country."""
     return Adopted(COUNTRY, digest("starter", code.encode()), "")

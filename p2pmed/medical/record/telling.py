@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
+from functools import lru_cache
 from typing import Annotated, Final, TypeAlias
 
 import msgspec
@@ -56,9 +57,13 @@ def secrets_for(use: Use, key: CategoryKey, patient: bytes, first: int) -> list[
 
     Whoever shows one may have erased what was written under its name.
     """
-    numbers = range(first, first + NAMES_AT_ONCE)
-    uses = [(patient, cbor.encode([use.value, each])) for each in numbers]
+    uses = [(patient, each) for each in _numbered(use, first)]
     return [derived[:SECRET_BYTES] for derived in key.derive_all(uses)]
+
+
+@lru_cache(maxsize=64)
+def _numbered(use: Use, first: int) -> tuple[bytes, ...]:
+    return tuple(cbor.encode([use.value, each]) for each in range(first, first + NAMES_AT_ONCE))
 
 
 def name_of(secret: bytes) -> bytes:

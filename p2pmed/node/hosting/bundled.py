@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, nullcontext
 from functools import cache
 from importlib.util import find_spec
@@ -38,6 +38,11 @@ def is_medicine_installed() -> bool:
     """A program that ships p2pmed may leave ``p2pmed/medical`` out."""
     found = find_spec(MEDICAL)
     return found is not None and found.origin is not None
+
+
+def medical_modules() -> Iterable[str]:
+    """The modules that a node with medicine imports while it opens."""
+    return load(f"{MEDICAL}.runtime.loading:modules")() if is_medicine_installed() else ()
 
 
 def medicine() -> Application:

@@ -26,6 +26,7 @@ from p2pmed.medical.care.visits import (
     common_diagnoses,
     corrected_apart,
     overdue_births,
+    own_records,
 )
 from p2pmed.medical.care.visits.facts import DATED, Fact, What, facts_of, has_facts, kept
 from p2pmed.medical.care.visits.lists import (
@@ -72,6 +73,7 @@ def _facts(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
     yield from common_diagnoses.view_rows(record)
     yield from overdue_births.view_rows(record)
     yield from barred_refills.view_rows(record)
+    yield from own_records.view_rows(record)
     if has_facts(record.type):
         for fact in facts_of(
             record.raw,
@@ -110,7 +112,7 @@ def _days(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 DAYS: Final = View(
     name="days",
-    version=11,
+    version=12,
     tables={
         "day_fact": "fact BLOB",
         "day_listed": "first INT, last INT, version BLOB",
@@ -120,6 +122,7 @@ DAYS: Final = View(
         **corrected_apart.TABLES,
         **overdue_births.TABLES,
         **barred_refills.TABLES,
+        **own_records.TABLES,
     },
     indexes=(
         "day_listed (last, first)",

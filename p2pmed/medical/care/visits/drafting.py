@@ -53,12 +53,14 @@ from p2pmed.medical.catalogue import (
     typed_diagnosis,
 )
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import stripped
-from p2pmed.medical.patient.chart import Pregnancy
+from p2pmed.medical.patient.chart import Pregnancy, could_bear
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.parts import parts_in
 from p2pmed.medical.supply.medicines.reading import read_order
+from p2pmed.medical.supply.medicines.shipped_tables import read_ahead
 from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive, results_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -161,6 +163,7 @@ async def draft_of(
     for start in filter(None, (each.start for each in visit.orders)):
         if abs((start - EPOCH).days - now.day) > START_DAYS_MAX:
             raise InvalidArgument.of("start", say("that is more than a year from the visit"))
+    await _read_rules(node, now, visit)
     said = findings_of(now.about.catalogue, visit, await _as_coded(node, now, visit.complaints))
     if said.reasons or now.came_for:
         now = replace(
@@ -213,6 +216,12 @@ def tested_products(node: VisitsContext, orders: Sequence[MedicationOrder]) -> l
 def skin_results(node: VisitsContext, now: Standing, products: Iterable[Ordered]) -> list[bytes]:
     """Build the records of these products' skin tests, as parts of a visit."""
     return results_of(node, products, now.about.patient, now.about.at, now.about.encounter)
+
+
+async def _read_rules(node: Records, now: Standing, visit: ClinicVisit) -> None:
+    """Load the medicine rules off the loop, for the visits whose checks or chart need them."""
+    if visit.orders or visit.tests or visit.takes or could_bear(now.person.gender, now.age):
+        await read_ahead(country_of(node.desk).code)
 
 
 async def _answers(

@@ -23,7 +23,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import saving, unsigned, words
-from p2pmed.medical.care.visits.agenda import Agenda
+from p2pmed.medical.care.visits.agenda import DAYS, Agenda
 from p2pmed.medical.care.visits.answers import (
     Amended,
     BeforeVisit,
@@ -73,6 +73,7 @@ from p2pmed.medical.care.visits.handing import Overrides
 from p2pmed.medical.care.visits.inheriting import restricted_at_door
 from p2pmed.medical.care.visits.known import danger_signs, known_of
 from p2pmed.medical.care.visits.later import visit_followed
+from p2pmed.medical.care.visits.own_records import open_visit
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of
 from p2pmed.medical.care.visits.standing import (
@@ -530,7 +531,11 @@ class Visits:
     @act(CARE, example="77c0", words=words.stored, reads_to="show")
     async def read(self, record: Record) -> StoredVisit:
         """Read a saved visit back, as the value that `visits save` and `visits amend` take."""
-        return self.stored(await self._whole.record_of(record), record)
+        node, patient = self._node, self._whole.patient_of(record)
+        with node.reader.once():
+            found = self.stored(await open_visit(node, DAYS, patient, record), record)
+            # The words of a part without a field may quote any other entry.
+            return self.stored(await node.charts.open(patient), record) if found.others else found
 
     def stored(self, opened: Opened, record: bytes) -> StoredVisit:
         """Read a saved visit from a patient record that is already decrypted."""

@@ -357,8 +357,12 @@ class WholeVisits:
 
         Raises ``NotFound`` for any other entry.
         """
+        return await self._node.charts.open(self.patient_of(visit))
+
+    def patient_of(self, visit: bytes) -> bytes:
+        """Find the patient to whom a visit belongs. Raises ``NotFound`` for any other entry."""
         if (entry := self._node.find(as_refiled(self._node, visit))) and entry.kind in WRITTEN:
-            return await self._node.charts.open(entry.envelope.subject)
+            return entry.envelope.subject
         raise _no_visit()
 
     def newest(self, opened: Opened, visit: bytes, *, must_be_it: bool = False) -> TimelineItem:

@@ -36,6 +36,8 @@ KEPT: Final = "medicine."
 """Before a substance's code, the id of the row that holds a clinic's own names for it."""
 OTHER: Final = "other-medicine"
 """Two medicines that are coded so have nothing in common."""
+SHARED_MAX: Final = 8
+"""Products that are kept for one listed name: records may code it in several ways."""
 _ALLERGY_TO: Final = re.compile(r"^(?:allerg(?:y|ic) to |对)| allergy$|类?过敏$")
 _Rows: TypeAlias = dict[str, list[tuple[str, Medicine]]]
 
@@ -48,6 +50,8 @@ class Resolver:
     ) -> None:
         self.tables, self._catalogue, self._rows = tables, catalogue, rows
         self._read: dict[object, ProductCode] = {}
+        self.shared: Mapping[str, dict[object, ProductCode]] = {}
+        """By listed name: the products that resolvers with the same tables have worked out."""
 
     @remembered
     def medicine(self, concept: Any) -> ProductCode:
@@ -67,9 +71,13 @@ class Resolver:
 
         ``substances`` are those that somebody chose, and ``more`` further words that may name it.
         """
-        if (key := (generic(words), tuple(substances), tuple(more))) not in self._read:
-            self._read[key] = self._product(*key)
-        return self._read[key]
+        key = generic(words), tuple(substances), tuple(more)
+        is_public = all(each in self.tables or each in self.shared for each in (*substances, *more))
+        read = self.shared.get(words, self._read) if is_public else self._read
+        if key not in read:
+            read = read if len(read) < SHARED_MAX else self._read
+            read[key] = read.get(key) or self._product(*key)
+        return read[key]
 
     def _product(self, words: str, chosen: tuple[str, ...], more: tuple[str, ...]) -> ProductCode:
         name, (strength, stem, form) = medicine_name(words), parts_of(_without_pack(words))
@@ -173,6 +181,26 @@ class Resolver:
     @cached_property
     def _listed(self) -> _Rows:
         return _by_beginning(self._rows)
+
+
+class ListedProducts:
+    """Keeps the products of a place's listed names while its tables stay the same.
+
+    Any other words may be a patient's, and go with the resolver that has read them.
+    """
+
+    def __init__(self) -> None:
+        self._sources: tuple[object, object, list[Medicine]] = None, None, []
+        self._products: dict[str, dict[object, ProductCode]] = {}
+
+    def resolver(self, tables: RuleBook, catalogue: Catalogue, rows: list[Medicine]) -> Resolver:
+        """Make a resolver that uses and fills this cache."""
+        before = self._sources
+        if before[0] is not tables or before[1] is not catalogue or before[2] != rows:
+            self._sources, self._products = (tables, catalogue, rows), {e.name: {} for e in rows}
+        made = Resolver(tables, catalogue, rows)
+        made.shared = self._products
+        return made
 
 
 def _by_beginning(rows: Iterable[Medicine]) -> _Rows:

@@ -12,6 +12,7 @@ import unicodedata
 from decimal import Decimal
 from enum import StrEnum
 from fractions import Fraction
+from functools import lru_cache
 from typing import Final
 
 from p2pmed.errors import Invalid
@@ -219,6 +220,7 @@ def spelled(number: int | Fraction) -> str:
     return f"{Fraction(number)}"
 
 
+@lru_cache(maxsize=256)
 def strength_of(medicine: str) -> Strength | None:
     """The strength in a medicine's name, such as ``250 mg`` or ``125 mg/5 ml``.
 

@@ -32,7 +32,7 @@ from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
-from p2pmed.medical.countries import countries, country_at
+from p2pmed.medical.countries import countries, country_at, country_of
 from p2pmed.medical.countries.adoption import choice_of
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.resources import Resource, occurred_day
@@ -95,7 +95,7 @@ from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
 from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
 from p2pmed.medical.supply.medicines.known import Known, Taken
 from p2pmed.medical.supply.medicines.lots import chosen_lots
-from p2pmed.medical.supply.medicines.names import Resolver, named_in
+from p2pmed.medical.supply.medicines.names import ListedProducts, Resolver, named_in
 from p2pmed.medical.supply.medicines.objections import was_given
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered, only_named
@@ -125,6 +125,7 @@ from p2pmed.medical.supply.medicines.rules import (
     rows_of,
 )
 from p2pmed.medical.supply.medicines.several import must_be_one
+from p2pmed.medical.supply.medicines.shipped_tables import read_ahead
 from p2pmed.medical.supply.medicines.skin_tests import as_tested_alone, record_if_positive
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.stored import doses_in
@@ -165,6 +166,7 @@ class Medicines:
     """``node.medicines``: find a medicine, check it for a patient, and give it."""
 
     def __init__(self, node: MedicinesContext) -> None:
+        self._products = ListedProducts()
         self._node = node
         self.loose = LooseGoods(node)
         self.rulebook = RuleKeeper(node)
@@ -189,8 +191,8 @@ class Medicines:
 
     def resolver(self) -> Resolver:
         """What gives the words of medicines and allergies their codes here."""
-        rows = listing.listed(self._node.state(), self._place).values()
-        return Resolver(self.tables, self._node.codes.catalogue(), rows)
+        rows = [*listing.listed(self._node.state(), self._place).values()]
+        return self._products.resolver(self.tables, self._node.codes.catalogue(), rows)
 
     def ingredients(self, medicine: str) -> tuple[str, ...]:
         """The codes of the substances that a name says, in any language; none if unknown."""
@@ -592,6 +594,7 @@ class Medicines:
         if not products:
             return ()
         day = day or today(self._node)
+        await read_ahead(country_of(self._node.desk).code)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
         await hold_shelf()  # only now: reading the record may have waited for a flush
         asked = _how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))

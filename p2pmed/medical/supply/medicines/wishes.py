@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from functools import lru_cache
 from itertools import takewhile
 from typing import Final
 
@@ -241,6 +242,7 @@ def _without_form(name: str) -> str:
     return re.sub("|".join(FORMS.values()), "", _STRENGTH.sub("", name), flags=re.IGNORECASE)
 
 
+@lru_cache(maxsize=256)  # one visit asks for its medicine's a dozen times
 def parts_of(line: str) -> tuple[str, str, str]:
     """The strength, the bare name and the form of a line. Tablets and capsules have no form.
 

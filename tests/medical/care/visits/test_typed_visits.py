@@ -53,6 +53,7 @@ def choices(day):
         "tests": [(LabTest(e, result),) for e in TEXTS for result in (number, "odd: 1")],
         "procedures": [TEXTS[:2], TEXTS[2:]],
         "orders": [(ZINC,), (replace(ZINC, dose=0.5, directions=TEXTS[1]),)],
+        "left_out": [(MedicationOrder(medicine="Benzylpenicillin", skin_test="negative"),)],
         "stopped": [(TAKEN,)],
         "takes": [("Quorbex 1.125 mg, 2 a day",), TEXTS[1:2]],
         "danger_signs": [("Bleeds heavily",), ("Cold, and grey; 80/40",), ("Pulse 30 a minute",)],
@@ -99,8 +100,12 @@ async def try_visit(node, dice):
     visit = ClinicVisit(measurements=Measurements(**given), **fields)
     saved = await node.visits.save(patient, visit, sure=dice.random() < 0.5, because="It is right")
 
-    back = (await node.visits.read(saved.receipt.id)).visit
-    wanted = replace(visit, measurements=Measurements(**values), at=visit.at or back.at)
+    stored = await node.visits.read(saved.receipt.id)
+    back = stored.visit
+    assert len(stored.others) == len(visit.left_out), "only their skin tests are stored"
+    wanted = replace(
+        visit, left_out=(), measurements=Measurements(**values), at=visit.at or back.at
+    )
     for name in ClinicVisit.__struct_fields__:
         assert getattr(back, name) == getattr(wanted, name), (name, given)
     asked = {each.name for each in saved.questions}

@@ -78,6 +78,7 @@ ALLOWED = {
     "care/referrals/pages": ("problems results", "sends the records that the chart names"),
     "care/referrals/service": ("medicines", "asks a prescriber's role for a returned order"),
     "care/terminology/service": ("values", "reads a ValueSet's contained code systems"),
+    "care/visits/own_records": ("medicines", "looks for an order that names no visit"),
     "care/visits/service": ("results", "corrects a number; judges those being saved"),
     "care/visits/stored": ("allergies results", "reads one visit back, to correct it"),
     "care/visits/whole": ("allergies medicines", "moves and withdraws a visit's parts"),

@@ -1,0 +1,39 @@
+"""Import medicine in small steps while a node opens, so that its host's event loop is not held.
+
+No thread does it: two threads that import one package can deadlock.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.medical.functions import functions
+from p2pmed.medical.transaction_types import KINDS_IN
+
+_OF_A_NODE: Final = ("record.access.opening", "runtime.views.service", "runtime.desk")
+_OF_A_VISIT: Final = (
+    "patient.timelines.service",
+    "patient.registration.service",
+    "care.terminology.service",
+    "supply.medicines.starter",
+    "supply.medicines.reading",
+    "supply.medicines.fhir",
+    "supply.medicines.booking",
+    "supply.medicines.service",
+    "care.visits.saving",
+    "care.visits.service",
+)
+"""Each comes after the large ones that it imports."""
+
+
+def modules() -> Iterator[str]:
+    """Name the modules that a medical node will need."""
+    yield from KINDS_IN
+    yield from (name for each in functions() for name in each.kinds)
+    yield from (f"p2pmed.medical.{name}" for name in _OF_A_NODE)
+    # ``node.visits`` cannot wait for its imports. A program that has not imported ``ClinicVisit``
+    # may never ask for it, and is spared their memory.
+    if "p2pmed.medical.care.visits.value" in sys.modules:
+        yield from (f"p2pmed.medical.{name}" for name in _OF_A_VISIT)
