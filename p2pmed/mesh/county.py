@@ -29,6 +29,7 @@ from p2pmed.ledger.tombstones import without_lost
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import PROPOSED_ENTRIES_MAX
 from p2pmed.mesh import postponing
+from p2pmed.mesh.failed_spends import with_failed_spends
 from p2pmed.mesh.membership import is_revoked, revocations_of
 from p2pmed.mesh.merged_calls import MergedCalls
 from p2pmed.mesh.news import NEWS
@@ -395,7 +396,9 @@ class CountyMachine:
                 time_ms=block.time_ms,
                 provisional=False,
                 line=self.merged.line(ledger),
-                replay=replay,
+                replay=with_failed_spends(
+                    replay, self._registry, ledger, block.entries, block.verdict_root
+                ),
             )
             for entry in entries:
                 verdict = self._spend(entry, layer, context, by)

@@ -118,3 +118,25 @@ assert not doctest.testmod(p2pmed.kinds).failed
 assert not [each for each in sys.modules if each.startswith("p2pmed.medical")]
 """
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+@pytest.mark.parametrize("trips", [(0,), (5, 0, 7, 0), (5, 7)])
+def test_a_county_with_mended_code_keeps_its_villages_refusal(trips):
+    """Or it would count the transaction twice, once that is submitted again."""
+    bugs, alone = [BUGS["ZeroDivisionError"]], MeshPolicy(follow=False)
+    world = Simulation(seed=3, extra_kinds=van(bugs))
+    village = world.add_node("mu", policy=alone)
+    county = world.add_node("county", roles=("county",), place="county", policy=alone)
+    world.cut([village], [county])
+    world.run_for(3_000)
+    for node in (village, county):
+        world.found(node, [node], name=node.name)
+    world.run_for(5_000)
+    world.submit(village, *(Draft(body=Refuelled(km)) for km in trips))
+    world.run_for(10_000)
+    bugs.clear()
+    world.submit(village, Draft(body=Refuelled(0)))
+    world.mend()
+    world.run_for(90_000)
+    for node in (village, county):
+        assert driven(node.home.chain.state) == sorted([0, *filter(None, trips)])
