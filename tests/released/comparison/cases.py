@@ -75,6 +75,7 @@ def _dosages(dice):
     yield from (order(**{name: e}) for name, values in typed.FIELDS.items() for e in values)
     yield from (order(**{"times": 1} | each) for each in typed.SCHEDULES)
     yield from (order(medicine=n, dose=e) for n, doses in typed.OTHER_FORMS.items() for e in doses)
+    yield from (order(**each) for each in typed.DOUBTFUL)
 
 
 def orders(dice):
@@ -133,6 +134,9 @@ def checks(_):
             tested = visit(order | {"frequency": "once", "skin_test": result})
             steps = [ADULT, ("save", tested), ("chart",), ("check", tried[0])]
             yield f"a {result} skin test on the {way} of {name}", steps
+    for name, then in product(typed.MIXTURES, (visit_model.SALINE, visit_model.VIALS[0])):
+        tested = visit({"medicine": name, "skin_test": "positive"})
+        yield f"{then} after a positive test of {name}", [ADULT, ("save", tested), ("check", then)]
 
 
 def _hospital_order(medicine, course, length, since):
@@ -141,13 +145,16 @@ def _hospital_order(medicine, course, length, since):
     period = {"start": str(ago(since)), "end": str(ago(since - 13))}
     bounds = {"boundsPeriod": period, "boundsDuration": days, "count": 14}
     supply = {"expectedSupplyDuration": days, "validityPeriod": period}
+    supply["quantity"] = {"value": 14, "unit": "tablet"}
     repeat = {"frequency": 1, "period": 1, "periodUnit": "d"}
     dose = {"doseQuantity": {"value": 1, "unit": "tablet"}}
     order = {"resourceType": "MedicationRequest", "status": "active", "intent": "order"}
     order |= {"subject": {"reference": "Patient/"}, "authoredOn": str(ago(since))}
     order["medicationCodeableConcept"] = {"text": medicine}
     order["dosageInstruction"] = [{"timing": {"repeat": repeat}, "doseAndRate": [dose]}]
-    if course != "unsaid":
+    if not course.isascii():
+        order["courseOfTherapyType"] = {"text": course}
+    elif course != "unsaid":
         order["courseOfTherapyType"] = {"coding": [{"system": system, "code": course}]}
     if length in bounds:
         repeat[length] = bounds[length]
@@ -162,15 +169,15 @@ def hospital(dice):
         "Warfarin 3 mg": "Aspirin 100 mg tablet",
         "Clarithromycin 500 mg": "Simvastatin 20 mg tablet",
     }
-    lengths = "boundsPeriod boundsDuration count expectedSupplyDuration validityPeriod nothing"
-    for course, length, since in product(
-        ("continuous", "acute", "unsaid"), lengths.split(), (5, 17, 200)
-    ):
-        for taken, new in clashes.items():
-            order = _hospital_order(taken, course, length, since)
-            order["status"] = dice.choice(["active"] * 9 + ["stopped", "completed", "on-hold"])
-            name = f"{order['status']} {course} {taken} by {length}, {since} days ago"
-            yield name, [ADULT, ("add", order), ("chart",), ("check", new)]
+    lengths = "boundsPeriod boundsDuration count expectedSupplyDuration validityPeriod quantity"
+    courses, ages = ("continuous", "acute", "unsaid", "长期"), (5, 17, 200)
+    active = product(["active"], courses, [*lengths.split(), "nothing"], ages)
+    others = product(("completed", "on-hold", "stopped"), courses[:3], ["boundsDuration"], ages)
+    for status, course, length, since in (*active, *others):
+        taken = dice.choice([*clashes])
+        order = _hospital_order(taken, course, length, since) | {"status": status}
+        name = f"{status} {course} {taken} by {length}, {since} days ago"
+        yield name, [ADULT, ("add", order), ("chart",), ("check", clashes[taken])]
 
 
 def histories(dice):
@@ -207,6 +214,12 @@ def letters(dice):
         story = " and ".join(map(" for ".join, zip(hows, illnesses, strict=True)))
         words = [*illnesses, *map(TREATED.get, illnesses), "twice a day"]
         yield f"{story}, named as {field}", [*steps, ("letter", words)]
+    for first, again in typed.REFILLS:
+        usual = {"dose": 1, "unit": "tablet", "times": 1, "days": 28}
+        begun = visit(usual | {"medicine": first}, diagnoses=["Depression"], at=ago(28))
+        refill = visit(usual | {"medicine": again}, diagnoses=["Common cold"])
+        steps = [ADULT, ("save", begun, True), ("save", refill, True)]
+        yield f"{first}, typed again as {again}", [*steps, ("letter", [first, again])]
 
 
 def _table(kind, line, choose, seen, more=""):
@@ -238,6 +251,12 @@ def prices(dice):
         elif "片" in cells[column]:
             answer = f"{column}/divide={dice.choice(('yes', 'no'))}"
             yield _table("price.publish", line, [answer], ("price", name))
+    name = next(iter(typed.PRODUCTS))
+    for unit in typed.UNIT_PRICES:
+        line = {"name": name, "规格": "5mg*20片", "单位": unit, "amount": "2.00", "currency": "CNY"}
+        yield _table("price.publish", line, [], ("price", name))
+    line = {"name": name, "Pack": "Box of 100", "Price per tablet": "2.00", "currency": "CNY"}
+    yield _table("price.publish", line, ["Price per tablet=amount"], ("price", name))
 
 
 def stock(dice):

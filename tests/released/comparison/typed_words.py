@@ -52,6 +52,12 @@ OTHER_FORMS = {
     "Timolol 0.5% eye drops": ("1 drop", "1"),
     "Lactulose syrup": ("15 ml",),
 }
+DOUBTFUL = (
+    *({"medicine": name} for name in ("Timolol 0.5%", "Seretide 50/250", "Lantus")),
+    *({"frequency": word, "times": 0} for word in ("qn", "2-1-1", "2-0-2", "1/2-0-1/2")),
+    *({"route": words, "times": 1} for words in ("po weekly", "oral, alternate days")),
+)
+"""Orders whose words could change the amount."""
 ORDER_LINES = (
     *("Paracetamol 500 mg, 10 tablets", "Amoxicillin 500 mg tds x 5 days", "ORS 2 sachets"),
     *("Zinc 20 mg 1 tab od 10/7", "阿莫西林 0.5g tid 3天", "Metformin 500 mg 1-0-1"),
@@ -111,4 +117,8 @@ PRODUCTS = {
     "Gauze 10 x 10 cm": (),
 }
 """Names in a table, with other spellings."""
+UNIT_PRICES = ("元/片", "每片", "1片", "per tablet")
+REFILLS = (("盐酸舍曲林片 50mg", "舍曲林 50mg"), ("Sertraline 50 mg tablet", "sertraline 50mg"))
+"""A restricted medicine, and how it is typed the next time."""
+MIXTURES = ("Ceftriaxone 1 g in normal saline", "0.9%氯化钠100ml+头孢曲松1g")
 PACK_COLUMNS = (("Pack", "2x10"), ("Packing", "100's"), ("Size", "5mg*20片"), ("规格", "5mg*20片"))
