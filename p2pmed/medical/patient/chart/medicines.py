@@ -51,6 +51,7 @@ ADMINISTERED: Final = "MedicationAdministration"
 MEDICINES: Final = (ORDERED, STATED, HANDED_OUT)
 UNSAID_DAYS: Final = 90
 """For how long something may be taken that was handed out, if nobody said how long it lasts."""
+COMPLETED_DAYS: Final = 365
 MEDICINE: Final = "medicationCodeableConcept"
 PRESCRIPTION: Final = "urn:p2pmed:prescription"
 """The system of the identifier of a prescription that p2pmed has issued."""
@@ -231,25 +232,42 @@ def _used_up(item: Item, days: int | None, today: date) -> Item:
 def _ordered_on(item: Item, today: date) -> Item:
     """An order or a statement, with whether it is taken ``today``."""
     members = item.resource
-    if is_over(members) and not _is_supplied_in_full(item):
+    if is_over(members) and not _may_go_on(item):
         return replace(item, state=State.NONE)
     end, days = _end_of_order(item, today)
     if end is None or today < end:
-        is_expired = (valid_until(members) or today) < today
-        is_unsure = is_expired or is_only_planned(members) or is_over(members)
-        return replace(item, state=State.MAYBE) if is_unsure else item
+        return replace(item, state=State.MAYBE) if _is_unsure(members, today) else item
     # A plan was never taken, and a supply that still lasts stands for its order.
     if is_only_planned(members) or item.until > str(today):
         return replace(item, state=State.NONE)
     over = _used_up(replace(item, until=max(item.until, str(end))), days, today)
-    return over if over.ran_out else replace(item, state=State.NONE)
+    is_history = _is_supplied_in_full(item) and _is_history(over, today)
+    return over if over.ran_out and not is_history else replace(item, state=State.NONE)
+
+
+def _is_unsure(members: Mapping[str, Any], today: date) -> bool:
+    is_expired = (valid_until(members) or today) < today
+    return is_expired or is_only_planned(members) or is_over(members)
+
+
+def _may_go_on(item: Item) -> bool:
+    """An order that is on hold is not stopped either."""
+    return _is_supplied_in_full(item) or (item.is_order and status_of(item.resource) == "on-hold")
+
+
+def _is_history(item: Item, today: date) -> bool:
+    """A completed order that nobody has called lasting is asked about only for a year, and only if
+    its medicine usually lasts. Else every old order of a hospital's record would be.
+    """
+    is_recent = item.until > str(today - timedelta(COMPLETED_DAYS))
+    return not says_lasting(item.resource) and not (is_recent and may_last(None, 0, item.product))
 
 
 def _is_supplied_in_full(item: Item) -> bool:
-    """Another program completes each order of a lasting treatment, and that stops nothing."""
+    """Another program may complete an order once it is dispensed, and that stops nothing."""
     members = item.resource
     is_completed = item.is_order and status_of(members) == "completed"
-    return is_completed and bool(says_lasting(members)) and not is_own_request(members)
+    return is_completed and bool(item.day or says_lasting(members)) and not is_own_request(members)
 
 
 def _end_of_order(item: Item, today: date) -> tuple[date | None, int | None]:
@@ -263,7 +281,7 @@ def _end_of_order(item: Item, today: date) -> tuple[date | None, int | None]:
         return end, (end - begun[1]).days if begun else None
     if paper and paper < today:
         return paper + timedelta(1), None
-    return first if is_over(members) else None, None
+    return first if _is_supplied_in_full(item) else None, None
 
 
 def _without_followed(items: Sequence[Item], stops: Sequence[Item]) -> list[Item]:

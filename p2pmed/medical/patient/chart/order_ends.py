@@ -40,6 +40,8 @@ def used_up_on(
         request = _inside(members, "dispenseRequest")
         supplies = 1 + int(_number(request.get("numberOfRepeatsAllowed")))
         days = _days(_inside(request, "expectedSupplyDuration")) * supplies
+        if not (days or dosed):
+            days = _days_of_quantity(_inside(request, "quantity"), dosages) * supplies
         return max(first + timedelta(days), dosed or first) if days else dosed
     return None
 
@@ -70,10 +72,36 @@ def _end_of_dosage(dosage: dict[str, Any], first: date | None) -> date | None:
     repeat = _inside(dosage, "timing", "repeat")
     first = _last_day(_inside(repeat, "boundsPeriod").get("start")) or first
     days = _days(_inside(repeat, "boundsDuration") or _inside(repeat, "boundsRange", "high"))
-    # Doses that are taken only when needed may last for any time.
-    if not (days or dosage.get("asNeededBoolean") or "asNeededCodeableConcept" in dosage):
+    days = days or _duration_days(repeat)
+    if not (days or _is_as_needed(dosage)):
         days = _days_of_doses(repeat)
     return first + timedelta(days) if first and days else None
+
+
+def _is_as_needed(dosage: Mapping[str, Any]) -> bool:
+    """Doses that are taken only when needed may last for any time."""
+    return bool(dosage.get("asNeededBoolean")) or "asNeededCodeableConcept" in dosage
+
+
+def _duration_days(repeat: Mapping[str, Any]) -> int:
+    """OpenMRS has a course's length in ``duration``. One dose, as a patch, fits into its period."""
+    days, period = (
+        _days({"value": repeat.get(name), "code": repeat.get(f"{name}Unit", "?")})
+        for name in ("duration", "period")
+    )
+    return days if days > max(period, 1) else 0
+
+
+def _days_of_quantity(quantity: Mapping[str, Any], dosages: Sequence[dict[str, Any]]) -> int:
+    """How long an amount lasts by the only dosage, if both have one unit; else 0."""
+    if len(dosages) != 1 or _is_as_needed(dosages[0]):
+        return 0
+    dose = _inside(next(iter(objects(dosages[0].get("doseAndRate"))), {}), "doseQuantity")
+    units = {plain(e.get("unit", e.get("code"))).casefold().rstrip("s") for e in (dose, quantity)}
+    if len(units) > 1 or not (one := _number(dose.get("value"))):
+        return 0
+    count = ceil(_number(quantity.get("value")) / one)
+    return _days_of_doses({**_inside(dosages[0], "timing", "repeat"), "count": count})
 
 
 def _days_of_doses(repeat: Mapping[str, Any]) -> int:

@@ -12,11 +12,13 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 
 COURSE: Final = "urn:p2pmed:course-of-therapy"
 """The extension of a MedicationDispense that holds a code of ``courseOfTherapyType``."""
+_LASTING_WORDS: Final = ("continu", "chroni", "crónic", "long", "maintenance", "长期", "慢")
+"""How a course of therapy begins that has only words; model-made."""
 LONG_DAYS: Final = 28
 SUPPLY_DAYS: Final = {"": 1, "d": 1, "day": 1, "days": 1, "wk": 7, "weeks": 7, "mo": 30}
 USUALLY_LASTING: Final = frozenset(
@@ -52,7 +54,10 @@ def says_lasting(members: Mapping[str, Any]) -> bool | None:
     """Whether a record calls its treatment lasting; ``None`` if it does not say."""
     ours = (e.get("valueCode") for e in objects(members.get("extension")) if e.get("url") == COURSE)
     codes = {*map(plain, ours), *codes_in(members.get("courseOfTherapyType"))}
-    return True if "continuous" in codes else False if "acute" in codes else None
+    if codes & {"continuous", "acute"}:
+        return "continuous" in codes
+    words = (concept_text(each) for each in objects([members.get("courseOfTherapyType")]))
+    return any(each.casefold().startswith(_LASTING_WORDS) for each in words) or None
 
 
 def may_last(said: bool | None, days: int | None, product: ProductCode) -> bool:

@@ -138,14 +138,25 @@ def frequency_in(text: str) -> tuple[Frequency | None, int]:
 
 def in_fields(said: MedicationOrder) -> MedicationOrder:
     """Move what an order's frequency says in a notation into the fields for numbers."""
+    if _says_days(said.route):  # "po weekly" is not understood, and is no daily dose
+        return replace(said, frequency=f"{said.frequency} {said.route}".strip(), route="")
     words = said.frequency.strip()
     if words.casefold() == Frequency.ONCE and said.times <= 1 < said.days and not said.evening_dose:
         return replace(said, frequency=Frequency.DAILY, times=1)
     if not words:
         return _with_slots_as_dose(said)
-    if frequency_in(words)[0]:
+    if frequency_in(words)[0] and words.casefold() != "qn":  # that also says when
         return said
     return _with_phrases(said, _phrases_in(words)) or said
+
+
+def _says_days(route: str) -> bool:
+    """Whether the words in place of a route say anything of the days on which it is taken."""
+    if not route or route_in(route):
+        return False
+    named = {frequency_in(each)[0] for each in re.findall(r"\w+", route)} - {None, Frequency.DAILY}
+    kinds = {each.lastgroup for each in _PHRASE.finditer(_plain(route), 0, CHARS_MAX)}
+    return bool(named or kinds & {"days", "weeks", "needed", *_DAYS_APART})
 
 
 def slots_in_words(line: str) -> tuple[str, str]:

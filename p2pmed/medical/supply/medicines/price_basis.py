@@ -1,6 +1,6 @@
 """Whether the amount in a price list's line is for one unit, or for a whole pack. Pure.
 
-Rule: the line's unit decides, then the heading of the amounts, then a pack in the product's own
+Rule: a unit in the heading of the amounts or in the line decides, then a pack in the product's own
 description, such as ``0.25g*24粒``. A column of pack sizes, or a volume, also stands beside the
 price of one tablet, so alone it decides nothing.
 """
@@ -19,6 +19,9 @@ _PER_DOSE: Final = re.compile(
     r"(?<![a-z])(?:tab(?:let)?|cap(?:sule)?|ml|amp(?:oule)?|comprimé)(?![a-z])|[片粒]|最小|拆零",
     re.IGNORECASE,
 )
+_IN_NAME: Final = re.compile(
+    rf"(?:[(（,] ?(?:price )?(?:per |每)|元/)(?:{_PER_DOSE.pattern})(?![含装\d])", re.IGNORECASE
+)
 _PER_UNIT: Final = re.compile(r"unit|\beach\b", re.IGNORECASE)
 _CONTAINER: Final = re.compile(r"[盒瓶]|包装价|\b(?:b|bte|fl)/ ?\d", re.IGNORECASE)
 
@@ -36,17 +39,23 @@ def price_basis(own: Described, text: str, word: str, heading: str) -> PriceBasi
 
     ``text`` is all that it says of the product, and ``word`` its unit.
     """
+    if _is_per_dose(text, heading):
+        return PriceBasis.UNIT
     if word:
         # "Each" of a syrup is its bottle, and each of a syringe is no 5 ml.
         is_bottle = own.ml and not is_no_medicine(own)
         return PriceBasis.UNIT if SINGLE_UNIT.fullmatch(word) and not is_bottle else PriceBasis.PACK
     if _names_container(heading):
         return PriceBasis.PACK
-    if _PER_DOSE.search(heading):
-        return PriceBasis.UNIT
     if own.counts and not has_dimensions(own):
         return PriceBasis.PACK
     return _without_own_pack(own, text, heading)
+
+
+def _is_per_dose(text: str, heading: str) -> bool:
+    """*Price per tablet* holds whatever pack the line names; *per 100 tab* does not."""
+    is_of_several = _names_container(heading) or any(map(str.isdecimal, heading))
+    return bool(_IN_NAME.search(text) or (_PER_DOSE.search(heading) and not is_of_several))
 
 
 def _without_own_pack(own: Described, text: str, heading: str) -> PriceBasis:

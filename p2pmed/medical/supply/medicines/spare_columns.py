@@ -28,6 +28,7 @@ _PACK_HEAD: Final = re.compile("pack|包装|装量|conditionnement|colisage")
 """Marks a column whose bare numbers are pack sizes."""
 _NOT_OF_A_PACK: Final = re.compile("price|cost|prix|价|qty|quantit|stock|数量")
 _UNIT_HEAD: Final = re.compile(r"\A(?:units?|uom|unité|(?:\w{2})?单位)\Z")
+_PER: Final = re.compile(r"\A(?:(?:元|[¥$]|[A-Z]{3})? ?[/／]|[每一]|[Pp]er |1(?![\d.]))\s*")
 _PACK_SUFFIX: Final = re.compile(
     r"[ ,(（]*(?:(?:[*×＊]|(?<![a-z])x|(?<=[gl])x) ?\d+(?![\d.]| ?(?:m?g|ml|iu|μg))|\b(?:b|bte)/\d"
     r"|\b(?:box|pack|bottle|tin|boîte|boite) (?:of|de) \d).*",
@@ -58,7 +59,8 @@ class SpareColumns:
     def __init__(self, table: Mapped) -> None:
         spare = [at for at in table.places[SKIP] if not is_skipped_by_choice(table, at)]
         self._unit = _unit_column(table, spare)
-        self._called_unit = [at for at in spare if _UNIT_HEAD.search(folded(table.keys[at]))]
+        self._has_sizes = self._unit is not None and _is_of_packs(table.keys[self._unit])
+        self._called_unit = _priced_columns(table, spare)
         others = [at for at in spare if at != self._unit]
         self._packs = [at for at in others if _is_of_packs(table.keys[at])]
         self._own = [at for at in others if _describes(table, at)]
@@ -67,7 +69,8 @@ class SpareColumns:
     @property
     def read(self) -> list[int]:
         """The places of these columns."""
-        return [*self._describing, *[self._unit] * (self._unit is not None)]  # type: ignore[list-item]
+        unit = [] if self._unit is None else [self._unit]
+        return [*self._describing, *unit, *self._called_unit]
 
     def description(self, row: Row, *, with_packs: bool = True) -> str:
         """A line's strength, form and pack as one text; also without the columns of pack sizes."""
@@ -79,9 +82,13 @@ class SpareColumns:
         return "" if self._unit is None else row.cells[self._unit]
 
     def priced_unit(self, row: Row) -> str:
-        """The same, or a word such as ``each`` in a column that has no other units."""
-        cells = (row.cells[at] for at in self._called_unit)
-        return self.unit(row) or next(filter(SINGLE_UNIT.fullmatch, cells), "")
+        """The unit of a line's price, also if it is written as ``each`` or ``元/粒``."""
+        # "Box of 100" under *Pack* says how it comes, and not what is priced.
+        is_size = self._has_sizes and any(map(str.isdecimal, self.unit(row)))
+        own = "" if is_size else self.unit(row)
+        cells = [own, *(row.cells[at] for at in self._called_unit)]
+        known = filter(None, map(_priced_in, cells))
+        return next(known, own)
 
 
 def may_say_packs(head: str) -> bool:
@@ -100,9 +107,25 @@ def _unit_column(table: Mapped, spare: Sequence[int]) -> int | None:
     return next(iter(units), None)
 
 
+def _priced_in(cell: str) -> str:
+    word = _PER.sub("", cell)
+    return word if SINGLE_UNIT.fullmatch(word) or _is_unit(word) else ""
+
+
+def _priced_columns(table: Mapped, spare: Sequence[int]) -> list[int]:
+    """The columns of a price list that are called *Unit*, and have one."""
+    called = (at for at in spare if _UNIT_HEAD.search(folded(table.keys[at])))
+    found = [at for at in called if any(map(_priced_in, table.distinct(at)))]
+    return found if "amount" in table.places else []
+
+
+def _is_unit(word: str) -> bool:
+    return is_pack_unit(word) or any(is_word_for(word, each) for each in DoseUnit)
+
+
 def _has_units(table: Mapped, at: int) -> bool:
     cells = [*filter(None, table.distinct(at))]
-    known = [e for e in cells if is_pack_unit(e) or any(is_word_for(e, u) for u in DoseUnit)]
+    known = [e for e in cells if _is_unit(e)]
     is_called_so = _UNIT_HEAD.search(folded(table.keys[at]))
     is_free = not _DESCRIBES.search(folded(table.keys[at])) and not table.places.get("unit")
     return bool(known and is_free and (is_called_so or len(known) == len(cells)))

@@ -29,6 +29,7 @@ from p2pmed.medical.supply.medicines.known_products import SUPPLY, KnownProducts
 from p2pmed.medical.supply.medicines.matching import in_own_pack, names_a_pack, units_in_one
 from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK, is_medicine
 from p2pmed.medical.supply.medicines.price_basis import (
+    SINGLE_UNIT,
     PriceBasis,
     has_dimensions,
     is_no_medicine,
@@ -177,7 +178,7 @@ class ProductStep:
             )
             # Two codes are two items, whatever they are called.
             code = table.cell(row, "item") if self._of is not TableOf.PRICES else ""
-            key = text, word, code
+            key = text, f"{word} {spare.priced_unit(row)}", code
             if key not in found:
                 own = f"{named} {spare.description(row, with_packs=False)}"
                 found[key] = self._kind(text, " ".join(own.split()), word, spare.priced_unit(row))
@@ -200,7 +201,11 @@ class ProductStep:
         words, described = _label(f"{text} · {word}"), in_own_pack(whole, own, word)
         line = LineKind(rows=[], words=words, word=word, described=described)
         if self._of is TableOf.PRICES:
-            line.basis = price_basis(own, text, priced, table.keys[table.places["amount"][0]])
+            line.word = priced if priced and not SINGLE_UNIT.fullmatch(priced) else word
+            own = describe(own_text) if more else own
+            line.basis = price_basis(
+                own, text + more, priced, table.keys[table.places["amount"][0]]
+            )
         return line
 
     def _ask_what_is_priced(self) -> None:
@@ -404,13 +409,13 @@ class ProductStep:
     def _priced(self, line: LineKind, row: Medicine, size: int) -> int:
         """For how many units a price is, if the line's pack has ``size``."""
         table, chosen = self._table, self._choices.chosen
-        if not size:
+        if not size and line.basis is not PriceBasis.UNIT:
             return self._priced_whole(line, row)
         is_divided = is_answered(table, "/divide", "yes") or chosen.get("/prices") == PACKS
         if line.basis is PriceBasis.UNSURE and size > 1 and not self._has_its_size(line):
             self._undivided[line.words] = None
         if line.basis is PriceBasis.UNIT:
-            return size if self._is_told_to_divide(line) else 1
+            return max(size, 1) if self._is_told_to_divide(line) else 1
         return size if line.basis is PriceBasis.PACK or is_divided else 1
 
     def _priced_whole(self, line: LineKind, row: Medicine) -> int:

@@ -5,6 +5,7 @@ Rule: a strength alone does not make tablets. The order, or the starter set, mus
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from fractions import Fraction
 from typing import Final
@@ -28,6 +29,10 @@ USUALLY_SWALLOWED: Final = frozenset(
 """Of the starter set's substances that have no product there; model-made."""
 _BY_MOUTH: Final = (Route.ORAL, Route.SUBLINGUAL)
 _FROM_A_CONTAINER: Final = (Route.INHALED, Route.SKIN, Route.EYE, Route.EAR, Route.NOSE)
+_OF_NO_PIECE: Final = re.compile(
+    r"[%％]|\d/[\d.]+(?![\d./]| ?mg)|g ?/ ?(?:g|dose)\b", re.IGNORECASE
+)
+"""A concentration, or two strengths that are not in milligrams, as an inhaler's are."""
 PIECES_AT_ONCE_MAX: Final = 4
 """A larger bare dose may well be milligrams, millilitres or units."""
 
@@ -37,7 +42,9 @@ def is_in_pieces(name: str, order: MedicineOrder) -> bool:
     product, dose = order.product, order.dose
     if product.unit is not Unit.PIECE or product.routes or dose is None:
         return False
-    if order.route in _FROM_A_CONTAINER or brand_in(name):  # puffs, drops or spoons
+    if (
+        order.route in _FROM_A_CONTAINER or brand_in(name) or _OF_NO_PIECE.search(name)
+    ):  # puffs, drops or spoons
         return False
     pieces = product.units(dose) or Fraction()
     if order.route in (Route.IM, Route.IV, Route.SC):

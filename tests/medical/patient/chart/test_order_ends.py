@@ -54,6 +54,16 @@ def spellings(since, days):
     yield dosed({"boundsRange": {"low": length(1), "high": length(days)}})
     yield dosed({"count": days * 2, **DAILY})
     yield dosed({"boundsDuration": length(1)}, {"boundsDuration": length(days - 1)})
+    yield dosed({"duration": days, "durationUnit": "d", **DAILY})
+    two = {
+        "timing": {"repeat": DAILY},
+        "doseAndRate": [{"doseQuantity": {"value": 2, "unit": "片"}}],
+    }
+    paper = {
+        "quantity": {"value": days * 4, "unit": "片"},
+        "validityPeriod": {"end": ago(since - 2)},
+    }
+    yield {"dosageInstruction": [two], "dispenseRequest": paper}
     half = {"expectedSupplyDuration": length(days // 2), "numberOfRepeatsAllowed": 1}
     yield {"dispenseRequest": half}
 
@@ -84,3 +94,14 @@ def test_a_lasting_order_stays_until_it_is_stopped_or_replaced(status):
 def test_an_order_without_an_end_goes_on():
     taper = dosed({"boundsDuration": length(5)}, DAILY)
     assert current(order(200, **taper), order(9, status="stopped")) == [("Warfarin 5 mg", False)]
+
+
+def test_completing_or_holding_an_order_is_no_stop():
+    def after(days, name="Warfarin 5 mg", status="completed", **more):
+        week = dosed({"boundsDuration": length(7)})
+        return [e for _, e in current(order(days, "", name, status=status, **week, **more))]
+
+    assert (after(5), after(40), after(400)) == ([False], [True], [])
+    assert (after(5, "Amoxicillin 500 mg"), after(7, "Amoxicillin 500 mg")) == ([False], [])
+    assert after(5, status="on-hold") == [False]
+    assert after(400, "Amoxicillin 500 mg", courseOfTherapyType={"text": "长期"}) == [True]

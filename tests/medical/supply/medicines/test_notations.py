@@ -52,6 +52,11 @@ def test_words_that_may_change_the_numbers_give_no_amount(words):
         ({"dose": 1, "times": 2, "unit": "each"}, 20),
         ({"medicine": f"{TABLET} 1-0-1"}, 20),
         ({"medicine": f"{TABLET} 1-0-1 on Mondays"}, 0),
+        ({"dose": 1, "times": 1, "route": "po weekly"}, 0),
+        ({"dose": 1, "times": 1, "route": "NG tube"}, 10),
+        ({"medicine": "Timolol 0.5%", "dose": 1, "times": 1}, 0),
+        ({"medicine": "Seretide 50/250", "dose": 1, "times": 1}, 0),
+        ({"medicine": "Zorbex 80/12.5 mg", "dose": 1, "times": 1}, 10),
         ({"medicine": "Cough syrup", "frequency": "1-0-1"}, 0),
         ({"medicine": "Telmisartan 40 mg", "dose": 1, "times": 1}, 10),
         ({"medicine": "Telmisartan 40 mg", "dose": "20 mg", "times": 1}, 5),
@@ -67,6 +72,7 @@ def test_the_amount_for_ten_days(fields, amount):
 def test_the_time_of_day_and_the_route_reach_the_label():
     order = read(dose=1, frequency="0-0-1", route="PO", directions="with water")
     assert order.directions() == "1 tablet once a day, by mouth, 0-0-1, with water"
+    assert read(dose=1, frequency="qn").directions() == "1 tablet once a day, qn"
 
 
 def test_an_amount_below_one_dose_in_millilitres_counts_pieces():
