@@ -45,7 +45,7 @@ def turn_of(
     desk: NodeDesk, act: Act, method: str, given: Mapping[str, Any]
 ) -> AbstractAsyncContextManager[None]:
     """Return the context in which a call of ``method`` runs, which is or counts as ``act``."""
-    name, patient = f"{act.function}.{method}", given.get("patient")
+    name, patient = f"{act.function}.{method}", _patient_of(desk, given)
     has_path = any(each.is_path and given.get(each.argument) for each in act.parameters)
     if has_path or WITHOUT_TURN & {name, act.function}:
         return nullcontext()
@@ -59,6 +59,14 @@ def turn_of(
         return person_of(desk.state(), patient)[0]
 
     return desk.turns.turn(person, shared=name in SHARED)
+
+
+def _patient_of(desk: NodeDesk, given: Mapping[str, Any]) -> object:
+    """The patient that a call names, or else the one whose record it changes."""
+    record = given.get("record") or given.get("visit") or given.get("target")
+    if given.get("patient") or not isinstance(record, bytes):
+        return given.get("patient")
+    return entry.envelope.subject if (entry := desk.find(record)) else None
 
 
 def _has_long_file(act: Act, given: Mapping[str, Any]) -> bool:

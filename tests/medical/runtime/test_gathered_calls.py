@@ -13,9 +13,11 @@ import pytest
 
 from p2pmed import P2pmedError
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientName
 from p2pmed.medical.care.prescriptions import service as prescription_service
 from p2pmed.medical.pages.today import Saved
+from p2pmed.medical.record.access import visiting
 from p2pmed.medical.runtime.turn_rules import SHARED, WITHOUT_TURN
 from p2pmed.node.access.sessions import SignedIn
 from p2pmed.node.functions import all_functions
@@ -207,6 +209,18 @@ async def test_a_call_that_waits_for_finality_holds_nobody_up(node, monkeypatch)
     may_end.set()
     await filling
     assert scene.shelf()["B"] == 490
+
+
+async def test_one_patients_calls_stay_apart_while_each_reading_waits_for_the_county(
+    node, monkeypatch
+):
+    async def refresh(*_):
+        async with out_of_turn():
+            await node.desk.give_way()
+
+    monkeypatch.setattr(visiting, "refresh", refresh)
+    for names in ("warfarin prescribe", "amend amend", "amend withdraw", "visit another"):
+        assert await is_as_in_turn(node, names.split()), names
 
 
 async def test_a_long_load_holds_nobody_up_and_a_short_one_takes_a_turn(node):

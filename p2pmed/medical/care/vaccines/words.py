@@ -120,7 +120,7 @@ def _villages(villages: Sequence[Mapping[str, Any]]) -> list[str]:
     rows = [
         (
             each["village"] or say("no village written"),
-            say("{0} of {1} late", each["late"], each["followed"]),
+            say("{0} of {1} began a series and are late", each["late"], each["followed"]),
         )
         for each in villages
     ]
