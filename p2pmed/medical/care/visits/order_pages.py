@@ -200,7 +200,8 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
         if act not in ("give", "happened", "save") or not is_shown:
             return await show_orders_alone(site, request, typed)
         answered = typed | {"seen": ("",)} | ({"happened": ("1",)} if act == "happened" else {})
-        given = await _hand_out(site, request, [e for each in orders for e in each], answered)
+        async with site.node.desk.turns.turn():  # it checks and writes, and is no operation
+            given = await _hand_out(site, request, [e for each in orders for e in each], answered)
     except P2pmedError as error:
         return await show_orders_alone(site, request, typed, fault=error)
     return await show_orders_alone(site, request, {}, given=given)
