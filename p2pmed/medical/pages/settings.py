@@ -17,7 +17,7 @@ from p2pmed.errors import ConfigError, Conflict, Invalid, Locked, OutOfReach, P2
 from p2pmed.functions.roles import StaffRole
 from p2pmed.identity.release import version_order
 from p2pmed.medical.pages.drive_exchange import DriveExchange
-from p2pmed.medical.pages.form_page import FormPage, add_form
+from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.menu import MENU
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.switches import Switches
@@ -35,6 +35,7 @@ from p2pmed.storage.files import read_file
 from p2pmed.system.drives import HOLDERS, label, share_a_disk, sticks
 from p2pmed.system.processes import start
 from p2pmed.values import asdict
+from p2pmed.web.pages.edits import SHOWN, as_shown, merged_ticks
 
 EVENTS_SHOWN: Final = 200
 UPDATE_LOG: Final = "update.log"
@@ -58,6 +59,7 @@ async def _staff(page: FormPage) -> web.StreamResponse:
     people = [each for each in everybody.staff if each["name"] != ENVELOPE]
     return page.show(
         "staff.html",
+        as_shown=as_shown,
         people=people,
         others=everybody.others,
         has_envelope=len(people) < len(everybody.staff),
@@ -78,13 +80,23 @@ def _must_have_own_staff(page: FormPage) -> None:
         raise Conflict("this village has the county's staff: change them on the county's pages")
 
 
+def _chosen_roles(staff: Staff, typed: Fields) -> tuple[StaffRole, ...]:
+    """A person's roles with the form's changes: one that was taken away meanwhile stays away."""
+    held = (
+        each["roles"] or StaffRole for each in staff.list().staff if each["name"] == typed["name"]
+    )
+    ticked = [each for each in StaffRole if typed[each]]
+    chosen = merged_ticks(typed[SHOWN], ticked, [*next(held, ())])
+    return tuple(each for each in StaffRole if each in chosen)
+
+
 async def _change_staff(page: FormPage) -> None:
     _must_be_fresh(page)
     staff: Staff = page.node.services.built_in_named("staff")
     if page.typed["act"] in ("add", "start", "envelope"):
         _must_have_own_staff(page)
     typed, name, act = page.typed, page.typed["name"], page.typed["act"]
-    roles = tuple(each for each in StaffRole if typed[each])
+    roles = _chosen_roles(staff, typed)
     if act in ("add", "role") and not roles:  # without any, a person may do everything
         raise Invalid("choose at least one role")
     if act in ("reset", "remove") and not typed["sure"]:
@@ -176,11 +188,13 @@ async def _functions(page: FormPage) -> web.StreamResponse:
         for each in page.node.offered()
         if each.switch
     ]
-    return page.show("functions.html", options=options, done=None)
+    shown = as_shown(dict.fromkeys(sorted(page.site.shared(Switches).shown())))
+    return page.show("functions.html", options=options, was_shown=shown, done=None)
 
 
 async def _switch(page: FormPage) -> None:
-    await page.site.shared(Switches).choose(page.typed)
+    switches = page.site.shared(Switches)
+    await switches.choose(merged_ticks(page.typed[SHOWN], page.typed, switches.shown()))
     page.done(done=True)
 
 

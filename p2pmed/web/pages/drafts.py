@@ -25,6 +25,7 @@ from p2pmed.node.node import Node
 from p2pmed.node.writing.repeats import Repeats
 from p2pmed.values import Discreet
 from p2pmed.web.pages import filling
+from p2pmed.web.pages.edits import SHOWN
 from p2pmed.web.pages.filling import Typed
 from p2pmed.web.pages.handles import Handles
 from p2pmed.web.pages.once import FIELD
@@ -234,10 +235,12 @@ class Drafts:
                 )
                 for token in draft.typed.get(FIELD, ())[:1]:  # its first tab may still be sent
                     text = text.replace(hidden[FIELD][0], escape(token))
-                page = _in_sight(page[: form.start()]) + text + page[form.end() :]
+                page = _in_sight(page[: form.start()]) + _as_begun(text, draft) + page[form.end() :]
             elif request.method != "GET" or draft.page != request.path_qs:
                 continue
-            values = (one for name in left if name not in (FIELD, "act") for one in left[name])
+            values = (
+                one for name in left if name not in (FIELD, SHOWN, "act") for one in left[name]
+            )
             shown = tuple(one for one in values if one and not self._handles.named(one))
             told.append(Restored(name=draft.name, left=shown))
         return page, told
@@ -272,6 +275,12 @@ def _is_secret(field: str, author: bytes) -> bool:
     return SECRET.search(field) is not None and not (field == "words" and _is_patient(author))
 
 
+def _as_begun(form: str, draft: Draft) -> str:
+    """A draft's changes are changes of what its form showed then, and not of today's values."""
+    now, then = filling.hidden_in(form).get(SHOWN), draft.typed.get(SHOWN)
+    return form.replace(f'"{now[0]}"', f'"{escape(then[0])}"') if now and then else form
+
+
 def _fit(draft: Draft, form: re.Match[str], here: str) -> int:
     """How many of a draft's fields this form has; 0 if it is another form."""
     if filling.attributes(form[1]).get("action", here) != draft.action:
@@ -279,7 +288,7 @@ def _fit(draft: Draft, form: re.Match[str], here: str) -> int:
     hidden = filling.hidden_in(form[0])
     shown = filling.names_in(form[0])
     for name, values in hidden.items():
-        if name not in (FIELD, *shown) and [*draft.typed.get(name, values)] != values:
+        if name not in (FIELD, SHOWN, *shown) and [*draft.typed.get(name, values)] != values:
             return 0
     return len(shown & draft.typed.keys())
 

@@ -51,8 +51,8 @@ async def test_a_letter_on_paper_says_who_and_why_and_is_listed(cun):
     await cun.node.visits.record(patient, reasons=("胸痛两小时", "HIV test"))
     form = {"to": "/paper", "name": "县医院", "with": "needed", "question": "请查"}
     letter = (await cun.post(f"/refer?for={at[3:]}", **form))[2].partition("<article")[2]
-    assert all(each in letter for each in (", 女", NUMBER, "胸痛两小时"))
-    assert "HIV" not in letter
+    assert all(each in letter for each in (", 女", NUMBER, "胸痛"))  # the danger sign alone
+    assert ("HIV" in letter, "两小时" in letter) == (False, False)
     listed = await cun.get("/refer")
     assert re.search(r'<span>1</span></h2>\s*<ol class="rows" id="paper">.*王秀英', listed)
 

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from aiohttp import web
 
+from p2pmed.medical.care.messages.answers import MessageConsent
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
 from p2pmed.medical.care.messages.words import OCCASIONS, WHY
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import choice
 from p2pmed.node.access.staff_roles import require
+from p2pmed.web.pages.edits import SHOWN, as_shown, merged, shown_in
 
 
 def add_messages(site: Site) -> None:
@@ -42,13 +46,18 @@ def add_messages(site: Site) -> None:
             await messages.exchange()
         raise web.HTTPSeeOther("/messages")
 
-    async def shown(request: web.Request) -> web.StreamResponse:
+    async def shown(
+        request: web.Request, status: int = 200, clashes: Sequence[tuple[str, str]] = ()
+    ) -> web.StreamResponse:
         patient = handles.patient(request.match_info["handle"])
         consent, day = await messages.show(patient), today(site.node).isoformat()
         chosen = consent.language if consent.number else Tongue(site.language(request))
         return site.show(
             request,
             "message-consent.html",
+            status,
+            was_shown=as_shown(_fields(consent)),
+            clashes=clashes,
             person=await site.person(request, strip=True),
             consent=consent,
             chosen=chosen,
@@ -63,9 +72,26 @@ def add_messages(site: Site) -> None:
         if "stop" in typed:
             await messages.stop(patient)
         else:
+            typed, clashes = _merged(typed, _fields(await messages.show(patient)))
+            if clashes:
+                return await shown(request, 409, clashes)
             language = choice(Tongue, typed.get("tongue", ""))
             await messages.agree(patient, language, number=typed.get("number", ""))
         raise web.HTTPSeeOther(request.path)
 
     site.add("/messages", listed, changes=decided, of="messages", does="messages.called")
     site.add("/p/{handle}/messages", shown, changes=changed, of="messages", does="messages.agree")
+
+
+def _fields(consent: MessageConsent) -> dict[str, str]:
+    return {"number": consent.number, "tongue": str(consent.language) if consent.number else ""}
+
+
+def _merged(
+    typed: dict[str, str], now: dict[str, str]
+) -> tuple[dict[str, str], list[tuple[str, str]]]:
+    before = shown_in(typed.get(SHOWN))
+    found, clashes = merged(before, {name: typed.get(name, "") for name in now}, now)
+    if before and before.get("number") and not now["number"]:
+        clashes = ["number"]  # she has withdrawn her consent meanwhile
+    return found, [("", now[name]) for name in clashes]

@@ -23,11 +23,11 @@ from p2pmed.medical.care.inbox import INBOX
 from p2pmed.medical.care.referrals.answers import ReferralCase
 from p2pmed.medical.care.referrals.omitted import omitted_medicines
 from p2pmed.medical.care.referrals.service import Referral, quoted
-from p2pmed.medical.care.visits.known import danger_signs
+from p2pmed.medical.care.visits.known import danger_signs, dangers_named
+from p2pmed.medical.catalogue import reasons_in
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.display.codes import concept_text
-from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
+from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.allergies import allergies
@@ -37,6 +37,7 @@ from p2pmed.medical.pages.person import Person, Said, person_of
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import Happening, is_shown, moment_of, story, told
 from p2pmed.medical.patient.chart import GONE, BarReason, chart_of
+from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed_fields import fhir_json
@@ -306,12 +307,13 @@ async def _on_paper(
         "reasonCode": [{"text": typed["question"]}],
     }
     await node.patients.add(fhir_json(**noted), patient=person.patient)
+    ticks = (await request.post()).getall("with", [])
     return site.show(
         request,
         "referral.html",
         **_contents(node, along),
         omitted=omitted,
-        complaints=await _complaints(node, person),
+        complaints=await _complaints(node, person, with_closed="closed" in ticks),
         person=person,
         referral=None,
         ends=0,
@@ -328,12 +330,17 @@ async def _on_paper(
     )
 
 
-async def _complaints(node: Node, person: Person) -> list[str]:
-    """Why the patient came during the last day, as far as that is open."""
+async def _complaints(node: Node, person: Person, *, with_closed: bool) -> list[str]:
+    """Why the patient came during the last day. Of a restricted complaint, its danger signs."""
     since, closed = node.opener.now_ms() - DAY_MS, await _closed(node, person)
-    recent = (m for e, m in person.records() if e.id not in closed and moment_of(e) > since)
-    reasons = (objects(e.get("reasonCode")) for e in recent if e["resourceType"] == "Encounter")
-    return list(dict.fromkeys(concept_text(each) for some in reasons for each in some))
+    catalogue, found = node.codes.catalogue(), list[str]()
+    for item, members in person.records():
+        for reason in reasons_in(catalogue, members) if moment_of(item) > since else ():
+            if with_closed or item.id not in closed:
+                found.append(reason.words)
+            elif COMPLAINT in own_codes(members):
+                found += dangers_named(catalogue, reason)
+    return list(dict.fromkeys(found))
 
 
 def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:

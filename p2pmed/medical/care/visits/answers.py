@@ -260,6 +260,8 @@ class Listed(Person, kw_only=True):
     """Further unseen items of the same person."""
     headlines: tuple[Headline, ...] = ()
     """Under new results, the gravest unseen items; ``record`` and ``text`` are the first one's."""
+    taken_by: str = ""
+    """Of somebody who waits, the member of staff who has called them in."""
 
 
 class ClinicDay(NotedAnswer, Discreet, kw_only=True):

@@ -12,12 +12,14 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import NotFound, P2pmedError
+from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.visits.answers import StoredVisit
 from p2pmed.medical.care.visits.asked import Numbers
 from p2pmed.medical.care.visits.field_pages import one_of, typed_form, visit_fields
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
 from p2pmed.medical.care.visits.medicine_fields import Typed, fields_of, must_be_complete
+from p2pmed.medical.care.visits.merge_pages import Clashes, merged_visit
 from p2pmed.medical.care.visits.pages import (
     check_form,
     entered_visit,
@@ -26,13 +28,15 @@ from p2pmed.medical.care.visits.pages import (
     overrides,
     visit_form,
 )
-from p2pmed.medical.care.visits.value import MedicationOrder
+from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import show_visit_form
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import Saved, picked_day
+from p2pmed.medical.record.records import own_versions
 from p2pmed.sentences import say
 from p2pmed.values import replace
+from p2pmed.web.pages.edits import SHOWN, as_shown, shown_in
 
 DRAFT: Final = b"correct."
 """The name under which a patient's unsaved correction is kept."""
@@ -78,7 +82,9 @@ async def show_correction(
     """
     stored = site.node.visits.stored(person.opened, record)
     kept = site.node.visits.unfinished.fields(person.patient, DRAFT)
-    if is_draft := one_of(kept, "corrects") == record.hex():
+    # With what it showed, a draft can be merged into a later version too.
+    versions = own_versions(site.node.state(), record) if SHOWN in kept else [record]
+    if is_draft := one_of(kept, "corrects") in map(bytes.hex, versions):
         typed = site.drafts.resume(request, person.patient, DRAFT)
     else:
         orders = (*stored.visit.orders, *held_orders(site, stored))
@@ -93,6 +99,7 @@ async def _form(
     if held_orders(site, stored):
         more = {"saved": site.shared(Saved).visit(person.patient), "opens_treatment": True} | more
     typed = {name: texts for name, texts in typed.items() if texts}
+    more[SHOWN] = one_of(typed, SHOWN) or as_shown(plain(stored.visit))
     checked = await check_form(site, person.patient, typed, stored)
     return await show_visit_form(
         site, request, person, typed, stored=stored, checked=checked, **more
@@ -109,15 +116,36 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
     stored = visits.stored(person.opened, record)
     try:
         must_be_complete(typed)
-        visit = await entered_visit(site, person.patient, typed, stored)
+        visit, clashes = await _merged(site, typed, stored)
+        if clashes and one_of(typed, "asked") != (asked := as_shown({"clashes": clashes})):
+            typed = {**typed, "asked": [asked]}
+            return await _form(site, request, person, stored, typed, status=409, clashes=clashes)
+        record = stored.record if SHOWN in typed else record
         async with overrides(site, typed) as said:
-            saved = await visits.amend(record, visit, **said)
+            saved = await visits.amend(record, visit, reason=_why(stored.visit, visit), **said)
     except P2pmedError as error:
         is_of_order = error.code == "against"
         more = {"opens_treatment": True, "status": 400} if is_of_order else {"fault": error}
         return await _form(site, request, person, stored, typed, is_refused=True, **more)
     await visits.unfinished.drop(person.patient, DRAFT)
     raise web.HTTPSeeOther(onward(site, person.handle, typed, visit, saved))
+
+
+async def _merged(site: Site, typed: Typed, stored: StoredVisit) -> tuple[ClinicVisit, Clashes]:
+    """The saved visit with this form's changes, and what a colleague has changed otherwise."""
+    if one_of(typed, SHOWN) in ("", as_shown(plain(stored.visit))):
+        return await entered_visit(site, stored.patient, typed, stored), []
+    shown = ClinicVisit.from_argument(SHOWN, shown_in(one_of(typed, SHOWN)))
+    visit = await entered_visit(site, stored.patient, typed, replace(stored, visit=shown))
+    return merged_visit(shown, visit, stored.visit, site.node.medicines.row_of)
+
+
+def _why(before: ClinicVisit, visit: ClinicVisit) -> str:
+    """A result that is added to a visit corrects no error."""
+    kept = all(each in visit.tests for each in before.tests if each.result != "")
+    same = visit_fields(replace(visit, tests=before.tests)) == visit_fields(before)
+    is_added = kept and same and visit.orders == before.orders and visit.tests != before.tests
+    return "result-added" if is_added else "typing-error"
 
 
 async def _correct_number(site: Site, patient: bytes, typed: Typed) -> None:

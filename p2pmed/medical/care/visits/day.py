@@ -284,6 +284,7 @@ def _listed(rows: Listing, people: Mapping[bytes, Person]) -> tuple[Listed, ...]
                 home=row.home,
                 more=row.more,
                 headlines=row.headlines,
+                taken_by=row.taken_by,
             )
         )
     return tuple(found)

@@ -129,7 +129,9 @@ class Fact(Discreet, kw_only=True):
     product: ProductCode | None = None
     """Of a supply."""
     visit: str = ""
-    """Of a danger sign, the id of the visit that found it."""
+    """Of a visit, its id; of a danger sign, that of the visit that found it."""
+    by: str = ""
+    """Of a check-in, who has called the patient in."""
 
     @property
     def said(self) -> str:
@@ -191,11 +193,19 @@ def kept(facts: Sequence[Fact], today: int | None = None) -> tuple[Fact, ...]:
         if len(come) < len(facts):
             return (*kept(come), *kept([each for each in facts if each not in come]))
     found: list[Fact] = []
-    newest_first = sorted(sorted(facts, key=lambda each: each.record), key=when, reverse=True)
+    newest_first = sorted(
+        sorted(_not_overtaken(facts), key=lambda e: e.record), key=when, reverse=True
+    )
     ordered = sorted(newest_first, key=lambda each: (each.what, _shelf(each)))
     for (what, _), several in groupby(ordered, key=lambda each: (each.what, _shelf(each))):
         found += list(several)[: KEPT.get(what, 2)]
     return tuple(found)
+
+
+def _not_overtaken(facts: Sequence[Fact]) -> list[Fact]:
+    """Without a check-in that a desk has changed, not knowing that its visit was saved."""
+    done = {each.visit for each in facts if each.what is What.VISIT and each.mine} - {""}
+    return [each for each in facts if not (each.what is What.ARRIVED and each.code in done)]
 
 
 def _shelf(fact: Fact) -> str:
@@ -242,9 +252,10 @@ Read: TypeAlias = Iterator[tuple[What, dict[str, Any]]]
 def _encounter(members: Members) -> Read:
     told = {"at": _at(_inner(members, "period", "start")), **_reasons(members)}
     if status_of(members) in ("arrived", "triaged", "in-progress"):
-        yield What.ARRIVED, told | {"code": plain(members.get("id"))}
+        staff = (_inner(e, "individual", "display") for e in objects(members.get("participant")))
+        yield What.ARRIVED, told | {"code": plain(members.get("id")), "by": plain(next(staff, ""))}
     elif status_of(members) == "finished":
-        yield What.VISIT, told
+        yield What.VISIT, told | {"visit": plain(members.get("id"))}
 
 
 def _observation(members: Members) -> Read:

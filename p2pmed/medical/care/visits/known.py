@@ -11,9 +11,12 @@ from datetime import date, timedelta
 from typing import Any, Final
 
 from p2pmed.medical.care.visits.asked import Ended
+from p2pmed.medical.care.visits.danger import CHEST_PAIN
 from p2pmed.medical.care.visits.follow_up import needs_of
 from p2pmed.medical.care.visits.resources import DANGER
-from p2pmed.medical.catalogue import diagnosis_in
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.catalogue import Catalogue, Diagnosis, diagnosis_in
+from p2pmed.medical.catalogue.proposals import proposed_problems
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import listed, objects, plain
@@ -107,6 +110,13 @@ def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[s
             ended = [plain(each.get("end"))[:10] for each in objects([members.get("period")])]
             found += [listed(", ", terms_of(text, "danger"))] if today.isoformat() in ended else []
     return tuple(dict.fromkeys(filter(None, found)))
+
+
+def dangers_named(catalogue: Catalogue, complaint: Diagnosis) -> list[str]:
+    """The catalogue's names of the danger signs that a complaint is or mentions."""
+    own = complaint.row
+    rows = [own] if own else proposed_problems(catalogue, complaint.words, is_reason=True)
+    return [name for row in rows if (name := row.name()) in (CHEST_PAIN, *usual().results)]
 
 
 def _illness_codes(concept: Any) -> Iterator[str]:

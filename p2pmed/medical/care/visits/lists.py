@@ -92,6 +92,7 @@ class Row(Discreet, kw_only=True):
     headlines: tuple[Headline, ...] = ()
     ran_out: tuple[ProductCode, ...] = ()
     """The medicines whose supply has ended; no list shows them."""
+    taken_by: str = ""
 
 
 def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
@@ -170,6 +171,7 @@ def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
             text=_shown(fact) if fact.what is What.ARRIVED else "",
             level=level,
             danger=danger,
+            taken_by=fact.by,
         )
     for fact in came:
         if fact.day < today:

@@ -15,6 +15,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
 from p2pmed.medical.care.visits.answers import Recorded, StoredVisit
+from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, visit_in
 from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import (
@@ -25,6 +26,7 @@ from p2pmed.medical.care.visits.medicine_fields import (
     texts_of,
 )
 from p2pmed.medical.care.visits.sheet import visit_of_day
+from p2pmed.medical.care.visits.standing import Standing, read_typed, standing_of
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import (
@@ -34,9 +36,8 @@ from p2pmed.medical.care.visits.visit_form_pages import (
     regimens_by_weight,
     show_visit_form,
     shown_amounts,
+    tests_for,
 )
-from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.pages.form_page import Fields
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.record_words import ClinicLanguage
@@ -47,6 +48,7 @@ from p2pmed.medical.pages.treat import is_stranger
 from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.medical.supply.medicines.skin_tests import assigned
 from p2pmed.values import replace
+from p2pmed.web.pages.edits import SHOWN, as_shown, merged, shown_in
 
 
 def add_visit(site: Site) -> None:
@@ -70,9 +72,23 @@ async def _asked(site: Site, request: web.Request) -> web.StreamResponse:
     if not request.path.endswith("/arrive"):
         return await show_new_visit(site, request, person)
     _must_be_known(site, person)
-    draft = site.drafts.resume(request, person.patient)
-    variables = door_variables(person, await before_visit(site, person), draft)
-    return site.show(request, "arrive.html", **variables)
+    return await _check_in_form(site, request, person, {})
+
+
+async def _check_in_form(
+    site: Site, request: web.Request, person: Person, typed: Typed, **more: Any
+) -> web.StreamResponse:
+    before, reason = await before_visit(site, person), ""
+    if site.node.desk.reads_records():
+        reason = before.arrived or ", ".join(before.planned_for)
+    variables = door_variables(person, before, typed) | {
+        "reason": one_of(typed, "reason") or reason,
+        SHOWN: as_shown({"reason": reason}),
+        "other_tests": tests_for(person, {}),
+        "last": {},
+        "doubts": (),
+    }
+    return site.show(request, "arrive.html", **variables | more)
 
 
 async def show_new_visit(
@@ -81,9 +97,9 @@ async def show_new_visit(
     """Show the form for a new visit, restoring any unsaved draft."""
     _must_be_known(site, person)
     draft = site.drafts.resume(request, person.patient)
-    saved, members = site.shared(Saved).visit(person.patient), person.opened.said.members
-    day = occurred_day(members.get(saved.receipt.id, {})) if saved else ""
-    more |= {"after": _last_saved(site, person), "is_second": day == str(today(site.node))}
+    days = [each.day for each in await _saved_visits(site, person.patient)]
+    more["is_second"] = site.node.desk.days.this_day() in days
+    more["after"] = await _last_saved(site, person.patient)
     # A draft goes on as what it was begun, since the form has no other place for it.
     is_later = "follows" in draft if draft else more.get("adds_order")
     more["follows"] = visit_of_day(site.node, person.opened).hex() if is_later else None
@@ -101,11 +117,11 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
 
     async def again(**more: Any) -> web.StreamResponse:
         person, checked = await site.person(request), await check_form(site, patient, typed)
-        more |= {"after": _last_saved(site, person), "checked": checked, "status": 400}
+        more |= {"after": await _last_saved(site, patient), "checked": checked, "status": 400}
         more["follows"] = next(iter(typed.get("follows", ())), None)
         return await show_visit_form(site, request, person, typed, **more)
 
-    last = site.shared(Saved).visit(patient) and _last_saved(site, await site.person(request))
+    last = await _last_saved(site, patient)
     if last and typed.get("after", [last]) != [last]:  # saved since the form was shown
         return await again()
     try:
@@ -199,23 +215,60 @@ def _must_be_told(visit: Recorded) -> bool:
     return bool(closed or visit.still_read) or any(map(usual().secret_of, visit.left_open))
 
 
-def _last_saved(site: Site, person: Person) -> str:
-    """A mark of the patient's last visit in this sign-in, unless it was taken back; else empty."""
-    visit = site.shared(Saved).visit(person.patient)
-    stands = visit and any(e.id == visit.receipt.id and not e.retracted for e in person.items)
-    return visit.encounter[:8] if visit and stands else ""
+async def _saved_visits(site: Site, patient: bytes) -> list[Fact]:
+    """The patient's last visits that any of the clinic's laptops has saved today."""
+    since = site.node.desk.days.begins_ms(site.node.desk.days.this_day())
+    visits = (e for e in await site.node.visits.agenda.of(patient) if e.what is What.VISIT)
+    return [each for each in visits if each.mine and each.told >= since]
+
+
+async def _last_saved(site: Site, patient: bytes) -> str:
+    """A mark of the last of them; empty if there is none."""
+    last = max(await _saved_visits(site, patient), key=lambda each: each.told, default=None)
+    return last.visit[:8] if last else ""
 
 
 async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
+    """Check in at once, since no danger sign may wait; then ask about what is in doubt."""
     handle, typed = request.match_info["handle"], await visit_form(site, request)
-    await _arrive(site, site.handles.patient(handle), typed)
-    raise web.HTTPSeeOther(f"/p/{handle}/visit" if typed.get("then") == ["visit"] else "/today")
+    patient, goes_on = site.handles.patient(handle), typed.get("then") == ["visit"]
+    now = await standing_of(site.node, patient, None)
+    if "call" in typed and not now.arrived:  # a colleague has seen her since the list was shown
+        raise web.HTTPSeeOther(f"/p/{handle}/visit")
+    reasons, clashes = _merged_reason(site, typed, now)
+    numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
+    doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
+    found = {"tests": _results_in(typed), "sure": "sure" in typed, **numbers}
+    is_taken = goes_on and site.may("visits.record")
+    await _arrive(site, patient, {**typed, "reason": reasons}, taken=is_taken, **found)
+    if clashes or any(doubts):
+        again = {name: typed[name] for name in typed.keys() & {"reason", *numbers}}
+        asked: Any = {"clashes": clashes, "doubts": [*filter(None, doubts)]}
+        return await _check_in_form(site, request, await site.person(request), again, **asked)
+    raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
 
 
-async def _arrive(site: Site, patient: bytes, typed: Typed) -> None:
+def _results_in(typed: Typed) -> tuple[str, ...]:
+    ticks = (f"{e}: {said}" for e in usual().tests if (said := one_of(typed, f"test {e}")))
+    return (*ticks, *texts_of(typed, "test"))
+
+
+def _merged_reason(
+    site: Site, typed: Typed, now: Standing
+) -> tuple[tuple[str, ...], list[tuple[str, str]]]:
+    """The reasons to save, and a colleague's that differs. Without any, the saved ones stay."""
+    reasons, shown = texts_of(typed, "reason"), shown_in(one_of(typed, SHOWN))
+    if not (now.came_for and shown and site.node.desk.reads_records()):
+        return reasons, []
+    saved = {"reason": now.came_for[0]}
+    found, clashes = merged(shown, {"reason": ", ".join(reasons)}, saved)
+    return () if clashes or found == saved else reasons, [("", saved[e]) for e in clashes]
+
+
+async def _arrive(site: Site, patient: bytes, typed: Typed, **more: Any) -> None:
     reasons, signs = texts_of(typed, "reason"), texts_of(typed, "sign")
     pregnant = "pregnant" in typed
-    await site.node.visits.arrive(patient, reasons=reasons, signs=signs, pregnant=pregnant)
+    await site.node.visits.arrive(patient, reasons=reasons, signs=signs, pregnant=pregnant, **more)
 
 
 async def _checked(site: Site, request: web.Request) -> web.StreamResponse:

@@ -155,6 +155,7 @@ def encounter(
     reasons: Sequence[str] = (),
     end: str = "",
     reason: str = "",
+    taken_by: str = "",
 ) -> bytes:
     """The visit itself. ``reason``: why it ended without care."""
     return fhir_json(
@@ -165,6 +166,7 @@ def encounter(
         subject=reference(about.patient),
         period={"start": start, **({"end": end} if end else {})},
         reasonCode=_public_reasons(about, reasons),
+        participant=[{"individual": {"display": taken_by}}] if taken_by else None,
         hospitalization={"dischargeDisposition": {"text": reason}} if reason else None,
     )
 

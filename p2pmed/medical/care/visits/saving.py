@@ -28,6 +28,7 @@ from p2pmed.medical.care.visits.answers import (
     Recorded,
 )
 from p2pmed.medical.care.visits.asked import FINISHED
+from p2pmed.medical.care.visits.check_in import continue_check_in
 from p2pmed.medical.care.visits.drafting import VisitDraft, skin_results
 from p2pmed.medical.care.visits.findings import Findings, doubtful_lines
 from p2pmed.medical.care.visits.follow_up import (
@@ -127,6 +128,7 @@ async def save(
     written = VisitRecords(node, now.about.patient)
     written.restrict_by([*draft.findings, *further])
     draft = await with_restrictions(node, written, draft)
+    await continue_check_in(node, written, draft)
     measured = {at: of for of, raw in draft.numbers if (at := written.offer(raw)) is not None}
     stops, to_do = await stops_in(node, draft)
     for raw in (*draft.entries, *further, *stops):

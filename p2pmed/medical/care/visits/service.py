@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Invalid, InvalidArgument
+from p2pmed.errors import Denied, Invalid, InvalidArgument
 from p2pmed.functions.asked import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.dated import FOR_CALLERS, OneOrMore
@@ -45,6 +45,7 @@ from p2pmed.medical.care.visits.asked import (
     Then,
     numbers_given,
 )
+from p2pmed.medical.care.visits.check_in import add_findings
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.danger import (
     Danger,
@@ -376,9 +377,21 @@ class Visits:
         at: When = None,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
+        tests: Annotated[OneOrMore[str], Says(option="test", help='"Malaria test: negative"')] = (),
+        sure: Sure = False,
+        taken: Annotated[bool, Says(help="you are calling the patient in")] = False,
+        **numbers: Unpack[Numbers],
     ) -> Receipt:
-        """Check a patient in; patients with a danger sign are seen first."""
-        must_be_few(reasons, signs)
+        """Check a patient in; patients with a danger sign are seen first.
+
+        Measurements and tests become parts of the visit that follows. Call it again to add some.
+        """
+        must_be_few(reasons, signs, tests)
+        found = ClinicVisit(
+            measurements=Measurements.typed(numbers_given(numbers)), tests=(*map(LabTest, tests),)
+        )
+        if (taken or found != ClinicVisit()) and not self._node.desk.reads_records():
+            raise Denied(say("this needs one of these roles: {0}", ", ".join(sorted(CARE))))
         now = await standing_of(self._node, patient, undoubted(self._node, at))
         reasons = reasons or now.came_for or now.planned_for
         with reads_to("select"):
@@ -389,16 +402,27 @@ class Visits:
             )
         danger = danger_of(now, pregnancy, signs, (), pregnant=pregnant)
         written = VisitRecords(self._node, patient)
+        if found != ClinicVisit():
+            found = replace(found, complaints=reasons, danger_signs=signs, pregnant=pregnant)
+            danger = await add_findings(self._node, written, now, found, sure=sure)
         mark(written, now, danger)
         written.offer_words(now.about, fhir.sign, unsaid(now, signs, danger, pregnant=pregnant))
         written.offer_words(
             now.about, fhir.secret_reason, filter(now.about.is_secret_reason, reasons)
         )
         start = now.start or now.about.at
-        raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
+        status, by = ("in-progress", self._signed_in()) if taken else ("arrived", "")
+        raw = fhir.encounter(now.about, status=status, start=start, reasons=reasons, taken_by=by)
         raw = await restricted_at_door(self._node, written, now.about, reasons, raw)
         written.add(raw, instead=now.arrived, reason="came-again")
         return (await written.write())[-1]
+
+    def _signed_in(self) -> str:
+        """The user's name, or else the laptop's. Other laptops do not know this one's staff."""
+        node = self._node
+        return (
+            node.desk.staff().get(node.sessions.actor) or node.desk.describe(node.key).name or "?"
+        )
 
     @act(DESK, example="3f2a", partly=True, reads_to="decide")
     async def leave(self, patient: Patient) -> Receipt:
@@ -613,7 +637,7 @@ class Visits:
         ruled_out: Annotated[Texts, Says(option="ruled-out", help="one that is disproven")] = (),
         signs: Signs = (),
         pregnant: Pregnant = False,
-        tests: Annotated[Texts, Says(option="test", help='"Malaria test: negative"')] = (),
+        tests: Annotated[OneOrMore[str], Says(option="test", help='"Malaria test: negative"')] = (),
         closed: Closed = (),
         note: Annotated[str, Says(help="in your own words", limit=10_000)] = "",
         gives: Annotated[Texts, Says(option="give", help="a medicine given, with its amount")] = (),

@@ -20,6 +20,7 @@ from p2pmed.medical.care.prescriptions import PaperLine
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.answers import BeforeVisit, StoredVisit
 from p2pmed.medical.care.visits.card import trends
+from p2pmed.medical.care.visits.check_in import found_at_check_in
 from p2pmed.medical.care.visits.common_diagnoses import commonest, is_child
 from p2pmed.medical.care.visits.danger import CHILD_MONTHS, signs_for
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, stored_texts
@@ -120,7 +121,13 @@ def door_variables(person: Person, before: BeforeVisit, typed: Typed) -> dict[st
         "is_child": age.is_known and age.may_be(0, CHILD_MONTHS),
         "bears": bears or bool(typed.get("pregnant")),
         "signs_for": signs_for,
+        "checked_in": _checked_in(person) if before.waiting else (),
     }
+
+
+def _checked_in(person: Person) -> list[str]:
+    found = found_at_check_in(person.opened, str(person.chart.day))
+    return [person.opened.said[record][0].sentence() for record, _ in found]
 
 
 async def word_boxes(
@@ -186,7 +193,7 @@ async def show_visit_form(
         "offers": [(days, day_text(day + days)) for days in before.offers] * is_of_today,
         "fault": fault,
         "cards": await _taken(site, person, before, ordered, words) if is_of_today else (),
-        "other_tests": _tests_for(person, typed),
+        "other_tests": tests_for(person, typed),
         "trends": trends(known_of(person.chart, today(node)).codes, person.opened.records),
         "replacing": unsigned.waiting(node, person.patient, person.opened)[1],
     }
@@ -342,7 +349,7 @@ def _regimens(site: Site, chart: Chart, typed: Fraction | None = None) -> dict[s
     return {code: asdict(each) for code, each in suitable(found, rows, chart, book, typed).items()}
 
 
-def _tests_for(person: Person, typed: Typed) -> Sequence[str]:
+def tests_for(person: Person, typed: Typed) -> Sequence[str]:
     """The clinic's usual tests that fit the patient's sex and age, or have a result."""
     rows = {name: typed_result(starter(), name).row for name in usual().tests}
     return [

@@ -53,6 +53,8 @@ def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:
     when = say("{0} late", say_count(row["late"], "day")) if name == "missed" else ""
     if name == "waiting" and row["since"]:
         when = say("since {0}", moment(row["since"])[11:])
+    if row.get("taken_by"):
+        when = say("called in by {0}", row["taken_by"])
     if name == "apart":
         when = say("visit {0}", row["record"][:8])
     text = say(IN_THE_RECORD) if row["text"] == IN_THE_RECORD else row["text"]

@@ -42,7 +42,9 @@ class Origins:
     def event(self) -> dict[bytes, bytes]:
         """By entry, the Encounter with which it was saved."""
         names = {each.id: self._event_name(each.id) for each in self._items}
-        events = {names[each.id]: each.id for each in self._items if each.kind == "Encounter"}
+        versions = (each for each in self._items if each.kind == "Encounter")
+        # A check-in that was cancelled apart may have been written after its visit.
+        events = {names[e.id]: e.id for e in sorted(versions, key=lambda e: not e.superseded)}
         found = {at: events[name] for at, name in names.items() if name[0] and name in events}
         guessed = next_dates(self._opened).items()
         found |= {plan: found[at] for at, plan in guessed if at in found}

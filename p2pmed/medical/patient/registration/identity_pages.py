@@ -26,8 +26,10 @@ from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.sentences import field_and_fault
+from p2pmed.web.pages.edits import SHOWN, as_shown, merged, shown_in
 
 FIELDS: Final = ("name", "born", "sex", "phone", "address", "died", "identity")
+LABELS: Final = {"born": "Born", "died": "Died", "sex": "Sex", "phone": "Telephone"}
 ABOUT: Final = {
     "birth": "born",
     "death": "died",
@@ -43,46 +45,64 @@ def add_identity(site: Site) -> None:
 
     async def asked(request: web.Request) -> web.StreamResponse:
         person = await site.person(request, strip=True)
-        return site.show(
-            request, "who.html", person=person, fields=_fields(site, person), faults={}
-        )
+        return _form(site, request, person, _fields(site, person))
 
     async def changed(request: web.Request) -> web.StreamResponse:
         person, form = await site.person(request, strip=True), await request.post()
         typed = {name: str(form.get(name, "")).strip() for name in FIELDS}
         before = _fields(site, person)
-        change = {name: text for name, text in typed.items() if text != before[name]}
-        fields = typed | {"renamed": "yes" if "renamed" in form else ""}
-        try:  # what was typed comes back with the reason
-            if not change:
-                raise Conflict("nothing would change", hint="correct a field, then save")
-            raw = await site.node.people.known(person.patient) or b"{}"
-            correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
-            accepted = {*await open_secrets(raw), *map(str, form.getall("open_text", ()))}
-            raw = await site.node.desk.by_size(len(raw), correct)
-            if change.get("identity"):
-                await _must_be_free(site, person, raw)
-            secrets = [each for each in await open_secrets(raw) if each not in accepted]
-            closes = "close_secrets" in form
-            if secrets and not closes:
-                shown = partial(site.show, request, "who.html", person=person, faults={})
-                return shown(fields=fields, left_open=secrets)
-            reason = "renamed" if "renamed" in form else "corrected"
-            await site.node.patients.correct(
-                person.patient, raw, reason=reason, close_secrets=closes
-            )
-        except (ConfigError, Denied, InvalidTransaction) as error:
-            about = field_and_fault(error)[0] or error.field
-            field = next((name for what, name in ABOUT.items() if what in about), "")
-            faults = {field: error.with_hint}
-            return site.show(request, "who.html", 400, person=person, fields=fields, faults=faults)
-        raise web.HTTPSeeOther(f"/p/{person.handle}")
+        fields, clashes = merged(shown_in(form.get(SHOWN)), typed, before)
+        change = {name: text for name, text in fields.items() if text != before[name]}
+        fields["renamed"] = "yes" if "renamed" in form else ""
+        if clashes:
+            theirs = [(LABELS.get(name), before[name]) for name in clashes]
+            return _form(site, request, person, fields, 409, clashes=theirs)
+        return await _save(site, request, person, fields, change)
 
     async def lead(request: web.Request) -> web.StreamResponse:
         raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/who")
 
     site.add("/p/{handle}/who", asked, changes=changed, does="patient.correct")
     site.add("/p/{handle}/card", lead, changes=partial(_card, site), does="card.issue")
+
+
+async def _save(
+    site: Site, request: web.Request, person: Person, fields: dict[str, str], change: dict[str, str]
+) -> web.StreamResponse:
+    form = await request.post()
+    try:  # what was typed comes back with the reason
+        if not change:
+            raise Conflict("nothing would change", hint="correct a field, then save")
+        raw = await site.node.people.known(person.patient) or b"{}"
+        correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
+        accepted = {*await open_secrets(raw), *map(str, form.getall("open_text", ()))}
+        raw = await site.node.desk.by_size(len(raw), correct)
+        if change.get("identity"):
+            await _must_be_free(site, person, raw)
+        secrets = [each for each in await open_secrets(raw) if each not in accepted]
+        closes = "close_secrets" in form
+        if secrets and not closes:
+            return _form(site, request, person, fields, left_open=secrets)
+        reason = "renamed" if "renamed" in form else "corrected"
+        await site.node.patients.correct(person.patient, raw, reason=reason, close_secrets=closes)
+    except (ConfigError, Denied, InvalidTransaction) as error:
+        about = field_and_fault(error)[0] or error.field
+        field = next((name for what, name in ABOUT.items() if what in about), "")
+        faults = {field: error.with_hint}
+        return _form(site, request, person, fields, 400, faults=faults)
+    raise web.HTTPSeeOther(f"/p/{person.handle}")
+
+
+def _form(
+    site: Site,
+    request: web.Request,
+    person: Person,
+    fields: dict[str, str],
+    status: int = 200,
+    **more: Any,
+) -> web.StreamResponse:
+    more = {"faults": {}, SHOWN: as_shown(_fields(site, person))} | more
+    return site.show(request, "who.html", status, person=person, fields=fields, **more)
 
 
 async def _must_be_free(site: Site, person: Person, raw: bytes) -> None:

@@ -37,6 +37,7 @@ from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.timelines import words
 from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline
 from p2pmed.medical.patient.timelines.apart import Apart
+from p2pmed.medical.patient.timelines.check_ins import with_finished_visits
 from p2pmed.medical.patient.timelines.kept import Kept, KeptTimelines, Story, ordered_branches
 from p2pmed.medical.patient.timelines.known_then import Then
 from p2pmed.medical.patient.timelines.restrictions import (
@@ -279,7 +280,7 @@ class Timelines:
             items = list(map(Then(self._node, names, known_ms, story.withdrawals).item, items))
         copies = (entry for entry in found.entries if entry.envelope.refs)
         told = {name for entry in copies for name in first_writings(self._node, entry)}
-        items = [item for item in items if item.id not in told]
+        items = with_finished_visits([item for item in items if item.id not in told])
         items = for_this_role(await as_restricted_here(self._node, patient, items))
         if is_whole and not any(name in self._missing for name in names):
             found = dataclasses.replace(found, results=results, settled=unchanged, derived={})
