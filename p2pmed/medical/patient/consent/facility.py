@@ -16,7 +16,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.parties import are_colleagues, own_policy
+from p2pmed.medical.record.access.parties import are_colleagues, key_holders, own_policy
 from p2pmed.medical.record.consent import EPOCHS, readers
 from p2pmed.medical.record.facilities import (
     HOLDERS,
@@ -37,7 +37,7 @@ from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
     pharmacies_beside_clinic,
 )
-from p2pmed.mesh.successors import is_or_succeeds, with_predecessors
+from p2pmed.mesh.successors import with_predecessors
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -79,16 +79,7 @@ class Facility:
 
     def holders(self) -> list[bytes]:
         """The working devices that have the facility's newest key."""
-        state, entry = self._node.state(), self._newest()
-        body = self._node.body(entry) if entry else None
-        if entry is None or not isinstance(body, FacilityKey):
-            return []
-        rows = ((device, member(state, device)) for device in self._at_place())
-        return [
-            device
-            for device, who in rows
-            if who and any(is_or_succeeds(state, who, each.grantee) for each in body.wraps)
-        ]
+        return key_holders(self._node.desk, self.place)
 
     def is_named(self, pharmacy: bytes) -> bool:
         """Whether a pharmacy got the facility's newest key because somebody named it."""

@@ -20,7 +20,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import IndexTable
-from p2pmed.medical.record.access.parties import are_colleagues, devices_at
+from p2pmed.medical.record.access.parties import are_colleagues, devices_at, key_holders
 from p2pmed.medical.record.blind_index import (
     INDEX_PURPOSE,
     SCOPES,
@@ -276,7 +276,7 @@ class IndexKeys:
 
     def _holders(self) -> list[bytes]:
         """The encryption keys of the devices with which this one shares the facility's key."""
-        holders = self._node.consent.facility.holders() if self.own_place() else []
+        holders = key_holders(self._node.desk, self.own_place())
         rows = (member(self._node.state(), each) for each in holders)
         return [row.box_key for row in rows if row] if self._node.key in holders else []
 

@@ -17,6 +17,7 @@ from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.record.emergency import emergency_keys, emergency_of
 from p2pmed.medical.record.facilities import (
+    FacilityKey,
     facility_keys,
     facility_of,
     is_left_out_pharmacy,
@@ -30,6 +31,7 @@ from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
     pharmacies_beside_clinic,
 )
+from p2pmed.mesh.successors import is_or_succeeds
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -88,6 +90,21 @@ def pharmacy_keys_at(desk: Desk, place: str) -> list[bytes]:
     there = pharmacies_beside_clinic(desk.state(), place)
     found = [row.box_key for key, row in there.items() if not desk.is_invited(key)]
     return found[:PHARMACIES_MAX]
+
+
+def key_holders(desk: Desk, place: str) -> list[bytes]:
+    """The working devices at ``place`` that have its newest facility key."""
+    state, rows = desk.state(), facility_keys(desk.state(), place)
+    entry = desk.find(rows[-1].entry) if rows else None
+    body = desk.body(entry) if entry else None
+    if not isinstance(body, FacilityKey):
+        return []
+    return [
+        device
+        for device, who in MEMBERS.scan(state)
+        if who.place == place and not who.revoked and not is_dropped(state, device)
+        if any(is_or_succeeds(state, who, each.grantee) for each in body.wraps)
+    ]
 
 
 def shared_key(desk: Desk, device: bytes) -> bytes | None:
