@@ -1,4 +1,4 @@
-"""Warn of a transaction's body whose stored bytes would change if a class were renamed."""
+"""Warn of a body that cannot be stored, or whose bytes would change if a class were renamed."""
 
 from __future__ import annotations
 
@@ -22,3 +22,6 @@ def warn_of_class_names(body: type[Any]) -> None:
             with suppress(NameError):  # a field's class may be defined after its kind
                 parts += (field.type for field in msgspec.structs.fields(each))
         found += [part for part in parts if part not in found]
+    if float in found:
+        text = f"{body.__name__} has a float, which no ledger holds: count in smaller units"
+        warnings.warn(text, stacklevel=3)

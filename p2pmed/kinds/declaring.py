@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Collection, Iterable
+from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from typing import Any, Generic, TypedDict, Unpack
 
+from p2pmed.identity.roles import Role
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, BodyT, Checked, Kind, Opens, PlacePairs
 from p2pmed.ledger.state import Readable, View
@@ -59,6 +62,16 @@ class KindOptions(TypedDict, Generic[BodyT], total=False):
     title: str
 
 
+def _check_declaration(name: str, rules: Iterable[object], roles: frozenset[str]) -> None:
+    # Calling such a function runs none of its code, so the transaction would count as applied.
+    if any(
+        iscoroutinefunction(e) or isgeneratorfunction(e) or isasyncgenfunction(e) for e in rules
+    ):
+        raise TypeError(f"each rule of {name} must be a plain function, without async or yield")
+    if unknown := sorted(roles.difference(Role)):
+        warnings.warn(f"no device has the roles {unknown} of {name}", stacklevel=3)
+
+
 class Family:
     """Declares transaction types that share some fields of ``Kind``, such as their roles."""
 
@@ -79,6 +92,7 @@ class Family:
             given: dict[str, Any] = {"rules": rules, **self._shared, **fields}
             roles = given.get("roles") or ()
             given["roles"] = frozenset([roles] if isinstance(roles, str) else roles)
+            _check_declaration(name, (check, apply), given["roles"])
             return Kind(name=name, body=body, check=check, apply=apply, **given)
 
         return declare

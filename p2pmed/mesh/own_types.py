@@ -21,7 +21,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
 from p2pmed.ledger.state import Layer, View
 
 REFUSING_ERRORS: Final = (ArithmeticError, LookupError, TypeError, ValueError)
-OWN_ERRORS: Final = (*REFUSING_ERRORS, AttributeError, InvalidTransaction)
+OWN_ERRORS: Final = (*REFUSING_ERRORS, AttributeError, StopIteration, InvalidTransaction)
 FAILURES_MAX: Final = 256
 _failures: Final = OrderedDict[bytes, str]()
 """By transaction, for its receipt. No verdict depends on it, so a process's nodes may share it."""

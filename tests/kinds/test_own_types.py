@@ -21,6 +21,7 @@ class Refuelled(Wire):
 FUEL = Table("van.fuel", Refuelled)
 BUGS = {
     "ZeroDivisionError": lambda view: 1 // 0,
+    "StopIteration": lambda view: next(iter(())),
     "KeyError": lambda view: {}["Wang"],
     "ValueError": lambda view: int("Wang"),
     "AttributeError": lambda view: FUEL.get(view, b"none").km,
@@ -140,3 +141,21 @@ def test_a_county_with_mended_code_keeps_its_villages_refusal(trips):
     world.run_for(90_000)
     for node in (village, county):
         assert driven(node.home.chain.state) == sorted([0, *filter(None, trips)])
+
+
+def test_a_mistake_in_a_declaration_is_told_at_once():
+    class Priced(Wire):
+        prices: tuple[float, ...]
+
+    async def waiting(act, view):
+        pass
+
+    with pytest.raises(TypeError, match="plain function"):
+        transaction("van.refuel", Refuelled)(waiting)
+    with pytest.raises(TypeError, match="plain function"):
+        transaction("van.refuel", Refuelled, waiting)(print)
+    with pytest.warns(UserWarning, match="clinc"):
+        van([], roles={"clinc"})
+    with pytest.warns(UserWarning, match="Priced has a float"):
+        transaction("van.price", Priced)(print)
+    assert van([], roles="clinic")[0].roles == {"clinic"}

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from datetime import date
 from typing import TYPE_CHECKING, TypeAlias
 
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.care.monitoring.facts import OLDEST_DAYS, Taken
 from p2pmed.medical.care.monitoring.resources import read_typed
-from p2pmed.medical.care.visits.entered import PRESSURES
+from p2pmed.medical.care.visits.entered import PRESSURES, Given
 from p2pmed.medical.care.visits.numbers import Before
 from p2pmed.values import Discreet, replace
 
@@ -25,7 +25,7 @@ class WholeDay(int):
 class Line(Discreet):
     """Numbers that were taken together, by the names that a visit has for them."""
 
-    typed: Mapping[str, str]
+    typed: Given
     at_ms: int | None
     note: str = ""
 
@@ -75,9 +75,7 @@ class Preview:
                 found.append((raw if self._is_untried(taken) else b"", taken))
         return found
 
-    def _like(
-        self, kind: object, typed: Mapping[str, str], age: Age, weighed: Before | None
-    ) -> Taken | None:
+    def _like(self, kind: object, typed: Given, age: Age, weighed: Before | None) -> Taken | None:
         """An earlier reading of this ``kind`` with these numbers, if they raise no question."""
         if (earlier := self._undoubted.get(kind)) is None:
             return None
@@ -97,10 +95,10 @@ def _day(moment_ms: int) -> int:
     return (date.fromtimestamp(moment_ms // 1_000) - EPOCH).days
 
 
-def _by_measure(typed: Mapping[str, str]) -> dict[str, Mapping[str, str]]:
+def _by_measure(typed: Given) -> dict[str, Given]:
     """The numbers of each Observation, in their order: a pressure is one, and comes first."""
     if len(typed) == 1:
         return dict.fromkeys(typed, typed)
     pressure = {name: typed[name] for name in PRESSURES if name in typed}
-    found: dict[str, Mapping[str, str]] = {"upper": pressure} if pressure else {}
+    found: dict[str, Given] = {"upper": pressure} if pressure else {}
     return found | {name: {name: text} for name, text in typed.items() if name not in PRESSURES}

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from enum import StrEnum
 from typing import Any, Final
 
 import msgspec
 
+from p2pmed.errors import InvalidArgument
 from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.care.visits.entered import PRESSURES
+from p2pmed.medical.care.visits.entered import PRESSURES, TYPED_MAX, Given
 from p2pmed.medical.care.visits.numbers import (
     Before,
     Question,
@@ -22,7 +23,7 @@ from p2pmed.medical.care.visits.numbers import (
 from p2pmed.medical.care.visits.resources import About, numbers
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import Age
-from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.record.typed_fields import Quantity, fhir_json, reference
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -111,13 +112,24 @@ def rounded(name: str, value: Decimal) -> Decimal:
     return round(value, 3 if name == "weight" and value < 10 else 2)
 
 
+def value_of(name: str, given: object) -> Decimal | str | None:
+    """Convert a program's ``Quantity`` to the measurement's own unit; a bound stays a text."""
+    if not isinstance(given, Quantity):
+        return None
+    row = usual().measurement(name)
+    if (value := row.convert(Decimal(given.value), given.unit, decimals=2)) is None:
+        raise InvalidArgument.of(name, say("an exact number in {0} is needed", row.unit))
+    is_text = given.comparator or abs(value) >= TYPED_MAX
+    return f"{given.comparator}{given.value} {given.unit}" if is_text else value
+
+
 def _is_converted(reading: Reading) -> bool:
     """Whether its value is another number than was typed."""
     return reading.value is not None and reading.value not in measured(reading.typed)[0]
 
 
 def read_typed(
-    typed: Mapping[str, str],
+    typed: Given,
     age: Age,
     *,
     sure: bool = False,

@@ -64,6 +64,7 @@ from p2pmed.medical.care.monitoring.resources import (
     Origin,
     needs_reading,
     read_typed,
+    value_of,
 )
 from p2pmed.medical.care.monitoring.thresholds import Urgency
 from p2pmed.medical.care.visits.answers import Person
@@ -80,6 +81,7 @@ from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
+from p2pmed.medical.record.quantity_arguments import TextOrQuantity
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.sentences import joined, say, say_amount
@@ -158,12 +160,38 @@ class Monitoring:
         patient: Patient,
         *,
         pressure: Annotated[str, Says(help="in mmHg, such as 138/84", limit=40)] = "",
-        pulse: Annotated[str, Says(help="in beats per minute", limit=40)] = "",
-        sugar: Annotated[str, Says(help="in mmol/L, unless you add mg/dL or g/L", limit=40)] = "",
-        oxygen: Annotated[str, Says(help="oxygen saturation, in percent", limit=40)] = "",
-        weight: Annotated[str, Says(help="in kg, unless you add a unit such as lb", limit=40)] = "",
-        temperature: Annotated[str, Says(help="in °C, unless you add °F", limit=40)] = "",
-        breaths: Annotated[str, Says(help="in breaths per minute", limit=40)] = "",
+        pulse: Annotated[
+            TextOrQuantity,
+            Says(help="in beats per minute", limit=40, takes=partial(value_of, "pulse")),
+        ] = "",
+        sugar: Annotated[
+            TextOrQuantity,
+            Says(
+                help="in mmol/L, unless you add mg/dL or g/L",
+                limit=40,
+                takes=partial(value_of, "sugar"),
+            ),
+        ] = "",
+        oxygen: Annotated[
+            TextOrQuantity,
+            Says(help="oxygen saturation, in percent", limit=40, takes=partial(value_of, "oxygen")),
+        ] = "",
+        weight: Annotated[
+            TextOrQuantity,
+            Says(
+                help="in kg, unless you add a unit such as lb",
+                limit=40,
+                takes=partial(value_of, "weight"),
+            ),
+        ] = "",
+        temperature: Annotated[
+            TextOrQuantity,
+            Says(help="in °C, unless you add °F", limit=40, takes=partial(value_of, "temperature")),
+        ] = "",
+        breaths: Annotated[
+            TextOrQuantity,
+            Says(help="in breaths per minute", limit=40, takes=partial(value_of, "breaths")),
+        ] = "",
         at: TakenAt = None,
         device: Device = "",
         again: Annotated[

@@ -43,6 +43,7 @@ from p2pmed.medical.care.visits.urgency import danger_of, pregnancy_of, unsaid
 from p2pmed.medical.care.visits.value import (
     ClinicVisit,
     MedicationOrder,
+    bare_names,
     by_form_name,
     confirmed_names,
 )
@@ -53,7 +54,6 @@ from p2pmed.medical.catalogue import (
     typed_diagnosis,
 )
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.patient.chart import Pregnancy, could_bear
 from p2pmed.medical.patient.chart.service import Opened
@@ -146,7 +146,8 @@ def readings_in(node: Records, now: Standing, visit: ClinicVisit, *, sure: bool)
     """Check a visit's measurements against the patient's age and history."""
     measured = by_form_name(visit.measurements).items()
     given = {name: e if isinstance(e, str) else Decimal(e.value) for name, e in measured}
-    return read_typed(node, given, now, sure=sure, confirmed=confirmed_names(visit.measurements))
+    confirmed, bare = confirmed_names(visit.measurements), bare_names(visit.measurements)
+    return read_typed(node, given, now, sure=sure, confirmed=confirmed, bare=bare)
 
 
 async def draft_of(
@@ -221,7 +222,7 @@ def skin_results(node: VisitsContext, now: Standing, products: Iterable[Ordered]
 async def _read_rules(node: Records, now: Standing, visit: ClinicVisit) -> None:
     """Load the medicine rules off the loop, for the visits whose checks or chart need them."""
     if visit.orders or visit.tests or visit.takes or could_bear(now.person.gender, now.age):
-        await read_ahead(country_of(node.desk).code)
+        await read_ahead(node.desk)
 
 
 async def _answers(

@@ -7,7 +7,7 @@ asking.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from decimal import Decimal
 from typing import Final, TypeAlias
 
@@ -28,6 +28,8 @@ LEAST_LOWER: Final = 20
 """Below it, a pair may be said in tens: 16/10."""
 _PAIR: Final = re.compile(r"(\d{2,3})(?:[ /\\-]+|([.,\u066b]))(\d{2,3})(?: ?mmhg)?", re.IGNORECASE)
 """A keypad without a slash parts the numbers of a pressure by its decimal mark."""
+_MEANS: Final = re.compile(r"(\d{2,3}(?:\.\d+)?) ?/() ?(\d{2,3}(?:\.\d+)?)(?i: ?mmhg)?")
+"""158.67/112.33, in the groups of ``_PAIR``."""
 
 
 class Entered(Discreet, kw_only=True):
@@ -41,12 +43,21 @@ class Entered(Discreet, kw_only=True):
     value: Decimal | None = None
     """In the measurement's own unit."""
     has_unit: bool = False
-    """Whether the unit is known, so that no other may be suggested."""
+    """Whether the unit is known."""
+    is_bare: bool = False
+    """A program gave a number, which has the measurement's own unit by default."""
+    quoted: str = ""
+    """What a question quotes, if the value was converted."""
     may_be_thousands: bool = False
     """As ``3,250`` may."""
-    pair: tuple[int, int] | None = None
+    pair: tuple[Decimal, Decimal] | None = None
     """Two numbers in one field of a pressure."""
     word: str = ""
+
+    @property
+    def may_have_other_unit(self) -> bool:
+        """Whether a question may suggest another unit: never in place of a stated one."""
+        return self.is_bare or not self.has_unit
 
 
 def shown(value: Decimal) -> str:
@@ -61,27 +72,29 @@ def text_for(name: str, value: Decimal, digits: str = "") -> str:
     return f"{digits} {row.shown}" if needs_unit else digits
 
 
-def entered_in(given: Given, *, sure: bool) -> dict[str, Entered]:
+def entered_in(given: Given, *, sure: bool, bare: Collection[str] = ()) -> dict[str, Entered]:
     """Read the measurements that are not empty. ``sure``: a doubtful pair is a whole pressure."""
     filled = {name: e for name, e in given.items() if not isinstance(e, str) or e.strip()}
     is_alone = not filled.keys() >= {*PRESSURES}
     found = {
         name: _parsed(name, each.strip(), is_alone=is_alone)
         if isinstance(each, str)
-        else Entered(name=name, text=text_for(name, each), value=each, has_unit=True)
+        else Entered(
+            name=name, text=text_for(name, each), value=each, has_unit=True, is_bare=name in bare
+        )
         for name, each in filled.items()
     }
     if upper := found.get("upper"):
         for name, number in _split_pressure(upper, found.get("lower"), sure=sure).items():
             typed = found[name].typed if name in found else str(number)
-            found[name] = Entered(name=name, text=str(number), typed=typed, value=Decimal(number))
+            found[name] = Entered(name=name, text=str(number), typed=typed, value=number)
     return found
 
 
-def _split_pressure(upper: Entered, lower: Entered | None, *, sure: bool) -> dict[str, int]:
+def _split_pressure(upper: Entered, lower: Entered | None, *, sure: bool) -> dict[str, Decimal]:
     """The numbers of a pressure that was typed in one go, if it has only one meaning."""
     if lower and upper.text.isdecimal() and re.fullmatch(r"/ ?\d{2,3}", lower.text):
-        return {"lower": int(lower.text.lstrip("/ "))}  # the page went on to that field
+        return {"lower": Decimal(lower.text.lstrip("/ "))}  # the page went on to that field
     if upper.pair is None:
         return {}
     is_clear = "/" in upper.text and not lower and upper.pair[0] > upper.pair[1] >= LEAST_LOWER
@@ -92,10 +105,12 @@ def _parsed(name: str, typed: str, *, is_alone: bool) -> Entered:
     plain = plainly(typed).strip()
     if name == "sugar" and plain.casefold() in METER_WORDS:
         return Entered(name=name, text=plain, typed=typed, word=METER_WORDS[plain.casefold()])
-    pair = _PAIR.fullmatch(plain) if name in PRESSURES else None
+    pair = (_PAIR.fullmatch(plain) or _MEANS.fullmatch(plain)) if name in PRESSURES else None
     # Beside a lower number, 158.67 is a mean, and not 158 over 67.
     if pair and (not pair[2] or (is_alone and name == "upper")):
-        return Entered(name=name, text=plain, typed=typed, pair=(int(pair[1]), int(pair[3])))
+        return Entered(
+            name=name, text=plain, typed=typed, pair=(Decimal(pair[1]), Decimal(pair[3]))
+        )
     return _number(name, typed) or Entered(name=name, text=plain, typed=typed)
 
 
@@ -116,5 +131,6 @@ def _number(name: str, typed: str) -> Entered | None:
         typed=typed,
         value=value,
         has_unit=unit not in ("", "°", "度"),  # degrees of which scale?
+        quoted=typed if value != meanings[0] else "",
         may_be_thousands=len(meanings) > 1,
     )

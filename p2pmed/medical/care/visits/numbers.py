@@ -97,18 +97,19 @@ def read_numbers(
     last: Mapping[str, Before],
     sure: bool = False,
     confirmed: Collection[str] = (),
+    bare: Collection[str] = (),
     jin: bool = False,
 ) -> list[Reading]:
     """Judge measurements that are given by their names; empty ones are left out.
 
     ``months`` is the person's age. Somebody has looked again at those that are ``confirmed``, or
     with ``sure`` at all, so that only what nobody can have is asked about. ``jin``: people here
-    also weigh in jin.
+    also weigh in jin. ``bare`` names the values whose unit was assumed.
     """
     age, checked = Age.of(months), {*(given if sure else confirmed)}
     if not checked.isdisjoint(PRESSURES):  # both stand in one record
         checked.update(PRESSURES)
-    entered = entered_in(given, sure="upper" in checked)
+    entered = entered_in(given, sure="upper" in checked, bare=bare)
     readings = {name: _judged(each, age, last.get(name)) for name, each in entered.items()}
     _compare_pressures(readings)
     if jin and "weight" in entered and not entered["weight"].has_unit:
@@ -121,18 +122,26 @@ def likely_values(reading: Reading, age: Age) -> dict[str, Decimal]:
 
     Its danger signs must not wait for the answer to its question.
     """
-    entered = entered_in({reading.name: reading.typed}, sure=False).get(reading.name)
-    question = _judged(entered, age, None).question if entered else None
-    if entered is None or question is None:
+    number = reading.typed.lstrip("<>=≤≥")
+    entered = entered_in({reading.name: number}, sure=False).get(reading.name)
+    if entered and number != reading.typed and (bound := _judged(entered, age, None).value):
+        # A meter's "<35" is below a limit of 35.
+        return {reading.name: bound.next_minus() if reading.typed[0] in "<≤" else bound.next_plus()}
+    return _likely(entered, age) if entered else {}
+
+
+def _likely(entered: Entered, age: Age) -> dict[str, Decimal]:
+    question = _judged(entered, age, None).question
+    if question is None:
         return {}
     if len(question.offers) == 1:  # as if somebody had tapped it
-        meant = entered_in({reading.name: question.offers[0]}, sure=True)
+        meant = entered_in({entered.name: question.offers[0]}, sure=True)
         return {name: each.value for name, each in meant.items() if each.value is not None}
-    least, _, _, most = usual().limits(reading.name, age)
+    least, _, _, most = usual().limits(entered.name, age)
     # Further out, a digit was lost or doubled: a pulse of 800.
     if entered.value is None or question.offers or not least / 2 <= entered.value <= most * 2:
         return {}
-    return {reading.name: entered.value}
+    return {entered.name: entered.value}
 
 
 def doubt_of_period(day: str, visit: str) -> tuple[Question, ...]:
@@ -194,7 +203,7 @@ def _judged(entered: Entered, age: Age, before: Before | None) -> Reading:
     if is_possible and not doubt:
         return replace(reading, question=_about_comma(entered, value))
     offers = tuple(dict.fromkeys(_meant(entered, value, limits, before)))
-    text = _asked(name, joined(" ", (reading.label, reading.text)), doubt, offers)
+    text = _asked(name, joined(" ", (reading.label, entered.quoted or reading.text)), doubt, offers)
     question = Question(name=name, typed=entered.text, text=text, offers=offers, recorded=True)
     if entered.typed and not is_possible:
         return Reading(name=name, typed=entered.typed, question=replace(question, recorded=False))
@@ -277,7 +286,7 @@ def _meant(
         yield f"{run[1]}/{run[2]}"
     if name == "sugar":  # a dangerous sugar in the other unit must be offered too
         low, _, _, high = usual().limits(name, None, has_unit=True)
-    guesses = () if entered.has_unit else usual().measurement(name).guesses(value)
+    guesses = usual().measurement(name).guesses(value) if entered.may_have_other_unit else ()
     for other in (*_slips(name, value, before), *guesses):
         found = round(other, 1) if abs(other) <= high + 1 else other
         if low <= found <= high and found != value:

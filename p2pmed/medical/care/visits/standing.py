@@ -186,12 +186,18 @@ def _growth(node: Records) -> GrowthTables | None:
 
 
 def read_typed(
-    node: Records, given: Given, now: Standing, *, sure: bool, confirmed: Collection[str] = ()
+    node: Records,
+    given: Given,
+    now: Standing,
+    *,
+    sure: bool,
+    confirmed: Collection[str] = (),
+    bare: Collection[str] = (),
 ) -> list[Reading]:
     """Check entered measurements against the patient's age and last values."""
     jin = country_of(node.desk).weighs_in_jin
     return read_numbers(
-        given, months=now.age, last=now.last, sure=sure, confirmed=confirmed, jin=jin
+        given, months=now.age, last=now.last, sure=sure, confirmed=confirmed, bare=bare, jin=jin
     )
 
 

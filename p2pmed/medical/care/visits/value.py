@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import date, datetime
 from decimal import Decimal
+from numbers import Number
 from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 from msgspec.structs import force_setattr
@@ -56,6 +57,8 @@ _EMPTY: Final[Any] = ""
 def _quantity(name: str, given: Any) -> Quantity:
     if isinstance(given, Mapping) and {*given} - {"comparator"} == {"value", "unit"}:
         return Quantity(**{**given, "value": exact_number(name, given["value"])})
+    if isinstance(given, Mapping) and {*given} == {"value"}:
+        raise InvalidArgument.of(name, say("{0} is needed", "unit"))
     if not isinstance(given, Quantity):
         raise wrong_type(name, say("a number is needed"), given)
     return given
@@ -70,12 +73,14 @@ def _measure(row: Measurement, given: Any) -> Quantity | str | None:
         return Quantity(value=exact_number(name, given), unit=row.unit)
     given = _quantity(name, given)
     value = row.convert(Decimal(exact_number(name, given.value)), given.unit, decimals=2)
-    if given.comparator or value is None:
+    if value is None:
         raise InvalidArgument.of(name, say("an exact number in {0} is needed", row.unit))
+    if given.comparator:  # a meter's bound is no value, as its ``Hi`` is none
+        return Unmeasured(f"{given.comparator}{number_text(given.value)} {given.unit}")
     return Quantity(value=exact_number(name, value), unit=row.unit)
 
 
-class Measurements(CheckedValue, kw_only=True):
+class Measurements(CheckedValue, kw_only=True, dict=True):
     """Vital signs and bedside measurements, each an Observation.
 
     A bare number has the unit named here, and a ``Quantity`` in another usual unit is converted.
@@ -115,6 +120,7 @@ class Measurements(CheckedValue, kw_only=True):
     def __post_init__(self) -> None:
         super().__post_init__()
         names = [name for name in Measurements.__struct_fields__ if name != "confirmed"]
+        vars(self)["_bare"] = {e for e in names if isinstance(getattr(self, e), Number)}
         for name in names:
             if (given := getattr(self, name)) is not None:
                 row = next(each for each in usual().measurements if each.field == name)
@@ -140,6 +146,15 @@ def by_form_name(measurements: Measurements) -> dict[str, Quantity | str]:
     """The measurements that were taken, by their names in forms and questions."""
     given = {each.name: getattr(measurements, each.field) for each in usual().measurements}
     return {name: each for name, each in given.items() if each is not None}
+
+
+def bare_names(measurements: Measurements) -> list[str]:
+    """The measurements that were given without a unit: a question may suggest another for them.
+
+    That is no part of the value, so a copy has none.
+    """
+    bare = vars(measurements).get("_bare", ())
+    return [each.name for each in usual().measurements if each.field in bare]
 
 
 def confirmed_names(measurements: Measurements) -> list[str]:

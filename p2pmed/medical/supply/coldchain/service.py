@@ -6,13 +6,14 @@ asked of the functions that keep cold things (``KEEPERS``).
 
 from __future__ import annotations
 
+from decimal import Decimal
 from enum import Enum
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Conflict, Invalid, InvalidArgument
 from p2pmed.functions.asked import ReasonCode, When, reason_code
-from p2pmed.functions.dated import FOR_CALLERS, IdOrHex, OneOrMore
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms, own_place
 from p2pmed.functions.function import Says, act
@@ -21,6 +22,7 @@ from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
+from p2pmed.medical.record.quantity_arguments import IntOrQuantity
 from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.medical.supply.coldchain import words
 from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
@@ -56,12 +58,8 @@ from p2pmed.sentences import say, say_check
 from p2pmed.values import replace
 from p2pmed.wire import codec
 
-if TYPE_CHECKING and FOR_CALLERS:
-    IntOrQuantity: TypeAlias = int | Quantity
-else:  # see ``functions/dated.py``
-    from builtins import int as IntOrQuantity  # noqa: N812
-
 Dates: TypeAlias = DateOrder
+_EXAMPLE: Final = 'Quantity(value=4.5, unit="Cel")'
 _UNITS: Final = {
     **dict.fromkeys(("cel", "°c", "c", "℃", "celsius"), Unit.CELSIUS),
     **dict.fromkeys(("[degf]", "°f", "f", "fahrenheit"), Unit.FAHRENHEIT),
@@ -86,13 +84,17 @@ def _degrees(desk: Desk, text: str) -> int:
 
 def _from_quantity(given: object) -> int | None:
     """Convert a ``Quantity`` to hundredths of a degree Celsius, which a bare number is."""
+    if isinstance(given, float | Decimal):  # rounding 4.5 to 5 would record 0.05 °C
+        raise InvalidArgument(say("{0} is needed", _EXAMPLE), field="degrees")
     if not isinstance(given, Quantity):
         return None
     unit = _UNITS.get(given.unit.casefold())
     if unit is None or given.comparator:
-        raise InvalidArgument(say("an exact number in {0} is needed", "Cel, [degF]"))
+        raise InvalidArgument(
+            say("an exact number in {0} is needed", "Cel, [degF]"), field="degrees"
+        )
     if not POSSIBLE.start <= given.value * 100 < POSSIBLE.stop:
-        raise InvalidArgument(say("{0} is no temperature", str(given.value)))
+        raise InvalidArgument(say("{0} is no temperature", str(given.value)), field="degrees")
     return unit.to_celsius(round(given.value * 100))
 
 

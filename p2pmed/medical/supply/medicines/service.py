@@ -32,7 +32,7 @@ from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
-from p2pmed.medical.countries import countries, country_at, country_of
+from p2pmed.medical.countries import countries, country_at
 from p2pmed.medical.countries.adoption import choice_of
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.resources import Resource, occurred_day
@@ -594,7 +594,7 @@ class Medicines:
         if not products:
             return ()
         day = day or today(self._node)
-        await read_ahead(country_of(self._node.desk).code)
+        await read_ahead(self._node.desk)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
         await hold_shelf()  # only now: reading the record may have waited for a flush
         asked = _how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))

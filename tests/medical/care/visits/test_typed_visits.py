@@ -20,6 +20,7 @@ from p2pmed.medical import (
 )
 from p2pmed.medical.care.visits import field_pages
 from p2pmed.medical.care.visits.asked import Ended, Numbers
+from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.clinic_time import today
 from p2pmed.values import replace
@@ -184,3 +185,27 @@ def test_a_field_that_is_left_as_shown_keeps_its_value():
     before = Measurements(systolic=158.67, glucose=36.07, weight=724)
     typed = {name: [text] for name, text in before.as_typed().items()} | {"weight": ["72.4"]}
     assert field_pages._measurements(typed, before) == replace(before, weight="72.4")
+
+
+async def test_a_question_suggests_another_unit_only_where_none_was_stated(mu):
+    async def checked(**given):
+        return await mu.visits.check(patient, ClinicVisit(measurements=Measurements(**given)))
+
+    patient = await person(mu)
+    bare = await checked(temperature=102, glucose=108)
+    assert [each.offers for each in bare.questions] == [("38.9",), ("6.0",)]
+    stated = await checked(temperature=Quantity(value=102, unit="Cel"), weight="3,250 g")
+    assert [each.offers for each in stated.questions] == [(), ()]
+    assert "3,250 g" in stated.questions[1].text
+    for sign, value, level in ((">", 600, "first"), ("<", 20, "first"), (">", 100, None)):
+        bound = Quantity(value=value, unit="mg/dL", comparator=sign)
+        assert (await checked(glucose=bound)).danger.level == level
+    assert (await checked(oxygen_saturation="<90")).danger.level == "first"
+
+
+async def test_a_reading_from_home_takes_a_quantity_and_a_mean_pressure(mu):
+    patient, sugar = await person(mu), Quantity(value=25, unit="mg/dL")
+    await mu.monitoring.record(patient, sugar=sugar, pressure="158.67/112.33")
+    records = (await mu.charts.open(patient)).records
+    values = {str(each.value) for _, members in records for each in readings_of(members)}
+    assert values == {"1.39", "158.67", "112.33"}

@@ -239,3 +239,5 @@ async def test_a_reading_takes_a_quantity_and_a_bare_number_counts_hundredths(op
     for wrong in ({"unit": "kg"}, {"comparator": "<"}, {"value": -300}):
         with pytest.raises(ConfigError):
             await cold.read("c", Quantity(**{"value": 4, "unit": "Cel"} | wrong))
+    with pytest.raises(ConfigError, match="Quantity"):
+        await cold.read("c", 4.5)
