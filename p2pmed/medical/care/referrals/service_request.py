@@ -12,6 +12,7 @@ from p2pmed.medical.care.referrals.rules import Letter
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.record.referrals import ReferralRow
 from p2pmed.medical.record.typed_fields import ICD_10, coded, reference
+from p2pmed.mesh.colleagues import places_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.service import Referrals
@@ -32,7 +33,7 @@ async def service_request(
         letter = await referrals.letter(entry.id)
         return found.patient, request_members(found.patient, row, entry, letter)
     # Its letter opens no more, but both parties must learn that it has ended.
-    if entry.is_blank or own_place(desk) not in (row.place, row.to):
+    if entry.is_blank or {row.place, row.to}.isdisjoint(places_of(desk.state(), own_place(desk))):
         return b"", {}
     members = request_members(found.patient, row, entry, None)
     return found.patient, members | ({"status": "revoked"} if has_run_out else {})

@@ -55,7 +55,6 @@ from p2pmed.medical.care.visits.danger import (
 )
 from p2pmed.medical.care.visits.day import DayLists
 from p2pmed.medical.care.visits.drafting import (
-    Texts,
     draft_of,
     moment_of,
     next_appointment,
@@ -136,6 +135,7 @@ if TYPE_CHECKING:
 SEEN_MAX: Final = 64
 Words: TypeAlias = Annotated[str, Says(help="in plain words", limit=2_000)]
 
+Texts: TypeAlias = OneOrMore[str]
 Reasons: TypeAlias = Annotated[
     Texts, Says(option="reason", help='why today, in words; a code in brackets: "Gout (M10)"')
 ]

@@ -21,6 +21,7 @@ from p2pmed.medical.patient.registration.feed.stream import (
     decode_cursor,
     own_keys,
     resource_type,
+    shared_key,
 )
 from p2pmed.medical.patient.timelines.service import RECORDS, TimelineItem
 from p2pmed.medical.record.access import lookups, visiting
@@ -163,7 +164,7 @@ class Follower(Stream[Followed[T]]):
         return bool(batch)
 
     def _check_keys(self) -> None:
-        keys = own_keys(self._node)
+        keys = (*own_keys(self._node), shared_key(self._node))
         self._keys = tuple(key for key in keys if key in self._keys or not self._keys)
         if (new := set(keys) - set(self._keys)) != self._new_keys:
             self._swept = b"" if self._new_keys else self._swept
@@ -240,7 +241,8 @@ class Follower(Stream[Followed[T]]):
         new_keys = self._new_keys if patient > self._swept else ()
         before = PassedAccess(node, patient, lambda e: e != name and self._is_passed(e), new_keys)
         is_reseal = (entry := node.find(name)) is not None and entry.kind == "record.reseal"
-        if before.is_whole and not is_reseal:
+        # A new key may open letters, also where it opens no further record.
+        if before.is_whole and not is_reseal and not (name == patient and before.has_any):
             return _Work(name, deque())
         await visiting.refresh(node, patient)
         await node.desk.find_parts(patient, load=True)
@@ -251,12 +253,14 @@ class Follower(Stream[Followed[T]]):
         due = [
             each
             async for each in node.desk.paced(earlier[start:], 64)
-            if self._may_be_wanted(each.kind)
-            and self._is_passed(each.id)
-            and not before.opens(each)
+            if self._was_closed(each, before)
         ]
         self._access.pop(patient, None)
         return _Work(name, deque(due), before)
+
+    def _was_closed(self, entry: Entry, before: PassedAccess) -> bool:
+        is_passed = self._may_be_wanted(entry.kind) and self._is_passed(entry.id)
+        return is_passed and not before.opens(entry)
 
     async def _go_on(self, work: _Work) -> Followed[T] | None:
         """The next of a transaction's records that is due, and of the wanted type."""

@@ -4,6 +4,7 @@ import asyncio
 from contextlib import aclosing, suppress
 
 import pytest
+from one_clinic import Laptops
 
 import p2pmed
 from p2pmed.ledger import revisions
@@ -199,6 +200,26 @@ async def test_a_facilitys_key_brings_the_records_that_it_opens(mu, opened_at, m
     await meet(mu, second)
     assert (await followed(second, Encounter, cursor))[0] == records
     assert [len(await table.statuses(each)) for each in patients] == [2, 2]
+
+
+async def test_an_admission_brings_both_laptops_records_and_referrals(
+    mu, hospital, opened_at, meet
+):
+    await meet(mu, hospital, west := await opened_at("west", "clinic", "shan/west"))
+    patients, sent, readers = [], [], []
+    for node in (mu, west):
+        patients.append(patient := await adult(node))
+        sent.append((await node.referrals.send(patient, "shan/county", reason="R51")).receipt.id)
+    await meet(mu, west)
+    for node in (mu, west):
+        await (table := Table(node, ServiceRequest)).update()
+        readers.append((table, (await followed(node, ServiceRequest))[1]))
+    await Laptops("", opened_at, meet, None, None, None).admit(mu, west)
+    for (table, cursor), others in zip(readers, reversed(sent), strict=True):
+        assert (await followed(table.node, ServiceRequest, cursor))[0] == [others]
+        assert [await table.statuses(each) for each in patients] == [["active"]] * 2
+    await west.referrals.close(sent[1])
+    assert await table.statuses(patients[1]) == ["completed"]
 
 
 async def test_a_cursor_of_other_types_or_another_device_starts_over(mu, hospital):

@@ -1,6 +1,6 @@
 """A table that is kept by a feed equals the timelines, whatever happens and wherever it resumes.
 
-Three laptops and a county write, correct, cancel, grant, link and erase, with cuts and restarts.
+Three laptops and a county write, correct, cancel, grant, link, erase and admit, with cuts.
 """
 
 import asyncio
@@ -230,9 +230,24 @@ class Story:
             await self.judge()
             await self.world.wait(2)  # grants run out
         await self.judge()
+        await self.admit()
+        await self.judge()
         assert {self.erase, self.cancel, self.link, self.grant} <= self.done, (
             "a step was always refused"
         )
+
+    async def admit(self):
+        """A new laptop reads for a while, and is then admitted."""
+        host = self.devices[0]
+        await self.world.start(new := self.world.enrol(host.site))
+        await self.world.rest(5)
+        await self.register(new.node, None)
+        await self.visit(new.node, self.patients[-1])
+        for readers, reader in ((self.tables, Table(new)), (self.loops, Loop(new))):
+            await reader.read(self.dice, 20)
+            readers.append(reader)
+        await host.node.facility.admit(new.node.key)
+        await self.world.until(lambda: new.node.opener.grants(self.patients[1]), "its keys")
 
     async def take(self, step):
         node = self.dice.choice(self.devices[:2]).node

@@ -10,9 +10,8 @@ from collections.abc import Callable, Container
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from p2pmed.functions.finding import own_place
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.patient.registration.feed.stream import KEY_BYTES
+from p2pmed.medical.patient.registration.feed.stream import KEY_BYTES, own_places, shared_key
 from p2pmed.medical.patient.timelines.service import RECORDS, TimelineItem
 from p2pmed.medical.record.access.guests import kept_keys, past_days
 from p2pmed.medical.record.consent import grants as all_grants
@@ -53,10 +52,24 @@ class PassedAccess:
 
     def _opens_case(self, referral: bytes) -> bool:
         """Whether a referral was passed, and has a key for this device that counts."""
-        entry, own = self._node.find(referral), self._node.opener.secrets()
-        wraps = getattr(self._node.body(entry), "wraps", ()) if entry else ()
-        keys = (each.grantee[:KEY_BYTES] for each in wraps if each.grantee in own)
+        keys = self._keys_of(referral)
         return self._is_passed(referral) and any(key not in self._new_keys for key in keys)
+
+    def _keys_of(self, referral: bytes) -> list[bytes]:
+        """The short ids of the keys by which this device opens a referral."""
+        node = self._node
+        entry = node.find(referral) if referral else None
+        wraps = getattr(node.body(entry), "wraps", ()) if entry else ()
+        own, usable = node.opener.secrets(), node.opener.case_secrets()
+        names = (each.grantee for each in wraps if each.grantee in usable)
+        return [name[:KEY_BYTES] if name in own else shared_key(node) for name in names]
+
+    def _awaits_new_key(self, entry: Entry, referral: bytes) -> bool:
+        """Whether an entry with keys of its own opens only by a key that does not count yet."""
+        if entry.kind == "scheme.claim":
+            return entry.author != self._node.key and shared_key(self._node) in self._new_keys
+        keys = self._keys_of(referral)
+        return bool(keys) and all(key in self._new_keys for key in keys)
 
     @cached_property
     def _ring(self) -> KeyRing:
@@ -71,19 +84,20 @@ class PassedAccess:
     def was_wider(self) -> bool:
         """Whether a grant or referral has ended, under which the reader may have got more."""
         node, state = self._node, self._node.state()
-        own, place = node.opener.secrets(), own_place(node.desk)
+        own, places = node.opener.secrets(), own_places(node)
         every = [e.row.entry for e in all_grants(state, self._patient) if e.row.grantee in own]
-        every += (name for name, row in REFERRALS.scan(state, self._patient) if row.to == place)
+        every += (name for name, row in REFERRALS.scan(state, self._patient) if row.to in places)
         return any(map(self._is_passed, set(every) - self.openers))
 
     def opens(self, entry: Entry, item: TimelineItem | None = None) -> bool:
         """Whether it covers a record that is readable now. Only ``RECORDS`` need no ``item``."""
         if entry.kind in RECORDS:
             return self._opens_record(entry)
-        body = self._node.body(entry)
-        if entry.kind == "referral.send":
-            return not self._new_keys or self._opens_case(entry.id)
-        if self.is_whole or self._opens_case(getattr(body, "referral", b"")):
+        is_referral = entry.kind == "referral.send"
+        referral = entry.id if is_referral else getattr(self._node.body(entry), "referral", b"")
+        if self._new_keys and self._awaits_new_key(entry, referral):
+            return False
+        if is_referral or self.is_whole or self._opens_case(referral):
             return True
         return item is not None and any(key.category is _category(item) for key in self._ring)
 

@@ -36,7 +36,9 @@ from p2pmed.medical.patient.registration.feed.stream import (
     Stream,
     decode_cursor,
     own_keys,
+    own_places,
     resource_type,
+    shared_key,
 )
 from p2pmed.medical.patient.registration.following import CURSOR_FORMS
 from p2pmed.medical.patient.timelines.kept import QUIET
@@ -239,7 +241,7 @@ class ChangeFeed(Stream[FeedEvent]):
         lost = lost_keys(node.state(), node.opener.inherited)
         revoked = [*map(sorted, (lost.dead, lost.distrusted, lost.succeeded))]
         forked = [log.key.to_bytes() for log in node.desk.logs if log.frozen]
-        trust = _hash(self._keys, node.ledger, revoked, forked)
+        trust = _hash(self._keys, shared_key(node), own_places(node), node.ledger, revoked, forked)
         if trust != self._trust:
             self._trust, self._swept = trust, b""
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from p2pmed.functions.finding import own_place
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient import chart
 from p2pmed.medical.patient.registration.feed import cases
 from p2pmed.medical.patient.registration.feed.events import PatientChanged
 from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
+from p2pmed.medical.patient.registration.feed.stream import own_places
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.consent import grants
@@ -66,10 +66,10 @@ class CurrentRecords:
     def _was_ever_open(self, patient: bytes) -> bool:
         """Whether a grant, a referral or another case may have opened anything of hers here."""
         node, state = self._node, self._node.state()
-        keys, place = node.opener.secrets(), own_place(node.desk)
+        keys, places = node.opener.secrets(), set(own_places(node))
         return (
             any(each.row.grantee in keys for each in grants(state, patient))
-            or any(place in (row.place, row.to) for _, row in REFERRALS.scan(state, patient))
+            or any(places & {row.place, row.to} for _, row in REFERRALS.scan(state, patient))
             or any(e.kind in node.timelines.apart.kinds for e in node.timelines.entries(patient))
         )
 

@@ -6,10 +6,14 @@ import asyncio
 from abc import abstractmethod
 from collections.abc import AsyncGenerator
 from contextlib import ExitStack, suppress
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from p2pmed.errors import DecodeError, Invalid, LocalProtocolError
+from p2pmed.functions.finding import own_place
+from p2pmed.medical.record.facilities import shared_wrap_entries
 from p2pmed.medical.record.typed_reading import CLASSES
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -87,3 +91,14 @@ def decode_cursor(cursor: bytes, *forms: type[Wire]) -> Wire:
 def own_keys(node: RegistrationContext) -> tuple[bytes, ...]:
     """Short ids of the keys to which this device's grants are made. Raises ``Locked``."""
     return tuple(sorted(name[:KEY_BYTES] for name in node.opener.secrets()))
+
+
+def own_places(node: RegistrationContext) -> list[str]:
+    """This device's facility, and the places at which its laptops worked before they joined."""
+    return places_of(node.state(), own_place(node.desk))
+
+
+def shared_key(node: RegistrationContext) -> bytes:
+    """A short id of all that colleagues have shared of their earlier letters and claims."""
+    shared = (name for at in own_places(node) for name in shared_wrap_entries(node.state(), at))
+    return blake2b(b"".join(shared), digest_size=KEY_BYTES).digest()
