@@ -443,6 +443,9 @@ class Desk(Protocol):
     def adopted(self) -> Mapping[str, Adoptee]:
         """The facilities of this county's adopted villages, by places like ``shan/adopted/mu``."""
 
+    def clinic_name(self, device: bytes = b"") -> str:
+        """The name that heads the papers of a device's facility, or of this one's."""
+
     def describe(self, device: bytes) -> Device:
         """The name and place of the device with this key."""
 

@@ -36,6 +36,7 @@ from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Layer, Readable, Verdict, VerdictStatus, layers_of
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.colleagues import sponsors
 from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.invited import is_invited
 from p2pmed.mesh.machine import MedicalMachine, kind_under
@@ -681,6 +682,12 @@ class NodeDesk:
     def adopted(self) -> Mapping[str, Adoptee]:
         """The facilities of this county's adopted villages, by places like ``shan/adopted/mu``."""
         return ChainMap(*self._node.inner.adoptions.facilities.values())
+
+    def clinic_name(self, device: bytes = b"") -> str:
+        """The name that heads the papers of a device's facility: that of its first laptop."""
+        state, device = self._node.state(), device or self._node.key
+        firsts = (each for each in sponsors(state, device) if len(sponsors(state, each)) == 1)
+        return self.describe(min(firsts, default=device)).name or ""
 
     def describe(self, device: bytes) -> Device:
         """The name and place of the device with this key."""

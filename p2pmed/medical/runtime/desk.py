@@ -13,6 +13,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.refiled import is_closed_now
+from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.lived import SKEW_MS, dates_in
 from p2pmed.medical.record.public_reasons import IMPORTED, reason_in, refuse_restricted
@@ -20,6 +21,8 @@ from p2pmed.medical.record.typed_fields import check_patient
 from p2pmed.medical.record.visitors import VISITOR, visitor_body
 from p2pmed.medical.runtime.request_notes import noting
 from p2pmed.medical.runtime.turn_rules import turn_of
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.node.desk import NodeDesk
 from p2pmed.request import changed, current
 from p2pmed.wire.codec import Wire
@@ -125,6 +128,18 @@ class MedicalDesk(NodeDesk):
 
     def rights(self, subject: bytes) -> Iterable[bytes]:
         return self._node.opener.leave(subject)[0]
+
+    def clinic_name(self, device: bytes = b"") -> str:
+        """Laptops may also share a facility's key without an admission; its maker is the first."""
+        state = self._node.state()
+        who = member(state, device or self._node.key)
+        keys = facility_keys(state, who.place) if who and who.place else []
+        # A pharmacy and the clinic beside it each keep their own name.
+        for row in keys:
+            maker = member(state, row.author)
+            if who and maker and is_only_pharmacy(maker) == is_only_pharmacy(who):
+                return super().clinic_name(row.author)
+        return super().clinic_name(device)
 
     def is_closed(self, entry: Entry, subjects: set[bytes]) -> bool:
         return is_closed_now(self._node, entry, subjects)

@@ -1,8 +1,8 @@
 """A ledger belongs to its place: a new device there continues it once its validators are revoked.
 
 The device follows the place's present ledger, executes all of it, and then recovers it as
-``mesh recover`` would. So stock and all else that was final stay as they were. Where any
-device may found the ledger, one that already follows it does the same.
+``mesh recover`` would. So stock and all else that was final stay as they were. A laptop
+of the village that already follows it does the same.
 
 Blocks of the lost validator may turn up later, by a mislaid drive or on a colleague's laptop. A
 device that has executed them cannot go on there, so it rewinds to the successor.
@@ -11,12 +11,14 @@ device that has executed them cannot go on there, so it rewinds to the successor
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.finding import own_place
 from p2pmed.mesh.successors import succession_refs
 from p2pmed.node.core.events import FollowLedger
-from p2pmed.node.joining.settling import ANYBODY, own_replacement, own_village
+from p2pmed.node.joining.settling import mesh_place, own_replacement, own_village
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
@@ -31,10 +33,9 @@ async def keep_own_ledger(node: Operator) -> None:
     """Background task of a village's device."""
     named = own_replacement(node.sessions.folder).ledger
     village = own_village(node.sessions.folder)
-    may_found = village is not None and village.founder == ANYBODY
     await asyncio.sleep(LOOK_S)  # peers that are in reach connect meanwhile
     async for _ in node.inner.changes.rounds(LOOK_S):
-        may_recover = bool(named or node.inner.core.policy.follow or (may_found and node.ledger))
+        may_recover = bool(named or node.inner.core.policy.follow or (village and node.ledger))
         if not (node.inner.core.scope.is_village and (may_recover or village)):
             return
         try:
@@ -84,9 +85,8 @@ def _overrun_successor(node: Operator, *, is_replacement: bool) -> bytes:
 
 async def _follow_or_recover(node: Operator, named: bytes) -> None:
     core = node.inner.core
-    first, ledgers = core.chains.founding(named), core.succession.present_ledgers()
-    places = (core.scope.own_place, *(core.succession.places_of(first) if first else ()))
-    present = next((ledgers[each] for each in places if each in ledgers), None)
+    ledgers = core.succession.present_ledgers()
+    present = next((ledgers[each] for each in _places(node, named) if each in ledgers), None)
     founding = core.chains.founding(present) if present else None
     if present is None or founding is None:
         return
@@ -100,8 +100,28 @@ async def _follow_or_recover(node: Operator, named: bytes) -> None:
         await recover(node, core.home, CATCH_UP_S, rewind=False)
 
 
+def _places(node: Operator, named: bytes) -> list[str]:
+    """The places under which the ledger that this device is to continue may be listed."""
+    core = node.inner.core
+    first = core.chains.founding(named)
+    # An invited or admitted laptop has another place than the colleague who founded its ledger.
+    if first is None and core.home is not None:
+        founding = core.home.founding
+        founders = zip(founding.genesis.validators, founding.chains, strict=False)
+        if any(_is_colleague(node, seat.node, chain) for seat, chain in founders):
+            first = founding
+    return [core.scope.own_place, *(core.succession.places_of(first) if first else ())]
+
+
+def _is_colleague(node: Operator, device: bytes, chain: Sequence[bytes]) -> bool:
+    """Whether a device is of this one's facility, or was invited to the same village."""
+    core = node.inner.core
+    if node.desk.describe(device).place in (core.scope.own_place, own_place(node.desk)):
+        return True
+    return mesh_place(core, chain) == mesh_place(core, core.identity.chain)
+
+
 def _is_first(node: Operator) -> bool:
-    """Of the place's devices in sight one recovers, and the others follow its ledger."""
-    core, place = node.inner.core, node.inner.core.scope.own_place
-    near = [peer for peer in core.links if node.desk.describe(peer).place == place]
-    return all(node.key < peer for peer in near)
+    """Of the colleagues in sight one recovers, and the others follow its ledger."""
+    links = node.inner.core.links
+    return all(node.key < peer for peer in links if _is_colleague(node, peer, links[peer]))

@@ -31,16 +31,18 @@ from p2pmed.kinds.registry import Member
 from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.genesis import Founding
 from p2pmed.mesh.county import closed_into, open_ledger
+from p2pmed.mesh.elections import is_crowded
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import INVITATION, member
 from p2pmed.mesh.merging import MeshAdmit, MeshClose, awaited
-from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
+from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import STANDING, nodes_of, refused_seat
 from p2pmed.node.admin import merges
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.events import AskRules
 from p2pmed.node.core.maintenance.findings import Finding
 from p2pmed.node.core.membership.migration import Migration
+from p2pmed.node.core.membership.reconfiguration import SEAT_OFFER
 from p2pmed.node.core.ordering.rule_upgrades import RuleUpgrades
 from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.joining.merge_types import OfferedTypes
@@ -52,6 +54,7 @@ from p2pmed.transport.channel import NOT_ACCEPTED
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.node.core.interface import Core
@@ -73,8 +76,11 @@ YIELD_S: Final = 10.0
 """How much longer a device waits if one with a smaller key is in sight, which should found."""
 AGAIN_S: Final = 30.0
 """Before a request that was refused is made again."""
+OFFERED: Final = b"offered"
+WITHDRAWN: Final = b"withdrawn"
+"""Values of the row ``SEAT_OFFER``; a device that withdrew by itself offers itself again."""
 
-Request = MeshJoin | MeshChange | MeshAdmit | MeshClose
+Request = MeshJoin | MeshLeave | MeshChange | MeshAdmit | MeshClose
 
 
 class Village(Wire):
@@ -362,23 +368,47 @@ class Settler:
         last = (logs.entry(lane, end - 1) for lane, end in ends if end)
         return any(entry and entry.envelope.ledger == home.ledger for entry in last)
 
+    def _offer(self, home: LocalLedger) -> Request | None:
+        """Offer this follower for a free seat, unless it was removed and has not joined again."""
+        core, me, state = self._core, self._node.key, home.chain.state
+        if offer := STANDING.get(state, me):
+            is_due = not self._has_followed(me, home) if offer.willing else self._noted == WITHDRAWN
+            if not is_due:
+                return None
+        is_current = home.chain.height >= core.chains.height(home.ledger)
+        if is_current and core.component(RuleUpgrades).is_fit_to_vote(home) and member(state, me):
+            self._note_offer(self._noted or OFFERED)
+            return MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
+        return None
+
+    def _withdrawal(self, home: LocalLedger) -> Request | None:
+        """Take a needless offer back where there are so many that the mesh would elect more."""
+        offer = STANDING.get(home.chain.state, self._node.key)
+        if offer and offer.willing and self._noted and is_crowded(home.chain.state, home.epoch):
+            self._note_offer(WITHDRAWN)
+            return MeshLeave(epoch=home.epoch.number)
+        return None
+
+    @property
+    def _noted(self) -> bytes | None:
+        return self._node.desk.disk.get(Space.LOCAL, SEAT_OFFER)
+
+    def _note_offer(self, value: bytes | None) -> None:
+        """It is durable with the request that follows."""
+        if value != self._noted:
+            self._node.desk.disk.stage(Space.LOCAL, SEAT_OFFER, value)
+
     def _validators(self, home: LocalLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""
         core, me = self._core, self._node.key
         state, seated = home.chain.state, nodes_of(home.epoch)
+        if me not in seated:
+            return (
+                self._offer(home) if len(seated) < self._village.seats else self._withdrawal(home)
+            )
+        self._note_offer(None)
         if len(seated) >= self._village.seats:
             return None
-        if me not in seated:
-            offer = STANDING.get(state, me)
-            is_new = offer is None or (offer.willing and not self._has_followed(me, home))
-            if (
-                is_new
-                and core.component(RuleUpgrades).is_fit_to_vote(home)
-                and member(state, me)
-                and home.chain.height >= core.chains.height(home.ledger)
-            ):
-                return MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
-            return None  # one that was removed stays without a seat until it calls ``mesh.join``
         # Raft adds one at a time, and the second must not be a laptop that is only passing: a lone
         # validator takes the longest connected. Several must all choose alike.
         linked = list(core.links) if len(seated) == 1 else sorted(core.links)

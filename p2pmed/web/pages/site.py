@@ -495,7 +495,8 @@ class Site(Generic[NodeT_co]):
         for_patients = self.visitors.serves_patients(request)
         who = self.visitors.who(request)
         known = {
-            "clinic": self._clinic(),
+            "clinic": self.node.desk.clinic_name() or self._computer(),
+            "computer": self._computer(),
             "practice": self.node.is_practice,
             "clock": self.node.clock.show(),
             "awaits_records": self.node.desk.asking.awaits_records,
@@ -593,7 +594,7 @@ class Site(Generic[NodeT_co]):
         name = str(next(iter(buttons.values()), "")).partition(".")[0]
         return any(each.public and each.name == name for each in self.functions)
 
-    def _clinic(self) -> str:
+    def _computer(self) -> str:
         return self.node.desk.describe(self.node.key).name or "This clinic"
 
     def _offered(self) -> frozenset[str]:

@@ -467,7 +467,7 @@ class Appointments:
 
     @property
     def _clinic(self) -> str:
-        return self._desk.describe(self._desk.key).name or ""
+        return self._desk.clinic_name()
 
     async def _book(
         self, patient: bytes, slot: bytes, why: str, *, is_closed: bool = False

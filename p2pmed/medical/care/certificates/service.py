@@ -212,7 +212,7 @@ class Certificates:
         """
         node, person = self._node, await self._person(patient)
         node.desk.days.must_be_sure()
-        issuers = node.sessions.name, node.desk.describe(node.key).name or "clinic"
+        issuers = node.sessions.name, node.desk.clinic_name() or "clinic"
         whose: dict[str, Any] = {"name": person.name[:100] or "-", "birth": person.birth_date[:10]}
         certificate = Certificate(
             version=1,

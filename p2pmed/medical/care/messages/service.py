@@ -315,7 +315,7 @@ class Messages:
 
     def _text(self, due: Due, language: Tongue) -> str:
         desk = self._node.desk
-        name = desk.describe(desk.key).name or ""
+        name = desk.clinic_name()
         day = calendar_day(due.day[:10], desk.days.calendar) + due.day[10:]
         return text_for(due.occasion, language, sender="" if is_private(name) else name, day=day)
 

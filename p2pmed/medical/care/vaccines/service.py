@@ -520,7 +520,7 @@ class Vaccines:
         return self._desk.staff().get(self._node.sessions.actor, "")
 
     def _place(self) -> str:
-        return self._desk.describe(self._desk.key).name or ""
+        return self._desk.clinic_name()
 
     def _vaccine_of(self, dose: Dose) -> Vaccine:
         """The line of the card on which a dose stands. Raises ``ConfigError``."""

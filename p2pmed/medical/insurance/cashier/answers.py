@@ -64,7 +64,7 @@ class PatientReceipt(Bill, kw_only=True):
     by: Device
     place: str
     number: int
-    """Its running number."""
+    """Its running number in its ``series``."""
     day: str
     method: str
     """How it was paid."""
@@ -75,6 +75,15 @@ class PatientReceipt(Bill, kw_only=True):
     code: str
     """On the paper. It opens this receipt at any member of the network, and nothing else. Empty if
     a sale names something that was restricted since."""
+    series: str = ""
+    """Four letters, printed before the number. Each laptop, and each restore, has its own."""
+    clinic: str = ""
+    """The name of the facility that issued it."""
+
+    @property
+    def full_number(self) -> str:
+        """The number as it is printed, such as ``KTRM-12``."""
+        return f"{self.series}-{self.number}" if self.series else str(self.number)
 
 
 class Issued(Written, kw_only=True):

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from hashlib import blake2b
 from itertools import product
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import Conflict, Denied, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid, OutOfReach
 from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
@@ -29,6 +31,9 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
 
 SEE: Final = "see `p2pmed cashier day`"
+
+SERIES_LETTERS: Final = "BCDFGHJKLMNPQRSTVWXZ"
+"""Without vowels, so that a series is no word."""
 
 
 class UnsignedReceipt(Discreet, kw_only=True):
@@ -189,13 +194,23 @@ class ReceiptBook:
             id=receipt,
             by=self._desk.describe(row.author),
             place=row.place,
+            clinic=self._desk.clinic_name(row.author),
             number=row.number,
+            series=self._series(receipt),
             day=day_text(paid.day),
             method=paid.method.value,
             reference=paid.reference,
             cancelled=self.is_cancelled(receipt),
             code=code,
         )
+
+    def _series(self, receipt: bytes) -> str:
+        """Letters of the log that numbered it: laptops that are apart cannot agree on any."""
+        with suppress(OutOfReach):
+            if entry := self._desk.find(receipt):
+                drawn = blake2b(entry.lane.to_bytes(), digest_size=4).digest()
+                return "".join(SERIES_LETTERS[each % len(SERIES_LETTERS)] for each in drawn)
+        return ""
 
     def names_of(self, patient: bytes, record: bytes, encounter: str) -> tuple[bytes, ...]:
         """List the pseudonymous ids by which payment receipts may refer to a clinic visit.

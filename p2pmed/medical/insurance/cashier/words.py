@@ -41,8 +41,12 @@ def bill(answer: Answer) -> list[str]:
     return lines if answer["certain"] else [*lines, say("the insurer's share is not certain yet")]
 
 
+def _number(one: Answer) -> str:
+    return f"{one['series']}-{one['number']}" if one.get("series") else str(one["number"])
+
+
 def _receipt(one: Answer) -> list[str]:
-    head = say("receipt {0} of {1}, signed by {2}", one["number"], one["day"], who(one["by"]))
+    head = say("receipt {0} of {1}, signed by {2}", _number(one), one["day"], who(one["by"]))
     return [
         head,
         *bill(one),
@@ -70,7 +74,7 @@ def cash_day(answer: Answer) -> list[str]:
     rows = [
         (
             each["id"][:12],
-            each["number"],
+            _number(each),
             each["place"],
             money(each["total"], each["currency"]),
             say("cancelled")

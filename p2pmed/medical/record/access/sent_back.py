@@ -111,7 +111,7 @@ def withdrawal(node: Records, result: Entry, reason: str) -> Draft:
         recorded=local_time(node.desk.now_ms()),
         reason=[{"text": reason}],
         activity={"coding": [NULLIFY], "text": "An earlier result is withdrawn"},
-        agent=[{"who": {"display": node.desk.describe(node.key).name or "?"}}],
+        agent=[{"who": {"display": node.desk.clinic_name() or "?"}}],
     )
     referral = _own_referral(node, result)
     note = as_chosen(read_resource(raw), Category.GENERAL)  # its reason is public anyway

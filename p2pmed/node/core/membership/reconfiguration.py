@@ -43,6 +43,7 @@ from p2pmed.node.core import events
 from p2pmed.node.core.ordering.local_ledger import LocalLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.wire.codec import Wire
+from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
     from p2pmed.node.core.ordering.ledgers import Ledgers
@@ -55,6 +56,9 @@ QUARANTINE: Final = (
     "a device broke the protocol, provably, and does not vote until a supervisor decides: "
     "see p2pmed evidence list"
 )
+
+SEAT_OFFER: Final = b"seat offer"
+"""Row of ``Space.LOCAL``: this device has offered itself only to fill a wanted number of seats."""
 
 _Word = tuple[MeshChange | MeshElect | None, int]
 """A change of the seats, and the period in which it is due."""
@@ -70,6 +74,7 @@ class Reconfiguration:
         registry: Registry,
         ledgers: Ledgers,
         links: Collection[bytes],
+        disk: Disk,
         write: Callable[[Turn, tuple[Draft, ...]], object],
     ) -> None:
         self.deadline: Instant | None = None
@@ -78,6 +83,7 @@ class Reconfiguration:
         self._registry = registry
         self._ledgers = ledgers
         self._links = links
+        self._disk = disk
         self._write = write
         self._found: tuple[_Word, Instant] | None = None
         """What has to be said, and since when."""
@@ -120,6 +126,8 @@ class Reconfiguration:
         """Write the ballot of this period, once, unless a person's is on its way."""
         time_ms = home.chain.time_ms
         if self._voted == period_of(time_ms):
+            return
+        if self._disk.get(Space.LOCAL, SEAT_OFFER):  # a ballot would make it a candidate for more
             return
         due = partial(ballot_due, epoch=home.epoch, device=self._me, time_ms=time_ms)
         ballot = due(home.chain.state)

@@ -37,6 +37,7 @@ from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.sync import chains as chain_events
 from p2pmed.wire.codec import Wire
+from p2pmed.world import Disk
 
 if TYPE_CHECKING:
     from p2pmed.node.core.ordering.ledgers import Ledgers
@@ -65,6 +66,7 @@ class Validators(Component):
         links: Mapping[bytes, object],
         write: Callable[[Turn, tuple[Draft, ...]], object],
         wall_ms: Callable[[], int],
+        disk: Disk,
     ) -> None:
         self.vote_keys = vote_keys
         self.seats: dict[bytes, int] = {}
@@ -87,7 +89,7 @@ class Validators(Component):
         self._clock_at: Instant | None = None
         """When to look whether the ledger knows this seat's clock."""
         self._tending = Reconfiguration(
-            me=self._me, registry=registry, ledgers=ledgers, links=links, write=write
+            me=self._me, registry=registry, ledgers=ledgers, links=links, disk=disk, write=write
         )
 
     @property

@@ -148,6 +148,7 @@ class Ledgers(Component):
             links=links,
             write=write,
             wall_ms=world.clock.wall_ms,
+            disk=world.disk,
         )
         self.updating = RuleUpgrades(
             me=self._me,

@@ -416,14 +416,14 @@ async def test_a_visit_that_is_taken_back_names_its_receipt(desk: Desk, is_moved
         await desk.send(f"{entry}/move", [("to", other)])
     else:
         await desk.send(entry, [("act", "error"), ("reason", "never-happened")])
-    assert "Receipt 1 It still counts in the takings" in words(desk.page)
+    assert "-1 It still counts in the takings" in words(desk.page)
     assert "Cancel it" not in desk.page  # that is refused once the money is given back
     (bill,) = re.findall(r'href="(/cashier\?payer=[^"]+)"', desk.page)
     desk.page = await desk.clinic.get(html.unescape(bill))
     action, fields = desk.form('id="pay"')
     await desk.send(html.unescape(action), fields)
     assert [each.total for each in node.cashier.day().receipts] == [1400, -1400]
-    assert "Receipt 1" not in await desk.clinic.get(entry)
+    assert "/cashier?receipt=" not in await desk.clinic.get(entry)
 
 
 async def test_an_insured_patient_pays_a_visit_once(opened: Any, meet: Any) -> None:
