@@ -46,7 +46,7 @@ def replace_patient(db: sqlite3.Connection, event: PatientChanged) -> None:
     visits = sum(isinstance(value, Encounter) for value in values)
     for who in values:
         if isinstance(who, Demographics):
-            names = (name.text or " ".join((*name.given, name.family)) for name in who.names)
+            names = (name.text or " ".join((name.family, *name.given)) for name in who.names)
             row = event.patient.hex(), next(names, ""), who.birth_date, visits
             db.execute("REPLACE INTO patient VALUES (?, ?, ?, ?)", row)
 

@@ -6,12 +6,13 @@ value, and an ISO text a date. A wrong field raises ``InvalidArgument`` that nam
 
 from __future__ import annotations
 
+import re
 import typing
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from datetime import date, datetime
 from functools import cache, partial
-from typing import Any, Self
+from typing import Any, Final, Self
 
 from msgspec.structs import fields, force_setattr
 
@@ -21,6 +22,8 @@ from p2pmed.functions.program_arguments import converter, wrong_type
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
+_SURROGATE: Final = re.compile(r"[\ud800-\udfff]")
+
 
 class CheckedValue(Discreet):
     """Base of a value whose fields are checked and converted by their annotations."""
@@ -29,6 +32,7 @@ class CheckedValue(Discreet):
         for name, default, convert in _converters(type(self)):
             if (given := getattr(self, name)) is not default:
                 found = convert(given)
+                _must_be_unicode(name, found)
                 force_setattr(self, name, tuple(found) if isinstance(found, list | Set) else found)
 
     @classmethod
@@ -65,6 +69,13 @@ def _converters(of: type[CheckedValue]) -> list[tuple[str, object, Callable[[Any
         if convert is not None:
             found.append((each.name, None if is_optional(hint) else each.default, convert))
     return found
+
+
+def _must_be_unicode(name: str, found: object) -> None:
+    """JSON can carry half of a surrogate pair, such as an emoji that was cut; no record can."""
+    for each in found if isinstance(found, list | tuple) else (found,):
+        if isinstance(each, str) and _SURROGATE.search(each):
+            raise InvalidArgument.of(name, say("a character is incomplete"))
 
 
 def _date(name: str, has_time: bool, given: object) -> date:

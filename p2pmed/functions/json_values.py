@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from contextlib import suppress
 from datetime import date, datetime
 from decimal import Decimal
+from difflib import get_close_matches
 from enum import Enum
 from functools import cache
 from types import NoneType, UnionType
@@ -145,6 +146,8 @@ def _several(name: str, origin: Any, inside: Sequence[Any], given: Any) -> Any:
 
 
 def _struct(name: str, kind: type[Struct], given: Any) -> Any:
+    for key in given if isinstance(given, Mapping) else ():
+        _refuse_misspelt(key, kind)
     if issubclass(kind, CheckedValue):
         return kind.from_argument(name, given)
     if not isinstance(given, Mapping):
@@ -160,6 +163,14 @@ def _struct(name: str, kind: type[Struct], given: Any) -> Any:
         elif is_required:
             raise InvalidArgument(say("{0} is needed", key), code="required", field=key)
     return kind(**values)
+
+
+def _refuse_misspelt(key: object, kind: type[Struct]) -> None:
+    """Another unknown key is not repeated in the error, since it might be a patient's name."""
+    names = kind.__struct_encode_fields__
+    if key not in names and (meant := get_close_matches(str(key)[:64], names, cutoff=0.8)):
+        hint = say("one of {0}", ", ".join(meant))
+        raise InvalidArgument(say("no such field"), hint=hint, field=str(key))
 
 
 @cache

@@ -61,6 +61,7 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
 
     with TestClient(example("clinic").app) as client:
         who = {"family": "Wang", "given": "Mei", "born": "1985-03-12"}
+        assert client.post("/patients", json=who | {"born": "x"}).json()["field"] == "birth_date"
         patient = client.post("/patients", json=who).json()["id"]
         visit = {"measurements": {"temperature": 37.5}, "takes": ["Warfarin"]}
         record = client.post(f"/patients/{patient}/visits", json=visit).json()["id"]
@@ -71,7 +72,7 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
         refused = client.post(f"/patients/{patient}/visits", json={"next_visit": "soon"})
         assert (refused.status_code, refused.json()["field"]) == (422, "next_visit")
         lists(
-            client, [row := {"id": patient, "name": "Mei Wang", "born": "1985-03-12", "visits": 1}]
+            client, [row := {"id": patient, "name": "Wang Mei", "born": "1985-03-12", "visits": 1}]
         )
     with TestClient(example("clinic").app) as client:
         node = client.app_state["node"]

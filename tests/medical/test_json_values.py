@@ -2,6 +2,7 @@
 
 import json
 from datetime import date
+from decimal import Decimal
 
 import pytest
 
@@ -73,7 +74,8 @@ async def test_visits_and_typed_records_come_back(clinic):
     [
         ("{", "data"),
         ([], "Observation"),
-        (WEIGHT | {"valeu": 1}, "Observation"),
+        (WEIGHT | {"valeu": 1}, "valeu"),
+        (WEIGHT | {"Wang": 1}, "Observation"),
         (WEIGHT | {"patient": "Wang"}, "patient"),
         (WEIGHT | {"value": {"value": 70}}, "unit"),
         (WEIGHT | {"value": {"value": True, "unit": "kg"}}, "value"),
@@ -87,3 +89,16 @@ def test_a_fault_is_named_without_its_value(data, field):
     told = to_json(raised.value)
     assert (told["class"], told["field"]) == ("invalid", field)
     assert "Wang" not in json.dumps(told)
+
+
+@pytest.mark.parametrize("field", ["note", "complaints"])
+def test_half_an_emoji_is_refused_and_a_whole_one_is_not(field):
+    assert "🙂" in getattr(from_json(ClinicVisit, json.dumps({field: "🙂"})), field)
+    with pytest.raises(p2pmed.InvalidArgument) as raised:
+        from_json(ClinicVisit, json.dumps({field: "a\ud83d"}))
+    assert raised.value.field == field
+
+
+def test_a_quotient_comes_back_equal():
+    visit = ClinicVisit(measurements=Measurements(temperature=Decimal(112) / 3))
+    assert from_json(ClinicVisit, json.dumps(to_json(visit))) == visit

@@ -18,7 +18,7 @@ from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.columns import when
-from p2pmed.functions.dated import IntOrDate
+from p2pmed.functions.dated import IntOrDate, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
@@ -491,6 +491,8 @@ class Monitoring:
         done: Annotated[Done, Says(help="what was done about the alarm")],
         *,
         note: Annotated[str, Says(help="in your own words", limit=1_000)] = "",
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Receipt:
         """Record what was done about an alarm, which ends it."""
         patient, history = await self._of_reading(reading)

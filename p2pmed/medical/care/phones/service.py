@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Invalid, Locked
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
@@ -95,7 +96,7 @@ class Phones:
     @act(CARE, example="3f2a 77c0 --by 'Ma Aye'", words=words.lent, does="Make", reads_to="list")
     async def lend(
         self,
-        patients: Annotated[tuple[Patient, ...], Says(items=PEOPLE_MAX)] = (),
+        patients: Annotated[OneOrMore[Patient], Says(items=PEOPLE_MAX)] = (),
         *,
         pin: Annotated[str, Says(form="secret", help="typed on the phone, 4 digits or more")],
         by: Annotated[

@@ -17,6 +17,7 @@ import msgspec
 from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Card, Facility, Patient
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
@@ -263,7 +264,7 @@ class Prescriptions:
             bool, Says(help="the box on the sheet is empty, and is filled in now")
         ] = False,
         scan: Annotated[
-            tuple[str, ...], Says(help="the code of a pack that is given", items=PACKS_MAX)
+            OneOrMore[str], Says(help="the code of a pack that is given", items=PACKS_MAX)
         ] = (),
         because: Because = "",
         lot: LooseLot = "",
@@ -354,7 +355,7 @@ class Prescriptions:
             medicine=medicine,
             reason=reason,
             packs=packs,
-            pharmacy=self._name,
+            pharmacy=self._desk.clinic_name(),
         )
         check_body(handed)
         place = Place(network=self._desk.network, patient=found.name, author=self._desk.key)
@@ -365,10 +366,6 @@ class Prescriptions:
             told=self._told(found),
             sealed=seal_handed(handed, key=found.key, place=place, entropy=self._desk.entropy),
         )
-
-    @property
-    def _name(self) -> str:
-        return self._desk.describe(self._desk.key).name or ""
 
     @act(COUNTER, example="3f2a91c7", reads_to="decide")
     async def undo(self, prescription: Prescription) -> Receipt:
@@ -570,6 +567,8 @@ class Prescriptions:
         because: Because = "",
         second: Second = (),
         card: Card | None = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Issued:
         """Prescribe a medicine.
 
@@ -714,7 +713,7 @@ class Prescriptions:
             directions=directions_of(wanted.order),
             fixed=wanted.fixed,
             prescriber=self._desk.staff().get(self._node.sessions.actor, ""),
-            clinic=self._name,
+            clinic=self._desk.clinic_name(),
             phone=wanted.phone,
             checked=(),
             unchecked=(),

@@ -30,6 +30,7 @@ from p2pmed.errors import (
     counted,
 )
 from p2pmed.functions.asked import Hidden, Patient, Resource, When
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import (
     by_digits,
@@ -144,7 +145,7 @@ if TYPE_CHECKING:
 
 _surgery = by_digits(SURGERIES, "operation", "see `p2pmed surgery list`")
 OperationId: TypeAlias = Annotated[
-    bytes, Says(name="surgery", help="the first digits of its number", find=_surgery)
+    IdOrHex, Says(name="surgery", help="the first digits of its number", find=_surgery)
 ]
 
 
@@ -575,8 +576,8 @@ class Surgery:
         surgery: OperationId,
         phase: Annotated[Phase, Says(help="the part of the checklist")],
         *,
-        no: Annotated[tuple[str, ...], Says(metavar="ITEM", help="answered no")] = (),
-        skip: Annotated[tuple[str, ...], Says(metavar="ITEM", help="not applicable")] = (),
+        no: Annotated[OneOrMore[str], Says(metavar="ITEM", help="answered no")] = (),
+        skip: Annotated[OneOrMore[str], Says(metavar="ITEM", help="not applicable")] = (),
         occurred_ms: When = None,
         people: Signers = (),
     ) -> SignedEntry:

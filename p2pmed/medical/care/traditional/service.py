@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Invalid, NotFound
 from p2pmed.functions.asked import Patient, When
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
@@ -60,15 +61,15 @@ ALIKE: Final = {True: 0.75, False: 0.65}
 
 Formula: TypeAlias = Annotated[str, Says(help="its name: `traditional list`", limit=NAME_MAX)]
 Ingredients: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(option="ingredient", help='for one day: "Gui Zhi 9 g"', items=INGREDIENTS_MAX),
 ]
 Without: TypeAlias = Annotated[
-    tuple[str, ...], Says(help="an ingredient of the book that is left out", items=INGREDIENTS_MAX)
+    OneOrMore[str], Says(help="an ingredient of the book that is left out", items=INGREDIENTS_MAX)
 ]
 Days: TypeAlias = Annotated[int, Says(help="for how long", limit=DAYS_MAX)]
 Diagnoses: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(option="diagnosis", help="words, and perhaps a code in brackets", items=DIAGNOSES_MAX),
 ]
 Weight: TypeAlias = Annotated[str, Says(help="in kg; a child is weighed first", limit=32)]
@@ -96,7 +97,7 @@ class Traditional:
         name: Annotated[str, Says(help="names no patient", limit=NAME_MAX, seen_by="members")],
         *,
         ingredients: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(option="ingredient", help='for one day: "Gui Zhi 9 g"', seen_by="members"),
         ] = (),
         withdrawn: Annotated[bool, Says(help="take it out of the book")] = False,
@@ -158,6 +159,8 @@ class Traditional:
         second: Second = (),
         happened: Happened = False,
         at: When = None,
+        close: OneOrMore[str] = (),
+        leave_open: OneOrMore[str] = (),
     ) -> Treated:
         """Record a visit of traditional medicine, and hand out its formula.
 

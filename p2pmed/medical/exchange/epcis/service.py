@@ -16,6 +16,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import Conflict
 from p2pmed.functions.answers import Written
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.references import references
@@ -110,7 +111,7 @@ class Epcis:
     async def events(
         self,
         conditions: Annotated[
-            tuple[str, ...], Says(help="as EPCIS 2.0 names them: MATCH_anyEPC=...")
+            OneOrMore[str], Says(help="as EPCIS 2.0 names them: MATCH_anyEPC=...")
         ] = (),
     ) -> FoundEvents:
         """Find events, the newest first.

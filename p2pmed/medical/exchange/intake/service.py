@@ -29,6 +29,7 @@ from p2pmed.errors import (
     places_of,
 )
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -101,7 +102,9 @@ def _message(desk: Desk, text: str) -> bytes:
 
 
 SourceName: TypeAlias = Annotated[str, Says(help="small letters, digits and hyphens", limit=32)]
-MessageId: TypeAlias = Annotated[bytes, Says(help="the first digits of its number", find=_message)]
+MessageId: TypeAlias = Annotated[
+    IdOrHex, Says(help="the first digits of its number", find=_message)
+]
 Texts: TypeAlias = tuple[str, ...]
 
 
@@ -229,7 +232,7 @@ class Intake:
     async def hl7(
         self,
         paths: Annotated[
-            tuple[Path, ...],
+            OneOrMore[Path],
             Says(help="a file or a folder", form="path", items=10_000, find=local_path),
         ],
         *,

@@ -12,6 +12,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Card, DeviceKey, Record
 from p2pmed.functions.columns import money
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, by_digits, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -94,7 +95,7 @@ async def _file(desk: Desk, path: str) -> tuple[str, bytes]:
     return Path(path).name, await desk.file(path, FILE_BYTES_MAX)
 
 
-DisputeId: TypeAlias = Annotated[bytes, Says(help="first digits of the dispute", find=_dispute)]
+DisputeId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the dispute", find=_dispute)]
 Words: TypeAlias = Annotated[
     str, Says(help="read by the parties and the arbiters", limit=WORDS_MAX)
 ]
@@ -313,7 +314,7 @@ class Arbitration:
         *,
         words: Words = "",
         file: File | None = None,
-        records: Annotated[tuple[Record, ...], Says(items=COPIES_MAX)] = (),
+        records: Annotated[OneOrMore[Record], Says(items=COPIES_MAX)] = (),
         arbiters_only: Annotated[bool, Says(help="the other party cannot read it")] = False,
         card: Card | None = None,
     ) -> Receipt:
@@ -401,7 +402,7 @@ class Arbitration:
         dispute: DisputeId,
         *,
         arbiters: Annotated[
-            tuple[bytes, ...],
+            OneOrMore[bytes],
             Says(help="a name: one, three or five of them", items=5, find=_arbiter),
         ],
     ) -> Receipt:

@@ -15,6 +15,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Patient, PatientRecord
 from p2pmed.functions.calendars import EPOCH, month_days, month_of
 from p2pmed.functions.columns import money
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act, counts_as, is_on_page
@@ -120,8 +121,8 @@ def _receipt(desk: Desk, text: str) -> bytes:
     return find_row(desk.state(), RECEIPTS, text, "receipt", SEE)
 
 
-ClaimId: TypeAlias = Annotated[bytes, Says(help="first digits of the claim", find=_claim)]
-ReceiptId: TypeAlias = Annotated[bytes, Says(help="first digits of the receipt", find=_receipt)]
+ClaimId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the claim", find=_claim)]
+ReceiptId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the receipt", find=_receipt)]
 Reference: TypeAlias = Annotated[
     str, Says(help="the bank's or mobile-money reference", limit=40, seen_by="here")
 ]
@@ -130,7 +131,7 @@ Over: TypeAlias = Annotated[bool, Says(help="the patient really pays more than t
 Part: TypeAlias = Annotated[str, Says(help="else all that is left; -5.00 gives back", limit=24)]
 Currency: TypeAlias = Annotated[str, Says(help="such as CNY; else that of the list", limit=3)]
 Prices: TypeAlias = Annotated[
-    tuple[str, ...],
+    OneOrMore[str],
     Says(
         metavar="ITEM:AMOUNT",
         help="for a whole line, in place of the proposal; or another item",
@@ -433,7 +434,7 @@ class Cashier:
         self,
         *,
         lines: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(
                 metavar="ITEM:QUANTITY:AMOUNT",
                 help="a GTIN or a name, and the amount for the line; without one, the list's",

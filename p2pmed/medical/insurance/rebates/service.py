@@ -10,6 +10,7 @@ from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.columns import DECIMALS, money
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, by_digits, day_text
 from p2pmed.functions.function import Says, act
@@ -61,7 +62,9 @@ AT_ONCE: Final = 50
 
 
 _contract = by_digits(CONTRACTS, "contract", SEE)
-ContractId: TypeAlias = Annotated[bytes, Says(help="first digits of the contract", find=_contract)]
+ContractId: TypeAlias = Annotated[
+    IdOrHex, Says(help="first digits of the contract", find=_contract)
+]
 _TABLE: Final = Says(form="table", limit=LIST_CHARS_MAX)
 
 

@@ -13,6 +13,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act, counts_as
@@ -261,7 +262,7 @@ class Scheme:
         self,
         product: ProductName,
         *,
-        members: Annotated[tuple[Patient, ...], Says(items=MEMBERS_MAX)],
+        members: Annotated[OneOrMore[Patient], Says(items=MEMBERS_MAX)],
         date: Annotated[Day | None, Says(help="the day of enrolment, if before today")] = None,
     ) -> Enrolled:
         """Insure a family, at a facility that has signed the product.
@@ -285,7 +286,7 @@ class Scheme:
         *,
         product: WhichProduct = "",
         members: Annotated[
-            tuple[Patient, ...], Says(items=MEMBERS_MAX, help="only these stay with the patient")
+            OneOrMore[Patient], Says(items=MEMBERS_MAX, help="only these stay with the patient")
         ] = (),
     ) -> Enrolled:
         """Renew the policy of a patient's family.
@@ -585,7 +586,7 @@ class Scheme:
     # --- settling --------------------------------------------------------------------------
 
     @act(ADMINISTRATOR, example="", words=words.decided, does="Settle")
-    async def settle(self, *, claims: tuple[ClaimId, ...] = ()) -> Decided:
+    async def settle(self, *, claims: OneOrMore[ClaimId] = ()) -> Decided:
         """Settle all claims that are certain, or those that are named, as their insurer.
 
         A family's earlier claims are settled with a named one, since they come first. Withdrawals
@@ -866,7 +867,7 @@ class Scheme:
         currency: Annotated[str, Says(help="three letters", seen_by="members")],
         *,
         places: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(help="which facility has a code", metavar="CODE=PLACE", seen_by="members"),
         ] = (),
         dry_run: Annotated[bool, Says(help="compare, and publish nothing")] = False,

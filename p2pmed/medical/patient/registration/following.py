@@ -99,7 +99,9 @@ class _Work(NamedTuple):
 class Follower(Stream[Followed[T]]):
     """One reader. Raises ``ConfigError`` or ``LocalProtocolError`` for a wrong type or cursor."""
 
-    def __init__(self, node: RegistrationContext, wanted: type[T], cursor: bytes | None) -> None:
+    def __init__(
+        self, node: RegistrationContext, wanted: type[T], cursor: bytes | str | None
+    ) -> None:
         super().__init__(node)
         self._wanted, self._resource = wanted, resource_type(wanted)
         at = (

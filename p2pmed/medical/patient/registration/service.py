@@ -531,7 +531,7 @@ class Registration:
         return await self._node.timelines.of(patient, as_of_ms=as_of_ms)
 
     def follow(
-        self, kind: type[T], *, cursor: bytes | None = None
+        self, kind: type[T], *, cursor: bytes | str | None = None
     ) -> AsyncGenerator[Followed[T], None]:
         """Iterate over the records of one type, such as ``Encounter``, until the node closes.
 
@@ -541,7 +541,9 @@ class Registration:
         """
         return Follower(self._node, kind, cursor)
 
-    def changes(self, *kinds: type, cursor: bytes | None = None) -> AsyncGenerator[FeedEvent, None]:
+    def changes(
+        self, *kinds: type, cursor: bytes | str | None = None
+    ) -> AsyncGenerator[FeedEvent, None]:
         """Keep a table of your own equal to the records of some types, or of all.
 
         ``PatientChanged`` has a patient's current records whenever they change, ``CaughtUp`` says

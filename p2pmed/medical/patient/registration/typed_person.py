@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Annotated, Final, TypedDict, TypeVar
 
-from p2pmed.errors import Invalid
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.calendars import EPOCH, age_date, lived_date
 from p2pmed.functions.dated import OneOrMore, TextOrDate
 from p2pmed.functions.desk import Days, Desk
@@ -150,12 +150,16 @@ def _birth_date(typed: Typed, days: Days, *, ahead: bool) -> str | None:
     if age and text:
         raise Invalid("birth date and age: one of the two is needed, not both")
     today = EPOCH + timedelta(days=days.this_day())
-    if age:
-        days.must_be_sure()
-        return age_date(age, today)
-    if text is None or text.strip().casefold() in NOT_KNOWN:
-        return text and ""
-    return lived_date(text, days.calendar, today, "birth date", ahead=ahead)
+    try:
+        if age:
+            days.must_be_sure()
+            return age_date(age, today)
+        if text is None or text.strip().casefold() in NOT_KNOWN:
+            return text and ""
+        return lived_date(text, days.calendar, today, "birth date", ahead=ahead)
+    except ConfigError as error:
+        error.field = error.field or ("age" if age else "birth_date")
+        raise
 
 
 def _death(typed: Typed, days: Days, *, ahead: bool) -> str | None:

@@ -15,6 +15,7 @@ from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
 from p2pmed.functions import finding
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, calendar_day
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import SkippedLine, Summary
 from p2pmed.functions.importing.fields import SKIP
@@ -63,14 +64,14 @@ class Reading(TypedDict, total=False):
     """How a spreadsheet is to be read."""
 
     columns: Annotated[
-        tuple[str, ...],
+        OneOrMore[str],
         Says(option="column", help="FIELD=HEAD, such as name=Client; FIELD= for none", items=12),
     ]
     choose: Choose
     ages_on: Annotated[Day | None, Says(help="the day on which the ages held")]
     sexes: Annotated[str, Says(help="what stands for male and for female, as 1/2", limit=40)]
     different: Annotated[
-        tuple[str, ...],
+        OneOrMore[str],
         Says(help="a line that is somebody else than those who are alike", items=lines.LINES_MAX),
     ]
 

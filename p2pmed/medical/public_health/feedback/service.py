@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import NamedFacility
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, by_digits, day_text, own_place
 from p2pmed.functions.function import Says, act
@@ -57,7 +58,7 @@ _OWN: Final = LocalTable(b"feedback.own.", erased="never")
 
 
 _box = by_digits(BOXES, "entry", "see `p2pmed feedback list`")
-Box: TypeAlias = Annotated[bytes, Says(help="first digits of its number", find=_box)]
+Box: TypeAlias = Annotated[IdOrHex, Says(help="first digits of its number", find=_box)]
 
 
 class Feedback:

@@ -15,6 +15,7 @@ from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import cannot_be
@@ -124,7 +125,7 @@ class Outbreaks:
         ],
         *,
         villages: Annotated[
-            tuple[str, ...],
+            OneOrMore[str],
             Says(
                 help="as addresses name it", limit=80, items=rules.VILLAGES_MAX, seen_by="members"
             ),

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.write_turns import WorkLock
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid
+from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, by_digits, own_place
 from p2pmed.functions.function import Says, act
@@ -75,7 +76,7 @@ QUESTION_SHEET: Final = Sheet(
 
 
 _question = by_digits(QUESTIONS, "sum", "`sums list`")
-Question: TypeAlias = Annotated[bytes, Says(help="first digits of its number", find=_question)]
+Question: TypeAlias = Annotated[IdOrHex, Says(help="first digits of its number", find=_question)]
 
 
 def _mark(kind: str, question: bytes = b"") -> bytes:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Day, DeviceKey, NamedFacility, Patient
+from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, by_digits, day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
@@ -59,8 +60,8 @@ def _report(desk: Desk, text: str) -> bytes:
     return find_one(known, text, "report", "see `p2pmed trials reports`")
 
 
-TrialId: TypeAlias = Annotated[bytes, Says(help="first digits of its number", find=_trial)]
-ReportId: TypeAlias = Annotated[bytes, Says(help="first digits of its number", find=_report)]
+TrialId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of its number", find=_trial)]
+ReportId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of its number", find=_report)]
 Public: TypeAlias = Annotated[str, Says(limit=160, seen_by="members")]
 Protocol: TypeAlias = Annotated[
     str, Says(help="with the main outcome and the plan of analysis", form="text", limit=30_000)
@@ -154,10 +155,10 @@ class Trials:
         consent: ConsentText,
         promised: Annotated[Day, Says(help="the deadline for revealing all data")],
         *,
-        days: Annotated[tuple[int, ...], Says(help="after enrolment, for each form")],
-        sites: tuple[NamedFacility, ...],
+        days: Annotated[OneOrMore[int], Says(help="after enrolment, for each form")],
+        sites: OneOrMore[NamedFacility],
         board: DeviceKey,
-        holders: tuple[DeviceKey, ...],
+        holders: OneOrMore[DeviceKey],
     ) -> Receipt:
         """Register a trial, with the day by which all its data will be revealed."""
         desk, today, own = self._desk, self._desk.days.this_day(), own_place(self._desk)
@@ -202,7 +203,7 @@ class Trials:
         protocol: Protocol = "",
         form: CaseForm = "",
         consent: ConsentText = "",
-        sites: tuple[NamedFacility, ...] = (),
+        sites: OneOrMore[NamedFacility] = (),
     ) -> Receipt:
         """Write a new version, or add sites; what is left out stays as it is."""
         board = await self._mine(trial, "amend")

@@ -45,6 +45,7 @@ def exact_number(name: str, given: object) -> int | Decimal:
     if isinstance(given, int | float | Decimal) and not isinstance(given, bool):
         number = Decimal(str(given))
         if number.is_finite() and abs(number.adjusted()) < _DIGITS_MAX:
+            number = Decimal(repr(float(number)))  # no more digits than JSON carries
             return int(number) if number == int(number) else Decimal(f"{number.normalize():f}")
     raise wrong_type(name, say("a number is needed"), given)
 

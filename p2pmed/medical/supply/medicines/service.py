@@ -22,6 +22,7 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act, is_on_page
@@ -270,10 +271,10 @@ class Medicines:
         *,
         unit: Annotated[Unit | None, Says(help="what is counted")] = None,
         ingredients: Annotated[
-            tuple[str, ...], Says(option="ingredient", help="if its name does not say", items=8)
+            OneOrMore[str], Says(option="ingredient", help="if its name does not say", items=8)
         ] = (),
         gtins: Annotated[
-            tuple[str, ...], Says(option="gtin", help="the number under its bar code", items=20)
+            OneOrMore[str], Says(option="gtin", help="the number under its bar code", items=20)
         ] = (),
     ) -> MedicinesListed:
         """Add a medicine to the list; a clinic's own row holds there, and is unconfirmed.
@@ -924,7 +925,7 @@ class Medicines:
         by: Annotated[str, Says(help="who has read them, and answers for them", limit=160)],
         *,
         rules: Annotated[
-            tuple[str, ...], Says(option="rule", help="its id: `medicines rules`", items=RULES_MAX)
+            OneOrMore[str], Says(option="rule", help="its id: `medicines rules`", items=RULES_MAX)
         ] = (),
     ) -> RulesLoaded:
         """Confirm clinical rules as they are now, for all villages.

@@ -39,7 +39,7 @@ class Table:
                 self.node.patients.changes(*self.kinds, cursor=self.cursor)
             ) as feed:
                 events.append(event := await anext(feed))
-            self.cursor = event.cursor
+            self.cursor = p2pmed.to_json(event)["cursor"]
             if isinstance(event, PatientChanged):
                 self.last[event.patient] = event
             assert len(events) < 50
@@ -170,6 +170,18 @@ async def test_each_grant_brings_only_what_it_opens(mu, hospital, meet):
             seen, cursors[kind] = await followed(hospital, kind, cursors[kind])
             assert seen == wanted
     assert (await followed(hospital, Encounter))[0] == records
+
+
+async def test_a_record_is_partial_while_its_prescriptions_cannot_be_found(mu, hospital, meet):
+    table, patient = Table(hospital, MedicationRequest), await adult(mu)
+    await prescribe(mu, patient)
+    for more, expected in (
+        (Category.GENERAL, ([], True)),
+        (Category.MEDICATION, (["active"], False)),
+    ):
+        await mu.consent.grant(patient, hospital.box_key, categories=[Category.DEMOGRAPHICS, more])
+        await meet(mu, hospital)
+        assert (await table.statuses(patient), table.last[patient].is_partial) == expected
 
 
 async def test_a_cursor_has_no_closed_records_and_an_old_one_opens(mu, hospital, meet):

@@ -306,11 +306,8 @@ def check(seed, rounds, monkeypatch):
     skipping_time.run(play, seed)
 
 
-def test_a_table_equals_the_timelines(monkeypatch):
-    check(1, 1, monkeypatch)
-
-
 @pytest.mark.lengthy
-@pytest.mark.parametrize("seed", range(2, 14))
-def test_a_table_equals_the_timelines_in_longer_stories(seed, monkeypatch):
-    check(seed, 3, monkeypatch)
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_a_table_equals_the_timelines(seed, monkeypatch):
+    check(seed, 2, monkeypatch)

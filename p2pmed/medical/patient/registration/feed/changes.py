@@ -96,7 +96,7 @@ class ChangeFeed(Stream[FeedEvent]):
     """One reader. Raises ``Invalid`` or ``LocalProtocolError`` for a wrong type or cursor."""
 
     def __init__(
-        self, node: RegistrationContext, kinds: Iterable[type], cursor: bytes | None
+        self, node: RegistrationContext, kinds: Iterable[type], cursor: bytes | str | None
     ) -> None:
         super().__init__(node)
         self._types = sorted({*map(resource_type, kinds)} or CLASSES)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from typing import TYPE_CHECKING
 
+from p2pmed.errors import Denied
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient import chart
 from p2pmed.medical.patient.registration.feed import cases
 from p2pmed.medical.patient.registration.feed.events import PatientChanged
@@ -48,11 +50,18 @@ class CurrentRecords:
             records=tuple(records),
             person=person_of(state := node.state(), patient),
             is_erased=is_erased(state, patient),
-            is_partial=not was_open or self._lacks(patient, items),
+            is_partial=self._lacks(patient, items),
             cursor=b"",
         )
 
     def _lacks(self, patient: bytes, items: Iterable[TimelineItem]) -> bool:
+        try:
+            held = {key.category for key in self._node.opener.ring(patient)}
+        except Denied:
+            return True
+        # Without these keys, prescriptions and bookings are not even found.
+        if not held >= {Category.GENERAL, Category.MEDICATION}:
+            return True
         closed = (each.resource is None and Mark.ERASED not in each.marks for each in items)
         return any(closed) or self._node.timelines.missing(patient) > 0
 

@@ -21,7 +21,7 @@ class PatientChanged(Discreet, kw_only=True):
     is_erased: bool
     """Whether her whole record was erased; delete whatever else you keep of her."""
     is_partial: bool
-    """Whether she has entries here that this device cannot read, of whichever type."""
+    """Whether she may have entries here that this device cannot read, of whichever type."""
     cursor: bytes
     """Pass it to ``changes`` to go on after this event."""
 

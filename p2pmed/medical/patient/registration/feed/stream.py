@@ -80,11 +80,12 @@ def resource_type(wanted: object) -> str:
     raise Invalid(say("{0} is no clinical fact, such as Encounter", name), hint=_OTHERS)
 
 
-def decode_cursor(cursor: bytes, *forms: type[Wire]) -> Wire:
+def decode_cursor(cursor: bytes | str, *forms: type[Wire]) -> Wire:
     """Decode a cursor that has one of these forms. Raises ``LocalProtocolError``."""
     for form in forms:
-        with suppress(DecodeError):
-            return codec.decode(cursor, form, limit=CURSOR_BYTES_MAX)
+        with suppress(DecodeError, ValueError, TypeError):
+            raw = bytes.fromhex(cursor) if isinstance(cursor, str) else bytes(memoryview(cursor))
+            return codec.decode(raw, form, limit=CURSOR_BYTES_MAX)
     raise LocalProtocolError("not a cursor of this node's events")
 
 
