@@ -268,7 +268,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         consensus.raft.engine.RaftEngine _on
         mesh.machine.MedicalMachine _editions _adopted
         mesh.merged_calls.MergedCalls _kinds
-        kinds.registry.Registry _by_body _kinds adopted alarms assumed editions
+        kinds.registry.Registry adopted alarms assumed editions
         node.core.ordering.local_ledger.LocalLedger _engines
         node.core.membership.vote_keys.VoteKeys _first
         node.core.network.dispatch.Dispatcher _handlers
@@ -399,6 +399,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (VALIDATORS_MAX, "node.core.membership.bootstrap.Bootstrap _kept"),
     (VALIDATORS_MAX, "node.core.ordering.reach.ValidatorReach _lost"),
     (2 * LANES_MAX, "node.core.partial.shared_logs.SharedLogs _homes"),
+    (LANES_MAX, "node.core.partial.moves.MovedDevices _moves _vacated"),
+    (2 * CODE_MAX, "kinds.registry.Registry _by_body _kinds"),  # one for each transaction type
     (PAGE_LANES_MAX, "node.core.partial.shared_logs.SharedLogs _told[]"),
     (PAGE_LANES_MAX, "gossip.scopes.Scopes opened[]"),
     (PATIENTS_MAX, "node.core.partial.shared_logs.SharedLogs _changed _look _opened _opened_to[]"),
