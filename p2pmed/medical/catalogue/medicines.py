@@ -19,6 +19,12 @@ PRODUCT: Final = "urn:p2pmed:product"
 """The code system of ``substances|strength|form``, such as ``hydrocortisone|1%|cream``."""
 UNKNOWN: Final = "~"
 """Before a writer's own words, which stand in for substances or a form that nobody named."""
+OTHER: Final = "other-medicine"
+"""Two medicines that are coded so have nothing in common."""
+CARRIERS: Final = frozenset({"sodium-chloride", "dextrose", "ringer-lactate"})
+"""The infusion fluids of the starter sets."""
+WITHOUT_CARRIER: Final = "urn:p2pmed:without-carrier"
+"""The system of a coding by which an allergy excepts a carrier that its words name."""
 
 
 class ProductCode(Discreet, kw_only=True):

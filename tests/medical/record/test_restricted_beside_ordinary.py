@@ -197,3 +197,28 @@ async def test_the_sender_sees_what_a_letter_omits_and_opens_it(places, is_presc
     assert saved.closed == ("Depression",)
     assert "zqrefill" in await elsewhere()
     assert not any(e.restricted for e in (await clinic.charts.show(patient)).medicines.lines)
+
+
+@pytest.mark.parametrize(
+    ("first", "again", "expected"),
+    [
+        ("草酸艾司西酞普兰片", "艾司西酞普兰片", "closed"),
+        ("利培酮片 1mg", "利培酮口崩片 1mg", "closed"),
+        ("Sertraline 50 mg", "舍曲林 50mg", "closed"),
+        ("Sertraline 50 mg", "Zoloft 50 mg", "told"),
+        ("Sertraline 50 mg", "Amlodipine 5 mg", "open"),
+    ],
+)
+async def test_a_refill_under_another_name(places, first, again, expected):
+    clinic, patient, _ = places
+    await clinic.visits.save(patient, visit("Depression", order(first), at=ago(28)))
+    saved = await clinic.visits.save(patient, visit("Cough", order(again)), happened=True)
+    is_told = any("If it refills" in each for each in saved.to_do)
+    assert (again in saved.closed, is_told) == (expected == "closed", expected == "told")
+
+
+async def test_a_lasting_treatment_stays_open_however_late_its_refill(places):
+    clinic, patient, _ = places
+    await clinic.visits.save(patient, visit("", order("Amlodipine 5 mg"), at=ago(200)))
+    late = visit("Depression", order("Amlodipine 5 mg"))
+    assert (await clinic.visits.save(patient, late, happened=True)).closed == ("Depression",)

@@ -98,6 +98,8 @@ class VisitDraft(Discreet, kw_only=True):
     """In a correction, the record without the parts that the draft stands for."""
     doubts: Texts = ()
     """Warnings about skin tests of which the substance is not certain."""
+    unlisted: Texts = ()
+    """The medicines of which nothing tells whether they refill a restricted one."""
     telling: tuple[Mapping[str, Any], ...] = ()
     """The complaints that inherit a restriction, and so stay out of its Encounter."""
 

@@ -44,7 +44,20 @@ async def with_restrictions(
     for visit in filter(None, (follows, about.visit)):  # its check-in may have a restricted reason
         written.restricted = written.restricted or restriction_of(opened, visit)
     written.noted = written.restricted or written.noted or await _of_refills(node, draft, opened)
+    if draft.products and not written.restricted:
+        draft = replace(draft, unlisted=await _unlisted(node, draft, opened))
     return await _split(node, written, draft, opened) if written.noted else draft
+
+
+async def _unlisted(node: VisitsContext, draft: VisitDraft, opened: Opened) -> tuple[str, ...]:
+    """The new names that no list knows, if one could be a brand of a restricted medicine."""
+    taken, public = (await node.charts.build(opened)).medicines, opened.unrestricted
+    new = {e.text: draft.now.about.codes.medicine({"text": e.text}) for e in draft.products}
+    restricted = {each.product.base for each in taken.items if each.record not in public}
+    if restricted <= {each.base for each in new.values()}:
+        return ()
+    known = {each.product.base for each in (*taken.items, *taken.past)}
+    return tuple(name for name, e in new.items() if not e.suspects and e.base not in known)
 
 
 async def _split(

@@ -297,6 +297,7 @@ async def answer_of(
             *_before_the_stock(node, now, giving.given),
             *_doubts_of_a_program(draft),
             *draft.doubts,
+            *_perhaps_refills(written, draft),
         ),
     )
 
@@ -322,6 +323,15 @@ def _inherited(
     found = [each.ordered.medicine for each in given if each.text in restricted]
     has_note = any(each["resourceType"] == "ClinicalImpression" for each in filed)
     return (note, *found) if has_note else tuple(found)
+
+
+def _perhaps_refills(written: VisitRecords, draft: VisitDraft) -> list[str]:
+    prescribed = {each.text for each in draft.products if each.elsewhere and not written.noted}
+    return [
+        say("{0} is in no list, and is open. If it refills a closed medicine, close it.", each)
+        for each in draft.unlisted
+        if each and (each in prescribed or _is_open(written, each))
+    ]
 
 
 def _is_open(written: VisitRecords, medicine: str) -> bool:

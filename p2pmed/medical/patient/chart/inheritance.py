@@ -193,9 +193,9 @@ def _refills(
 ) -> dict[bytes, Category]:
     """The medicines that repeat, replace or continue a restricted order."""
     passed, found = dict(restricted), dict[bytes, Category]()
-    for order, *sources, refilled in links:
+    for order, named, continued, refilled in links:
         name = order.names[0]
-        category = next(filter(None, map(passed.get, (*sources, refilled))), None)
+        category = next(filter(None, map(passed.get, (named, *continued, refilled))), None)
         if category is None:
             # Another facility may have restricted an open treatment without knowing its order.
             if order.is_foreign and refilled and event_in(order.members) in visits:

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from p2pmed.medical.catalogue.medicines import MedicineCodes
+from p2pmed.medical.catalogue.medicines import OTHER, UNKNOWN, MedicineCodes
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.repeats import remembered, remembering
 from p2pmed.medical.fhir.secrecy import choosing, hints_at
 from p2pmed.medical.patient.chart.medicines import (
     ADMINISTERED,
@@ -30,6 +31,8 @@ from p2pmed.medical.record.origins import event_in, origin_in
 from p2pmed.values import Discreet
 
 ORDERS: Final = frozenset({*MEDICINES, ADMINISTERED})
+NAME_BYTES_MIN: Final = 7
+"""Seven letters, or three Chinese characters: shorter names stand in unrelated ones."""
 COURSE_DAYS_MAX: Final = 14
 """After a supply for longer than this, a refill may come late and still be one."""
 
@@ -58,10 +61,10 @@ class OrderLink(NamedTuple):
     order: Heir
     named: bytes
     """The one that it stores as its origin, which may be of another substance."""
-    continued: bytes
-    """The last one of its substance, if this may be the same treatment."""
+    continued: tuple[bytes, ...]
+    """The last ones that may be of the same treatment, also under another name."""
     refilled: bytes
-    """One of the two, if this is surely a treatment that began before its visit."""
+    """One of these, if this is surely a treatment that began before its visit."""
 
 
 class OrderHistory:
@@ -76,6 +79,7 @@ class OrderHistory:
             if first := origin_in(each.members).corrects:
                 self._items[first] = item
 
+    @remembering()
     def links(self) -> list[OrderLink]:
         """List each medicine with the orders that it follows, the oldest first."""
         return [*self._linked(self._orders)]
@@ -101,7 +105,8 @@ class OrderHistory:
             if source and _is_same_event(item, self._items[source]):
                 source = refilled.get(source, b"")  # a second row, or the version that it corrects
             refilled[item.record] = source
-            continued = before.record if before and _may_continue(item, before) else b""
+            earlier = _alike(item, last.values()) if not source else filter(None, [before])
+            continued = tuple(e.record for e in earlier if _may_continue(item, e))
             yield OrderLink(each, named.record if named else b"", continued, source)
             if each.is_withdrawn:
                 continue
@@ -109,6 +114,25 @@ class OrderHistory:
                 stopped[base] = item.day
             else:
                 last[base] = item
+
+
+def _alike(order: Item, others: Iterable[Item]) -> Iterator[Item]:
+    """Those of the same substance; and where no list knows a name, those that may be."""
+    own = order.product
+    for each in others:
+        is_unlisted = own.base.startswith(UNKNOWN) or each.product.base.startswith(UNKNOWN)
+        if own.base == each.product.base or (is_unlisted and _may_be_same(order, each)):
+            yield each
+
+
+def _may_be_same(one: Item, other: Item) -> bool:
+    """A salt or a form adds to a name. In another language, it still tells the same illness."""
+    short, long = sorted((e.product.base.removeprefix(UNKNOWN) for e in (one, other)), key=len)
+    if len(short.encode()) >= NAME_BYTES_MIN and short in long:
+        return True
+    if one.product.suspects - {OTHER} and one.product.suspects == other.product.suspects:
+        return True
+    return _illness_of(one.name) is not None and _illness_of(one.name) is _illness_of(other.name)
 
 
 def _is_same_event(one: Item, other: Item) -> bool:
@@ -143,9 +167,11 @@ def _goes_on(order: Item, before: Item, *, is_named: bool) -> bool:
         return False
     if is_named:
         return True
-    # Typed again, the antiretroviral of an open prophylaxis may now be the treatment.
-    is_lasting = (may_last(said, days, before.product) or not days) and not _tells_illness(before)
-    return is_lasting and elapsed <= days + UNSAID_DAYS
+    if _tells_illness(before):
+        return False  # the antiretroviral of an open prophylaxis may now be the treatment
+    if may_last(said, None, before.product):
+        return True  # until it is stopped
+    return (not days or may_last(said, days, before.product)) and elapsed <= days + UNSAID_DAYS
 
 
 def _may_continue(order: Item, before: Item) -> bool:
@@ -171,5 +197,10 @@ def _days_between(earlier: Item, later: Item) -> int | None:
 
 
 def _tells_illness(order: Item) -> bool:
+    return _illness_of(order.name) is not None
+
+
+@remembered
+def _illness_of(name: str) -> Category | None:
     with choosing():  # by the name alone, whatever a writer is choosing
-        return bool(hints_at(order.name))
+        return hints_at(name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from p2pmed.medical.catalogue.medicines import MedicineCodes
+from p2pmed.medical.catalogue.medicines import CARRIERS, OTHER, MedicineCodes
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.medical.supply.medicines.parts import infusions_of, parts_in
@@ -13,8 +13,8 @@ from p2pmed.medical.supply.medicines.reading import RowOf, read_name
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
-CARRIERS: Final = frozenset({"sodium-chloride", "dextrose", "ringer-lactate"})
-"""The infusion fluids of the starter sets."""
+SOLVENTS: Final = CARRIERS | {"lidocaine"}
+"""What carries a medicine that is mixed into it."""
 
 
 class AssignedTests(NamedTuple):
@@ -29,8 +29,10 @@ def is_carrier(name: str, row_of: RowOf, codes: MedicineCodes, *, is_bag: bool =
     """Whether a product only carries medicines. An unknown name does if it ``is_bag`` of one."""
     read = read_name(name, row_of)
     product = codes.medicine({"text": read.product})
-    contents = {*product.suspects, *(read.row.ingredients if read.row else ())} - {"other-medicine"}
-    return contents <= CARRIERS and (is_bag or bool(contents and (product.substances or read.row)))
+    contents = {*product.suspects, *(read.row.ingredients if read.row else ())} - {OTHER}
+    if is_bag:
+        return contents <= SOLVENTS
+    return contents <= CARRIERS and bool(contents and (product.substances or read.row))
 
 
 def has_skin_test(orders: Sequence[MedicationOrder]) -> bool:

@@ -16,7 +16,16 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.medical.catalogue import Catalogue, Row
-from p2pmed.medical.catalogue.medicines import PRODUCT, UNKNOWN, ProductCode, StoredCodes, codes_of
+from p2pmed.medical.catalogue.medicines import (
+    CARRIERS,
+    PRODUCT,
+    UNKNOWN,
+    WITHOUT_CARRIER,
+    ProductCode,
+    StoredCodes,
+    codes_of,
+)
+from p2pmed.medical.catalogue.medicines import OTHER as OTHER
 from p2pmed.medical.catalogue.rows import SUBSTANCE, row_of
 from p2pmed.medical.countries import countries
 from p2pmed.medical.countries.folders import brand_in
@@ -34,8 +43,6 @@ from p2pmed.values import replace
 
 KEPT: Final = "medicine."
 """Before a substance's code, the id of the row that holds a clinic's own names for it."""
-OTHER: Final = "other-medicine"
-"""Two medicines that are coded so have nothing in common."""
 SHARED_MAX: Final = 8
 """Products that are kept for one listed name: records may code it in several ways."""
 _ALLERGY_TO: Final = re.compile(r"^(?:allerg(?:y|ic) to |对)| allergy$|类?过敏$")
@@ -121,10 +128,13 @@ class Resolver:
     def allergen(self, concept: Any, more: Iterable[str] = ()) -> ProductCode:
         """What the ``code`` of an allergy bars; ``more`` are further words of its record."""
         words, codes = concept_text(concept), allergens_in(concept, self.tables, self._catalogue)
+        carriers = CARRIERS if codes_of(concept, WITHOUT_CARRIER) else frozenset()
+        codes = codes - carriers
+        suspects = codes | self.mentioned((words, *codes, *codes_in(concept), *more))
         return ProductCode(
             base="+".join(sorted(codes)),
             substances=tuple(sorted(codes)),
-            suspects=frozenset(codes | self.mentioned((words, *codes, *codes_in(concept), *more))),
+            suspects=frozenset(suspects - carriers),
             name=_ALLERGY_TO.sub("", medicine_name(words).casefold()),
         )
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.partly_saved import reached
+from p2pmed.medical.catalogue.medicines import CARRIERS, WITHOUT_CARRIER, MedicineCodes
 from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.resources import occurred_day
@@ -15,7 +16,6 @@ from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST, passed_in
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
 from p2pmed.medical.supply.medicines.carriers import (
-    CARRIERS,
     AssignedTests,
     has_skin_test,
     is_carrier,
@@ -64,7 +64,9 @@ def results_of(
     """Build a record of each substance's skin test: an allergy, or else an Observation."""
     medicines = node.medicines
     found = (
-        (_allergy if is_positive(each) else _negative)(each, patient, at, encounter)
+        _allergy(_allergen(each, medicines.resolver()), patient, at, encounter)
+        if is_positive(each)
+        else _negative(each, patient, at, encounter)
         for each in products
         if each.order.skin_test and each.text
         if not is_carrier(each.product, medicines.row_of, medicines.resolver())
@@ -123,17 +125,28 @@ async def stop_if_newly_positive(
         raise Against(say("CHECK FIRST: {0}", POSITIVE), hint=hint, grave=True)
 
 
+def _allergen(ordered: Ordered, resolver: MedicineCodes) -> dict[str, Any]:
+    """The concept of a tested product. A premixed one bars its substance, and not its fluid."""
+    codes, named = (
+        ordered.row.ingredients if ordered.row else (),
+        resolver.mentioned([ordered.text]),
+    )
+    coding = [{"system": SUBSTANCE, "code": each} for each in codes]
+    if not CARRIERS.isdisjoint((*codes, *named)):
+        coding = [{"system": SUBSTANCE, "code": e} for e in sorted({*codes, *named} - CARRIERS)]
+        coding.append({"system": WITHOUT_CARRIER, "code": "premixed"})
+    return {"coding": coding, "text": ordered.product} if coding else {"text": ordered.product}
+
+
 def _allergy(
-    ordered: Ordered, patient: bytes, at: str, encounter: Mapping[str, Any] | None
+    allergen: Mapping[str, Any], patient: bytes, at: str, encounter: Mapping[str, Any] | None
 ) -> bytes:
-    codes = [e for e in (ordered.row.ingredients if ordered.row else ()) if e not in CARRIERS]
-    coding = {"coding": [{"system": SUBSTANCE, "code": each} for each in codes]} if codes else {}
     return fhir_json(
         resourceType="AllergyIntolerance",
         clinicalStatus=concept(Coding("active", f"{TERMINOLOGY}allergyintolerance-clinical")),
         category=["medication"],
         criticality="high",  # so its relatives are stopped too, and not only asked about
-        code={**coding, "text": ordered.product},
+        code=allergen,
         patient=reference(patient),
         encounter=encounter,
         recordedDate=at,

@@ -44,6 +44,7 @@ def drip(bag, result, **mixed):
         ("0.9% NS 250ml", {TESTED: "positive", STEROID: None}, ([TESTED], []), False),
         (SALINE, {TESTED: None, STEROID: "negative"}, ([TESTED], [STEROID]), False),
         (SALINE, {TESTED: None, STEROID: None}, ([TESTED, STEROID], []), True),
+        ("Lidocaine 2% injection", {TESTED: None}, ([TESTED], []), False),
         (SALINE, {}, ([], []), True),
         (PREMIXED, {STEROID: None}, ([PREMIXED], []), False),
     ],
@@ -101,3 +102,13 @@ async def test_a_result_follows_its_visit(clinic):
     assert [(await results(clinic, each))[0] for each in (patient, other)] == [[], [TESTED]]
     await clinic.visits.withdraw(moved.receipt.id, reason="never-happened")
     assert await results(clinic, other) == ([], [])
+
+
+@pytest.mark.parametrize(
+    "name", ["0.9%氯化钠100ml+头孢曲松1g", "Ceftriaxone 1 g in normal saline", "奥硝唑氯化钠注射液"]
+)
+async def test_a_premixed_products_result_does_not_bar_its_fluid(clinic, name):
+    patient = await register(clinic)
+    await clinic.visits.save(patient, ClinicVisit(orders=(drip(name, "positive"),)))
+    checks = [await clinic.medicines.check(patient, each) for each in (SALINE, name, TESTED)]
+    assert [each.grave for each in checks] == [False, True, "奥" not in name]
