@@ -16,7 +16,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, Invalid, InvalidArgument
 from p2pmed.functions.asked import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.dated import FOR_CALLERS, OneOrMore
+from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
@@ -97,6 +97,7 @@ from p2pmed.medical.care.visits.value import (
     MedicationOrder,
     VisitDiagnosis,
 )
+from p2pmed.medical.care.visits.visit_argument import VisitOrJson
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.catalogue import Certainty, result_in, typed_result
@@ -153,11 +154,6 @@ Closed: TypeAlias = Annotated[
     Says(option="closed-test", help="a test that others read only if the patient allows it"),
 ]
 TABLE_CHARS_MAX: Final = 200_000
-if TYPE_CHECKING and FOR_CALLERS:
-    VisitOrJson: TypeAlias = ClinicVisit | Mapping[str, Any]
-else:
-    from p2pmed.medical.care.visits.value import ClinicVisit as VisitOrJson
-
 VisitValue: TypeAlias = Annotated[
     VisitOrJson,
     Says(

@@ -7,7 +7,7 @@ record that is opened is audited like any other read, in batches (``feed/batches
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeVar
 
@@ -161,9 +161,20 @@ class Follower(Stream[Followed[T]]):
         batch = self._batches.next()
         self._queue = {entry.id: place for entry, place in batch}
         self._access.clear()
-        await self._batches.open([entry for entry, _ in batch if self._is_open(entry)])
+        await self._batches.open([*self._likely_due(entry for entry, _ in batch)])
         await self._node.desk.give_way()
         return bool(batch)
+
+    def _likely_due(self, batch: Iterable[Entry]) -> Iterator[Entry]:
+        """The records that are open by what was passed, or by a grant before them in the batch."""
+        granted = set()
+        for entry in batch:
+            patient = entry.envelope.subject
+            is_grant = entry.kind in ("patient.register", "access.grant")
+            if is_grant and entry.id in self._passed_access(patient).openers:
+                granted.add(patient)
+            if entry.kind in RECORDS and (patient in granted or self._is_open(entry)):
+                yield entry
 
     def _check_keys(self) -> None:
         keys = (*own_keys(self._node), shared_key(self._node))

@@ -306,7 +306,7 @@ def check(seed, rounds, monkeypatch):
     skipping_time.run(play, seed)
 
 
-@pytest.mark.lengthy
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_a_table_equals_the_timelines(seed, monkeypatch):

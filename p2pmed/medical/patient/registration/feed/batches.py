@@ -57,9 +57,7 @@ class Batches:
             for entry in self._unread.in_order():
                 batch.append((entry, self._unread.cursor()))
                 records += entry.kind in RECORDS
-                # What follows a registration or a grant is due only once that is passed.
-                is_opener = entry.kind in ("patient.register", "access.grant")
-                if is_opener or records == self.size or len(batch) == ENTRIES_MAX:
+                if records == self.size or len(batch) == ENTRIES_MAX:
                     break
         except P2pmedError:
             if not batch:  # else these would be lost; the next batch meets the error again
