@@ -218,6 +218,11 @@ class Asking:
         """Whose word it is that this node knows about ``thing``, and of which date."""
         return self.with_absent(self._as_of_places(thing))
 
+    def unheard_since(self, place: str, moment_ms: int) -> tuple[str, ...]:
+        """Name a facility's other computers whose entries up to a moment may not all be here."""
+        found = self._node.inner.core.component(DeviceNews).absent_at(place)
+        return tuple(name for heard_ms, name in found if heard_ms < moment_ms)
+
     def with_absent(self, dated: AsOf) -> AsOf:
         """Add to a result's "data as of" metadata the facility's devices that are out of sync."""
         found = self._node.inner.core.component(DeviceNews).absent_colleagues()

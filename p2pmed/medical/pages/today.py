@@ -46,7 +46,7 @@ ChoiceT = TypeVar("ChoiceT", bound=Enum)
 ALARMS_SHOWN: Final = 10
 """As ``home-parts.html`` has it."""
 LISTS: Final = (
-    *("waiting", "open", "apart", "missed", "results"),
+    *("waiting", "open", "apart", "clashes", "missed", "results"),
     *("calls", "asked", "confirm", "came", "sent"),
 )
 
@@ -245,15 +245,21 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
             await visits.settle(patient, choice(Ended, done))
         case {"left": _}:
             await visits.leave(patient)
+        case {"other": other}:
+            await node.linking.link(patient, site.handles.patient(other), reason="same-person")
         case {"died": _}:
             await node.patients.correct(patient, Correction(died=DIED), reason="died")
         case {"drop": "form"}:
-            for mark in (mark for _, who, mark in begun_forms(site) if who == patient):
-                await visits.unfinished.drop(patient, mark)
+            await _drop_forms(site, patient)
         case {"drop": _}:
             await visits.unfinished.drop(patient)
         case _:
             raise ConfigError("nothing was chosen", hint="choose one of the answers")
+
+
+async def _drop_forms(site: Site, patient: bytes) -> None:
+    for mark in (mark for _, who, mark in begun_forms(site) if who == patient):
+        await site.node.visits.unfinished.drop(patient, mark)
 
 
 async def mark_seen(node: Node, patient: bytes, items: str, then: Then) -> None:

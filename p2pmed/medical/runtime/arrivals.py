@@ -89,6 +89,13 @@ class Arrivals:
         rows = self._node.desk.disk.scan(Space.LOCAL, start, own + LAST, limit=1)
         return int.from_bytes(rows[0][1], "big") if rows else self._now()
 
+    def heard_before_ms(self, entry: Entry) -> int:
+        """When its log last grew here before ``entry`` came; 0 if that is not known."""
+        own = CAME + entry.lane.to_bytes()
+        end = own + (entry.seq + 1).to_bytes(8, "big")
+        rows = self._node.desk.disk.scan(Space.LOCAL, own, end, limit=1, reverse=True)
+        return int.from_bytes(rows[0][1], "big") if rows else 0
+
     def must_know(self, moment_ms: int) -> None:
         """Raise ``ConfigError`` if a time is earlier than this node's record of arrivals."""
         since = self.since_ms()

@@ -71,6 +71,7 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=(
+        "arrivals",
         "charts",
         "closing",
         "codes",
@@ -81,6 +82,7 @@ FUNCTION: Final = Function(
         "medicines",
         "prescriptions",
         "referrals",
+        "search",
         "timelines",
     ),
     views=("p2pmed.medical.care.visits.agenda:DAYS",),

@@ -23,6 +23,7 @@ from p2pmed.functions.views import OpenedRecord, View, Views
 from p2pmed.medical.care.inbox import INBOX
 from p2pmed.medical.care.visits import (
     barred_refills,
+    clashes,
     common_diagnoses,
     corrected_apart,
     overdue_births,
@@ -71,6 +72,7 @@ class RecordedVisit(Discreet):
 
 def _facts(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
     yield from common_diagnoses.view_rows(record)
+    yield from clashes.view_rows(record)
     yield from overdue_births.view_rows(record)
     yield from barred_refills.view_rows(record)
     yield from own_records.view_rows(record)
@@ -118,6 +120,7 @@ DAYS: Final = View(
         "day_listed": "first INT, last INT, version BLOB",
         "day_plan": "day INT",
         "day_visit": "day INT, id TEXT",
+        **clashes.TABLES,
         **common_diagnoses.TABLES,
         **corrected_apart.TABLES,
         **overdue_births.TABLES,
@@ -128,6 +131,7 @@ DAYS: Final = View(
         "day_listed (last, first)",
         "day_plan (day)",
         "day_visit (day)",
+        clashes.INDEX,
         common_diagnoses.INDEX,
         corrected_apart.INDEX,
         overdue_births.INDEX,
@@ -153,12 +157,14 @@ class Agenda:
 
     def __init__(self, node: VisitsContext) -> None:
         self._node = node
+        self.clashes = clashes.Clashes(node, DAYS)
         self._rows: dict[bytes, tuple[tuple[bytes, int], tuple[Row, ...]]] = {}
         """By patient: the version of the facts and the day, and the rows that follow from them."""
 
     def forget(self) -> None:
         """Drop the rows that were worked out: the session is over, or something was erased."""
         self._rows.clear()
+        self.clashes.forget()
 
     async def refresh(self) -> int:
         """Read what is new; how many patients are left, if that takes long."""

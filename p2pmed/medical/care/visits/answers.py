@@ -262,6 +262,8 @@ class Listed(Person, kw_only=True):
     """Under new results, the gravest unseen items; ``record`` and ``text`` are the first one's."""
     taken_by: str = ""
     """Of somebody who waits, the member of staff who has called them in."""
+    other: bytes | None = None
+    """Of somebody who may be registered twice, the other registration."""
 
 
 class ClinicDay(NotedAnswer, Discreet, kw_only=True):
@@ -293,6 +295,9 @@ class ClinicDay(NotedAnswer, Discreet, kw_only=True):
     apart: tuple[Listed, ...] = ()
     """Visits that two devices changed without knowing of each other: an order may stand twice.
     Correcting or withdrawing the visit ends that."""
+    clashes: tuple[Listed, ...] = ()
+    """Medicines and registrations that clash with what another device wrote meanwhile. Marking the
+    ``record`` as seen settles one, and so does linking the registrations."""
 
 
 class BeforeVisit(Person, NotedAnswer, kw_only=True):

@@ -90,6 +90,7 @@ class DayLists:
         missed = {who: row for who, row in lists["missed"] if not self._came_as(who, today)}
         lists["missed"] = [*(missed | await self.agenda.overdue_births(today)).items()]
         lists["apart"] = self.agenda.changed_apart(today)
+        lists["clashes"] = await self.agenda.clashes.unsettled()
         for several in lists.values():
             several.sort(key=lambda pair: order(pair[1]))
         unseen, count = await self._unseen(limit)
@@ -122,6 +123,7 @@ class DayLists:
             came=told["came"],
             sent=told["sent"],
             apart=told["apart"],
+            clashes=told["clashes"],
             counts={PLURAL.get(name, name): len(several) for name, several in lists.items()}
             | {"results": count},
             unread=unread,
@@ -285,6 +287,7 @@ def _listed(rows: Listing, people: Mapping[bytes, Person]) -> tuple[Listed, ...]
                 more=row.more,
                 headlines=row.headlines,
                 taken_by=row.taken_by,
+                other=row.other,
             )
         )
     return tuple(found)

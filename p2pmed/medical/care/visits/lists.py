@@ -68,6 +68,8 @@ class DayList(StrEnum):
     """Somebody said on the telephone that the person has died."""
     APART = "apart"
     """Two devices changed a visit without knowing of each other."""
+    CLASH = "clashes"
+    """What two devices wrote without knowing of each other does not fit together."""
 
 
 class Row(Discreet, kw_only=True):
@@ -93,6 +95,7 @@ class Row(Discreet, kw_only=True):
     ran_out: tuple[ProductCode, ...] = ()
     """The medicines whose supply has ended; no list shows them."""
     taken_by: str = ""
+    other: bytes | None = None
 
 
 def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:

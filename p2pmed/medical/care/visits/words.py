@@ -18,6 +18,7 @@ LISTS: Final = {
     "waiting": say("Waiting"),
     "open": say("Came on an earlier day, and nobody wrote how it ended"),
     "apart": say("Changed on two devices: check the medicines"),
+    "clashes": say("Entered while two computers were apart"),
     "missed": say("Missed visits"),
     "came": say("Referrals that came"),
     "sent": say("Sent, no answer"),
@@ -55,6 +56,8 @@ def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:
         when = say("since {0}", moment(row["since"])[11:])
     if row.get("taken_by"):
         when = say("called in by {0}", row["taken_by"])
+    if name == "clashes":
+        when = row["record"][:8]
     if name == "apart":
         when = say("visit {0}", row["record"][:8])
     text = say(IN_THE_RECORD) if row["text"] == IN_THE_RECORD else row["text"]

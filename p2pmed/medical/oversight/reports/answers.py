@@ -209,6 +209,8 @@ class Report(NotedAnswer, Discreet, kw_only=True):
     """Where this version would count otherwise than the one that signed; the rows are as signed."""
     not_deducted: tuple[NotDeducted, ...] = ()
     """What ``stock`` lacks; none where the facility keeps no stock."""
+    absent: tuple[str, ...] = ()
+    """The facility's computers whose part of the period may not have come."""
 
 
 class RegisterLine(Discreet, kw_only=True):

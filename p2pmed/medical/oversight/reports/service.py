@@ -270,6 +270,9 @@ class Reports:
             rows=tuple(tally.report_rows(definition, cells, proposed)),
             stock=tuple(tally.stock_rows(stock, names)),
             not_counted=gaps,
+            absent=node.desk.asking.unheard_since(
+                place, node.desk.days.begins_ms((period.last - EPOCH).days + 1)
+            ),
             not_deducted=named(kept_back, node.medicines.rows()) if keeps_stock else (),
             signed=_signature(row, before) if row else None,
             changed=changed,

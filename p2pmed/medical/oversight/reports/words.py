@@ -87,7 +87,7 @@ def coded(answer: Told) -> list[str]:
 
 def cautions(answer: Told) -> list[str]:
     """What to know before a report is believed or signed."""
-    lines = lacks(answer["not_counted"])
+    lines = lacks(answer["not_counted"]) + _unheard(answer)
     for each in answer.get("not_deducted", ()):
         name = say_as("medicine", each["name"]) if each["name"] else say("other medicines")
         lines.append(
@@ -113,6 +113,13 @@ def cautions(answer: Told) -> list[str]:
             say("{0}: {1}, now {2}", each["label"], *map(_n, (each["signed"], each["now"])))
         )
     return lines
+
+
+def _unheard(answer: Told) -> list[str]:
+    return [
+        say_check("CAREFUL: entries of {0} may be missing. Connect it before you sign.", name)
+        for name in answer.get("absent", ())
+    ]
 
 
 def absent(answer: Told) -> list[str]:

@@ -280,9 +280,12 @@ class DeviceNews(Component):
 
         Each is given as the time up to which its entries have arrived, and its name.
         """
-        node, found = self._node, []
-        place, now = node.scope.own_place, self._clock.wall_ms()
-        for device in self.devices_at(place) if place and node.watches else ():
+        return self.absent_at(self._node.scope.own_place) if self._node.watches else []
+
+    def absent_at(self, place: str) -> list[tuple[int, str]]:
+        """List a facility's absent devices likewise, also in a village without a county."""
+        node, found, now = self._node, [], self._clock.wall_ms()
+        for device in self.devices_at(place) if place else ():
             if device != node.me and not node.trust.is_revoked(device):
                 row = member(node.overlay.state(), device)
                 is_near = self.is_county and self.is_linked(device)  # its row lags by an hour

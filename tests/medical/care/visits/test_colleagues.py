@@ -157,3 +157,48 @@ def test_two_doses_of_one_medicine_clash():
 def test_a_tick_that_a_colleague_cleared_stays_cleared():
     assert merged_ticks(as_shown(dict.fromkeys("abc")), "abd", "bce") == {*"bde"}
     assert merged_ticks("", "abd", "bce") == {*"abd"}
+
+
+@pytest.mark.parametrize(
+    ("first", "is_apart", "is_clash"),
+    [("Warfarin 5 mg", True, True), ("Warfarin 5 mg", False, False), ("Zinc 20 mg", True, False)],
+)
+async def test_medicines_that_were_given_apart_are_checked(two, meet, first, is_apart, is_clash):
+    desk, doctor, patient = two
+    await desk.medicines.adopt()
+    await meet(desk, doctor)
+    for node, name in ((desk, first), (doctor, "Ibuprofen 200 mg")):
+        visit = ClinicVisit(orders=(replace(TABLETS, medicine=name),))
+        await node.visits.save(patient, visit, happened=True)
+        if node is doctor or not is_apart:
+            await meet(desk, doctor)
+    clashes = (await doctor.visits.today()).clashes
+    assert len(clashes) == is_clash
+    for each in clashes:
+        await desk.visits.seen(each.record)
+        await meet(desk, doctor)
+    assert (await doctor.visits.today()).clashes == ()
+
+
+@pytest.mark.parametrize("answer", ["other", "seen"])
+async def test_a_patient_whom_both_registered_is_asked_about_once(two, meet, answer):
+    desk, doctor, _ = two
+    for node in (desk, doctor):
+        made = await node.registration.receive(
+            family="Hom", given=["Nang"], birth_date="1971-02-03"
+        )
+    await meet(desk, doctor)
+    async with pages_of(doctor) as site:
+        page = (await site.get("/today")).partition('id="clashes"')[2].partition("</section>")[0]
+        assert page.count("registered twice") == 1
+        await site.post("/today", **dict(re.findall(rf'name="(who|{answer})" value="(\w+)"', page)))
+    await meet(desk, doctor)
+    assert [(await each.visits.today()).clashes for each in (desk, doctor)] == [(), ()]
+    assert len(desk.linking.person(made.patient)) == 1 + (answer == "other")
+
+
+async def test_a_report_names_a_laptop_that_is_not_heard_from(two, monkeypatch):
+    desk, month = two[0], str(today(two[0]))[:7]
+    assert (await desk.reports.show(month)).absent == ()
+    monkeypatch.setattr("p2pmed.node.core.partial.device_news.RENEW_MS", -1)
+    assert (await desk.reports.show(month)).absent == ("Doctor",)

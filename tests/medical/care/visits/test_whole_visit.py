@@ -139,7 +139,7 @@ async def test_a_visit_is_moved_whole_and_judged_for_the_right_patient(clinic: A
     await node.visits.record(right, last_period=day - 240)
     saved = await node.visits.record(
         wrong,
-        reasons=("Thirsty",),
+        reasons=("Thirsty", "Diabetes"),
         diagnoses=("Diabetes", "Syphilis"),
         gives=("Metformin 500 mg, 60 tablets",),
         upper="170",
@@ -149,7 +149,7 @@ async def test_a_visit_is_moved_whole_and_judged_for_the_right_patient(clinic: A
     await node.prescriptions.issue(wrong, "Zinc 20 mg", "1", days=10)
     with pytest.raises(ConfigError):
         await node.visits.move(saved.receipt.id, wrong)
-    move = f"{await _entry(clinic, path, 'Thirsty')}/move"
+    move = f"{await _entry(clinic, path, 'Diabetes')}/move"
     _, _, page = await clinic.post(move, who="Su Su")
     to = page.partition('name="to" value="')[2].partition('"')[0]
     _, _, page = await clinic.post(move, to=to)
