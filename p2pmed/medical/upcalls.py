@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.functions.asked import UncheckedCard
     from p2pmed.functions.hooks import Result
+    from p2pmed.ledger.drafts import Draft
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.catalogue.medicines import MedicineCodes
     from p2pmed.medical.fhir.category import Category
@@ -50,6 +51,9 @@ class Hooks(Protocol):
 
     def lots_of_packs(self) -> Sequence[ShelfLot]:
         """The serialised packs on this place's shelf."""
+
+    def shelf_notes(self, rows: Sequence[tuple[bytes, bytes | None]], beside: int) -> list[Draft]:
+        """The notes that tell a clinic's other computers what these rows change on the shelf."""
 
     def undoing(
         self, records: Iterable[tuple[bytes, Mapping[str, Any]]], *, to: bytes = b""

@@ -124,6 +124,7 @@ async def use_up(clinic: Any, patient: bytes) -> None:
     given = await stock.move("net", "2", source="ward 2", patient=patient)
     await stock.undo(given.receipt.id)
     note = await stock.delivery("item,name,unit,quantity\ntape,Tape,roll,5\nlint,Lint,roll,5\n")
+    await stock.count("tape", "2")
     await stock.undo(note.receipt.id, item="tape")
     await stock.count("net", "79")
     await stock.item("penta", "Pentavalent", unit="dose", packs=("vial=10",))

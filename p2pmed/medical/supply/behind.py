@@ -1,7 +1,8 @@
 """Whether a figure of the stock may be too high.
 
 What patients got waits on the computer that gave it until its day is over: beside their records it
-would tell every member who got what. Other computers cannot know it, and say so.
+would tell every member who got what. Only connected colleagues learn of loose goods before
+(``stockbook/shelf_notes.py``). Other computers say that there may be less.
 """
 
 from __future__ import annotations
@@ -22,12 +23,18 @@ BEHIND: Final = say(
 
 def is_behind(desk: Desk, place: str = "") -> bool:
     """Whether another computer of this place, or at or below ``place``, gives to patients."""
+    return bool(other_givers(desk, place))
+
+
+def other_givers(desk: Desk, place: str = "") -> list[bytes]:
+    """The other computers of this place, or at or below ``place``, that give to patients."""
     own = desk.describe(desk.key).place
-    return any(
-        covers(place, row.place) if place else row.place == own
+    return [
+        key
         for key, row in MEMBERS.scan(desk.state())
+        if (covers(place, row.place) if place else row.place == own)
         if key != desk.key and not row.revoked and not CARERS.isdisjoint(row.roles)
-    )
+    ]
 
 
 def behind_lines(answer: Mapping[str, Any]) -> list[str]:

@@ -40,6 +40,7 @@ async def loose_rows(
     """
     medicines, day = node.medicines, node.desk.days.this_day()
     row = medicines.row_of(said.medicine, said.unit) or medicines.row_of(said.medicine)
+    await medicines.loose.refresh()
     store = medicines.loose.store
     lying = medicines.loose.lying(store)
     item = row.code if row and not secret_in(said) else ""
@@ -56,7 +57,7 @@ async def loose_rows(
     if not (units and lowers_stock(lots)):  # bottles, say, for millilitres
         return undeducted, (OTHER_STOCK_UNIT,)
     number, who = booking_of(node, found), await patient_of(node, found) or b""
-    return [medicines.loose.row(number, row.code, lots, source=store, day=day, patient=who)], ()
+    return medicines.loose.rows(number, row.code, lots, source=store, day=day, patient=who), ()
 
 
 def booking_of(node: Records, found: Found, before: int = 2**64) -> bytes:

@@ -127,6 +127,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.closed_places import closed_places, taken_over
+from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
 from p2pmed.medical.record.access.restricting import decide_entry
 from p2pmed.medical.record.keyring import Category, Wrapped
@@ -406,7 +407,7 @@ class Prescriptions:
             return await self._desk.submit(body, patient=name)
         refs = await references(self._node, body, name, ())
         draft = Draft(body=body, subject=name, refs=tuple(refs))
-        return (await self._node.submit_drafts([draft], local=lambda _: rows))[0]
+        return (await submit_noted(self._node, [draft], rows))[0]
 
     async def _step(self, found: Found, body: Wire) -> Receipt:
         """Write what a ledger accepts only after the issue, which may be another place's."""

@@ -61,7 +61,7 @@ async def accept_admission(node: FacilitiesContext) -> None:
         return
     former = desk.describe(node.key).place or ""
     was_last = former != admission.place and is_last_at_place(desk, [node.key], former)
-    if was_last:
+    if former != admission.place:  # afterwards it can book nothing for its former place
         await node.medicines.book()
         await node.catch_up()
     pairs = list(_stock_moves(desk, former, admission.place)) if was_last else []

@@ -153,6 +153,7 @@ class Facilities:
                 if node.consent.restricted_keys.may_be_unshared():
                     await node.consent.restricted_keys.share()
             await WrapSharing(node).run()
+            await node.medicines.loose.tell_new_readers()
             if not await share_ledger(node):
                 self._upkeep.stir()
 

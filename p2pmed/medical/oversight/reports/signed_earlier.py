@@ -31,7 +31,7 @@ _CORRECTS: Final = {
     "stock.strike": "moved",
 }
 """Transaction types that correct an earlier one, with the field that names it."""
-_DATED: Final = ("stock.move", "stock.count")
+_DATED: Final = ("stock.move", "stock.count", "stock.settle")
 _OF_ANY_PERIOD: Final = ("patient.link", "patient.unlink", "record.shred", "catalogue.define")
 
 

@@ -68,6 +68,7 @@ from p2pmed.medical.patient.search.uncompared import note_if_uncompared
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.asking_again import note_answers
+from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.open_details import open_secrets, without_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
@@ -963,8 +964,7 @@ class Registration:
             retraction(self._node, each, patient, reason=why, answers=dispute)
             for each, why in dict.fromkeys(said)
         ]
-        local = (lambda _: rows) if rows else None
-        receipts = await self._node.submit_drafts([*also, *drafts], local=local)  # all or none
+        receipts = await submit_noted(self._node, [*also, *drafts], rows)  # all or none
         refused = (receipt for receipt in receipts if not receipt.verdict.applied)
         return next(refused, receipts[-1])
 

@@ -22,6 +22,7 @@ from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.asking_again import note_answers
+from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.refiled import as_refiled, kept_in
@@ -232,13 +233,8 @@ class Together:
         """All receipts, in order; durable on return. Raises ``ConfigError`` for a wrong date."""
         await self.check()
         await self._decide()
-        release_shelf = shelf_release()
-
-        def local(_: object) -> list[tuple[bytes, bytes | None]]:
-            release_shelf()  # this step stages the rows, so the next visit need not await the flush
-            return self.local
-
-        written = await self._node.submit_drafts(self._drafts, local=local)
+        # The shelf is free once the rows are staged, so the next visit need not await the flush.
+        written = await submit_noted(self._node, self._drafts, self.local, shelf_release())
         for step in dict.fromkeys(self.afterwards):
             await step()
         receipts = [written[end] for end in self._ends]

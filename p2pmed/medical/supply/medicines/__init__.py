@@ -55,7 +55,10 @@ FUNCTION: Final = Function(
     ),
     views=("p2pmed.medical.supply.medicines.views:RECALLED",),
     has_state_views=True,
-    tasks=("p2pmed.medical.supply.medicines.upkeep:keep",),
+    tasks=(
+        "p2pmed.medical.supply.medicines.upkeep:keep",
+        "p2pmed.medical.supply.medicines.upkeep:follow_notes",
+    ),
     pages=(
         "p2pmed.medical.supply.medicines.pages:add_medicine_pages",
         "p2pmed.medical.supply.medicines.rulebook.pages:add_rule_pages",
@@ -63,5 +66,5 @@ FUNCTION: Final = Function(
     local=tuple(
         f"p2pmed.medical.supply.medicines.{e}" for e in ("known_products", "regimens", "repeats")
     ),
-    hooks=("resolver",),
+    hooks=("resolver", "shelf_notes"),
 )

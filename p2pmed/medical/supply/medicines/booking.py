@@ -3,7 +3,7 @@
 Rule: a public movement beside a patient's record would tell every member who got what. So it waits
 on this device until its day is over, or until somebody counts or moves that item, and the waiting
 ones are written in no order. The shelf here subtracts what waits. On a day with one patient the
-book still tells. Other computers know nothing of what waits, so they say that there may be less.
+book still tells. The clinic's other computers learn what waits from sealed notes.
 
 ``stockbook/waiting.py`` has the rows that wait, and the amount of a shelf with them.
 """
@@ -13,11 +13,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager
+from datetime import date
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.aio.write_turns import WorkLock
+from p2pmed.functions.calendars import EPOCH, occurred_ms
 from p2pmed.functions.local import put_rows
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
@@ -32,12 +36,13 @@ from p2pmed.medical.supply.stockbook import (
     StockUndo,
     Why,
     held_in,
-    history,
     item_of,
     moves_of,
     own_place,
     warm_percent,
 )
+from p2pmed.medical.supply.stockbook.count_rules import newest_count
+from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, WaitingMove, handed_at
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.patients import (
     had_before,
@@ -46,8 +51,14 @@ from p2pmed.medical.supply.stockbook.patients import (
     told_patient,
 )
 from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, BookRow, goods_key
+from p2pmed.medical.supply.stockbook.shelf_notes import (
+    notes_for,
+    read_notes,
+    read_some_notes,
+    tell_new_readers,
+)
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
-from p2pmed.medical.supply.stockbook.views import entries_of_lot, lots_after
+from p2pmed.medical.supply.stockbook.views import bookings, entries_of_lot, lots_after
 from p2pmed.medical.supply.stockbook.waiting import (
     BACK,
     UNBOOKED,
@@ -56,7 +67,9 @@ from p2pmed.medical.supply.stockbook.waiting import (
     Return,
     counted_ms,
     dispensings,
+    is_written_off,
     last_count,
+    may_book,
     returns,
     shelves_now,
     to_undo,
@@ -80,6 +93,13 @@ Taken: TypeAlias = Counter[tuple[End, str, str]]
 """By shelf, item and lot."""
 
 
+class Returned(Counter[tuple[End, str, str]]):
+    """What a correction takes back, as ``Taken``."""
+
+    moments: Mapping[str, int] = MappingProxyType({})
+    """By item, when it was handed out."""
+
+
 class LooseGoods:
     """The part of ``node.medicines`` that lowers the stock."""
 
@@ -92,13 +112,19 @@ class LooseGoods:
         """Where medicines lie, unless somebody names a ward or a team."""
         return End(place=own_place(self._node.desk), kind=Kept.STORE)
 
+    async def refresh(self) -> None:
+        """Take in the notes that have come, before a lot is picked or counted."""
+        await read_notes(self._node)
+
     def waiting(self) -> Taken:
         """What patients got, less what came back, as far as the book does not have it yet."""
+        read_some_notes(self._node)
         return unbooked(self._node.desk)
 
     def pending(self) -> Iterator[tuple[int, str, str, int]]:
         """The same by day, item, lot and quantity."""
-        for day, _, item, lot, quantity in unbooked_moves(self._node.desk):
+        read_some_notes(self._node)
+        for day, (_, item, lot), quantity, _ in unbooked_moves(self._node.desk):
             yield day, item, lot, quantity
 
     @property
@@ -111,16 +137,17 @@ class LooseGoods:
         await upkeep.note_undeducted(self._node, days)
 
     def lying(
-        self, source: End, returned: Taken | None = None
+        self, source: End, returned: Taken | None = None, *, item: str = ""
     ) -> dict[str, dict[str, tuple[int, int]]]:
         """Return the quantity and expiry of each lot at one stock location, by item.
 
-        The ``returned`` goods are counted too.
+        The ``returned`` goods are counted too. With an ``item``, it has only that.
         """
-        found, waiting = dict[str, dict[str, tuple[int, int]]](), self.waiting()
+        read_some_notes(self._node)
+        found, waiting = dict[str, dict[str, tuple[int, int]]](), unbooked(self._node.desk, item)
         waiting.subtract(returned or {})
-        for each in shelves_now(self._node.desk, source.place, waiting):
-            if each.end == source:
+        for each in shelves_now(self._node.desk, source.place, waiting, item=item):
+            if each.end == source and item in ("", each.item):
                 found.setdefault(each.item, {})[each.lot] = each.quantity, each.expiry or NEVER
         return found
 
@@ -142,7 +169,7 @@ class LooseGoods:
         ``returned`` comes back to the shelf in the same step. If the book does not count the item
         in ``unit``, one lot is still checked and named, with the quantity 0.
         """
-        desk, lying = self._node.desk, self.lying(source, returned)
+        desk, lying = self._node.desk, self.lying(source, returned, item=item)
         is_past = day < desk.days.this_day() and not lot
         later = lots_after(desk, source.place, item, day) if is_past else set()
         there = {name: held for name, held in lying.get(item, {}).items() if name not in later}
@@ -176,44 +203,57 @@ class LooseGoods:
                 found.append(Finding(level=Level.NOTE, text="The book has too few. Count them."))
         return tuple(taken.items()), found
 
-    def row(
-        self, number: bytes, item: str, lots: Lots, *, source: End, day: int, patient: bytes = b""
-    ) -> tuple[bytes, bytes]:
-        """The row that waits; it is stored together with what says that the goods were given."""
+    def rows(
+        self,
+        number: bytes,
+        item: str,
+        lots: Lots,
+        *,
+        source: End,
+        day: int,
+        patient: bytes = b"",
+        moment: int = 0,
+    ) -> list[tuple[bytes, bytes]]:
+        """The rows that wait; they are stored together with what says that the goods were given.
+
+        ``moment`` is when they left the shelf, if that is not now.
+        """
         desk = self._node.desk
         state = desk.state()
         parts = (LotPart(lot, count, last_count(state, source, item, lot)) for lot, count in lots)
         is_told = patient and desk.readers_at(source.place)
         told = tell_place(desk, patient, source.place) if is_told else ()
-        return UNBOOKED.prefix + number, codec.encode(
-            Dispensing(day, item, source, tuple(parts), told)
-        )
+        # A count that is known here came first, even if its computer's clock is ahead.
+        counts = filter(None, (newest_count(state, source, item, lot) for lot, _ in lots))
+        now = max((desk.now_ms() << 16, *(each.moment + 1 for each in counts)))
+        row = Dispensing(day, item, source, tuple(parts), told)
+        return [
+            (UNBOOKED.prefix + number, codec.encode(row)),
+            (HANDED.prefix + number, codec.encode(HandedAt(moment or now, desk.key))),
+        ]
 
     async def book(self, *, item: str = "", before: int = NEVER) -> int:
         """Write what waits into the book: of one ``item``, or of the days ``before`` one."""
+        await self.refresh()
         if item:  # it is about to be counted or moved
             await self.catch_up(item=item)
         async with self._writing:
-            due = [each for each in dispensings(self._node.desk) if item in ("", each[1].item)]
-            due = [(number, row) for number, row in due if row.day < before]
             await self._node.catch_up()
-            booked = self._booked(min(row.day for _, row in due)) if due else set()
+            due = [(e, row) for e, row in self._own_rows() if item in ("", row.item)]
+            due = [(number, row) for number, row in due if row.day < before]
             for number, row in due:
                 gone = [(UNBOOKED.prefix + number, None)]
-                if number.hex() in booked:  # a backup has brought it back
-                    put_rows(self._node.desk.disk, gone)
-                    await self._node.desk.flush()
-                    continue
                 await self._node.catch_up()
                 draft = Draft(body=self._moved(number, row))
                 await self._node.submit_drafts([draft], local=lambda _, gone=gone: gone)  # type: ignore[misc]
             return len(due)
 
-    def _booked(self, since: int) -> set[str]:
-        """The numbers, in hex, of this device's entries that stand in the book from that day on."""
-        desk = self._node.desk
-        rows = (row for _, row in history(desk.state(), own_place(desk), since) if not row.undone)
-        return {move.evidence for row in rows if row.by == desk.key for move in row.moves}
+    def _own_rows(self) -> list[tuple[bytes, Dispensing]]:
+        """The dispensings that this computer must book. Deletes the rows that the book has."""
+        desk, waiting = self._node.desk, dict(dispensings(self._node.desk))
+        for number in [each for each, _ in UNBOOKED.rows(desk.disk) if each not in waiting]:
+            UNBOOKED.put(desk.disk, number, None)
+        return [each for each in waiting.items() if may_book(desk, desk.key, each[0])]
 
     def _moved(self, number: bytes, row: Dispensing) -> StockMove:
         desk, place = self._node.desk, row.source.place
@@ -226,9 +266,7 @@ class LooseGoods:
                 item=row.item,
                 lot=part.lot,
                 quantity=part.quantity,
-                source=row.source
-                if part.counted == last_count(desk.state(), row.source, row.item, part.lot)
-                else lost,
+                source=lost if is_written_off(desk.state(), row, part) else row.source,
                 target=patients,
                 reason=Why.USED,
                 evidence=number.hex(),
@@ -246,6 +284,7 @@ class LooseGoods:
         """
         desk, place = self._node.desk, self.store.place
         is_recalled = Recalls(desk, place).of
+        read_some_notes(self._node)
         for _, row in dispensings(desk):
             for part in (each for each in row.parts if is_recalled(row.item, each.lot)):
                 if patient := told_patient(desk, row.told, desk.key):
@@ -263,23 +302,48 @@ class LooseGoods:
         return (key for key, row in entries if row.day >= since and key not in back)
 
     def taken_under(self, numbers: Collection[bytes], since: int) -> Taken:
-        """Add up, by lot, the stock that the given dispensings used.
-
-        The stock book is searched from the day ``since`` on.
-        """
-        desk, named, found = self._node.desk, {each.hex() for each in numbers}, Taken()
-        for number, row in dispensings(desk) if numbers else ():
-            for part in row.parts if number in numbers else ():
-                found[row.source, row.item, part.lot] += part.quantity
-        for _, booked in history(desk.state(), own_place(desk), since) if numbers else ():
-            for move in (e for e in booked.moves if e.evidence in named and not booked.undone):
-                found[move.source, move.item, move.lot] += move.quantity
+        """Add up, by lot, the stock that the given dispensings used, from the day ``since`` on."""
+        read_some_notes(self._node)
+        found, moments = Returned(), dict[str, int]()
+        for each in (e for e in self._moves_under(numbers) if e.day >= since):
+            found[each.goods] += each.quantity
+            if handed := handed_at(self._node.desk, each.number):
+                moments[each.goods[1]] = handed.moment
+        found.moments = moments
         return found
+
+    def _moves_under(self, numbers: Collection[bytes]) -> Iterator[WaitingMove]:
+        """Each lot of these dispensings, whether it waits or is booked."""
+        desk = self._node.desk
+        for number, row in (each for each in dispensings(desk) if each[0] in numbers):
+            for part in row.parts:
+                yield WaitingMove(row.day, (row.source, row.item, part.lot), part.quantity, number)
+        for number, entries in bookings(desk, self.store.place, numbers).items():
+            for entry in [each for each in entries.values() if not each.undone][:1]:
+                for e in entry.moves:
+                    yield WaitingMove(entry.day, (e.source, e.item, e.lot), e.quantity, number)
+
+    def moment_of(self, item: str, at: str, returned: Taken | None) -> int:
+        """When a medicine that is corrected or entered late left the shelf; else 0, for now."""
+        if isinstance(returned, Returned) and item in returned.moments:
+            return returned.moments[item]
+        days = self._node.desk.days
+        if (day := (date.fromisoformat(at[:10]) - EPOCH).days) >= days.this_day():
+            return 0
+        return max(occurred_ms(at, "at") if at[10:] else days.clock_ms(day, 12 * 60), 1) << 16
+
+    async def tell_new_readers(self) -> None:
+        """See ``shelf_notes.tell_new_readers``."""
+        await tell_new_readers(self._node)
+
+    async def settle(self, item: str) -> None:
+        """See ``upkeep.settle``."""
+        await upkeep.settle(self._node, item)
 
     def counted_since(self, given: Iterable[Mapping[str, Any]]) -> list[str]:
         """Warn of each item that was counted after one of these dispensings, which are taken back.
 
-        If the medicine never left the shelf, the count has it already, and its return is too much.
+        If the medicine never left the shelf, the count has it already; if it came back, not.
         """
         state, numbers = self._node.state(), filter(None, map(booking_of, given))
         entries = (MOVED.get(state, e) for some in self._entries(numbers).values() for e in some)
@@ -301,18 +365,23 @@ class LooseGoods:
         retractions. What the book has already is undone later, by ``catch_up``.
         """
         desk, rows, booked = self._node.desk, Rows(), list[bytes]()
+        await self.refresh()
+        is_shared = desk.knows(NOTE, 1)
         async with self._writing:
             for number in numbers:
                 waiting = (e for e in (UNBOOKED, SUPPLIED) if e.get(desk.disk, number) is not None)
                 if table := next(waiting, None):
                     rows.append(table.row(number, None))
-                else:
+                # Its note has gone to colleagues, so they must hear of its return too.
+                if table is None or (is_shared and table is UNBOOKED):
                     booked.append(number)
-            entries = self._entries(booked)
-            # Only another computer can still book what is neither here nor in the book.
-            owed = (each for each in booked if each in entries or is_behind(desk))
-            rows += (BACK.row(e, self._return(entries.get(e, ())).encoded()) for e in owed)
-            yield rows
+            yield [*rows, *self._returns(booked, is_shared=is_shared)]
+
+    def _returns(self, numbers: Sequence[bytes], *, is_shared: bool) -> Rows:
+        entries = self._entries(numbers)
+        # Only another computer can still book what is neither here nor in the book.
+        owed = (e for e in numbers if is_shared or e in entries or is_behind(self._node.desk))
+        return [BACK.row(each, self._return(entries.get(each, ())).encoded()) for each in owed]
 
     def _return(self, entries: tuple[bytes, ...]) -> Return:
         desk, state = self._node.desk, self._node.state()
@@ -324,6 +393,13 @@ class LooseGoods:
     async def take_back(self, number: bytes) -> None:
         """What was given under ``number`` is on the shelf again; a second time changes nothing."""
         async with self.returning([number]) as rows:
+            await self.store_rows(rows)
+
+    async def store_rows(self, rows: Rows) -> None:
+        """Store rows that go with no record, and tell colleagues; durable on return."""
+        if notes := notes_for(self._node.desk, rows):
+            await self._node.submit_drafts(notes, local=lambda _: rows)
+        else:
             put_rows(self._node.desk.disk, rows)
             await self._node.desk.flush()
 
@@ -331,11 +407,9 @@ class LooseGoods:
         """Undo in the stock book the dispensings that were taken back: all, or of one ``item``."""
         desk, today = self._node.desk, self._node.desk.days.this_day()
         async with self._writing:
-            owed = returns(desk)
-            late = self._entries((e for e, row in owed if not row.entries), today - 2 * BACK_DAYS)
-            for number, row in owed:
-                if entries := row.entries or late.get(number):
-                    await self._undo(number, to_undo(desk.state(), row, entries), item)
+            for number, row in returns(desk):
+                if row.entries:
+                    await self._undo(number, to_undo(desk.state(), row, row.entries), item)
                 elif today - row.day > BACK_DAYS:
                     BACK.put(desk.disk, number, None)
 
@@ -347,14 +421,10 @@ class LooseGoods:
             await desk.submit(StockUndo(moved=entry_id, reason="mistake"))
         BACK.put(desk.disk, number, None)
 
-    def _entries(self, numbers: Iterable[bytes], since: int = 0) -> dict[bytes, tuple[bytes, ...]]:
+    def _entries(self, numbers: Iterable[bytes]) -> dict[bytes, tuple[bytes, ...]]:
         """The ids of the book's entries for each of these dispensings that it has."""
-        desk, named = self._node.desk, {each.hex(): each for each in numbers}
-        found = dict[bytes, tuple[bytes, ...]]()
-        for entry_id, row in history(desk.state(), own_place(desk), since) if named else ():
-            for number in sorted({named[e.evidence] for e in row.moves if e.evidence in named}):
-                found[number] = (*found.get(number, ()), entry_id)
-        return found
+        found = bookings(self._node.desk, self.store.place, numbers)
+        return {number: tuple(entries) for number, entries in found.items()}
 
 
 def lowers_stock(lots: Lots) -> bool:

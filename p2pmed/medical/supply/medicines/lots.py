@@ -32,7 +32,8 @@ def chosen_lots(
     if not one.order.supplies:
         return (), [], ()
     if one.row is None or not (
-        one.ordered.lot or one.row.code in medicines.loose.lying(source, returned)
+        one.ordered.lot
+        or one.row.code in medicines.loose.lying(source, returned, item=one.row.code)
     ):
         return (), [], (_why_no_lot(medicines, one, source),)
     lots, found = medicines.loose.pick(
@@ -55,8 +56,8 @@ def _why_no_lot(medicines: Medicines, one: Judged, source: End) -> str:
         return OTHER_UNIT
     if one.row is None and listing.strength_in(None, one.ordered.medicine) is None:
         codes = {each.code for each in named_in(one.text, starter.substances())}
-        lying = medicines.loose.lying(source)
-        rows = medicines.rows().values() if codes and lying else ()
+        lying = medicines.loose.lying(source) if codes else {}
+        rows = medicines.rows().values() if lying else ()
         if names := [e.name for e in rows if e.code in lying and codes == {*e.ingredients}]:
             return say("stock, recall and expiry: is it {0}? Name it so", " or ".join(names)[:120])
     return NO_LOT

@@ -27,10 +27,10 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act, is_on_page
 from p2pmed.functions.importing.publishing import write_table
-from p2pmed.functions.local import put_rows
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, COUNTER, PRESCRIBER, STOCK
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.countries import countries, country_at
@@ -141,6 +141,7 @@ from p2pmed.medical.supply.stockbook import (
     usable_stock,
 )
 from p2pmed.medical.supply.stockbook.packs import pack_of
+from p2pmed.medical.supply.stockbook.shelf_notes import notes_for
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.sentences import say
@@ -530,6 +531,7 @@ class Medicines:
         day, source = date.fromisoformat(at[:10]), source or self.loose.store
         extra = (*written.resources, *extra)
         happened = happened or day < today(self._node)
+        await self.loose.refresh()
         judged = await self.judge(
             patient,
             wishes,
@@ -564,7 +566,8 @@ class Medicines:
                 written.offer(raw)
             if each.row is not None and number:
                 when = {"source": source, "day": (day - EPOCH).days, "patient": patient}
-                written.local.append(self.loose.row(number, each.row.code, each.lots, **when))  # type: ignore[arg-type]
+                when["moment"] = self.loose.moment_of(each.row.code, at, returned)
+                written.local += self.loose.rows(number, each.row.code, each.lots, **when)  # type: ignore[arg-type]
             elif each.row is not None or each.unread_line:
                 written.afterwards.append(self.loose.note_undeducted)
             if not passes:
@@ -573,6 +576,10 @@ class Medicines:
                 )
             given.append(each)
         return Giving(given=tuple(given), stopped=tuple(stopped))
+
+    def shelf_notes(self, rows: Sequence[tuple[bytes, bytes | None]], beside: int) -> list[Draft]:
+        """Internal: the notes that tell colleagues what these rows change on the shelf."""
+        return notes_for(self._node.desk, rows, beside)
 
     async def judge(
         self,
@@ -861,15 +868,17 @@ class Medicines:
     async def take_back(self, dispense: Mapping[str, Any]) -> None:
         """Put a FHIR MedicationDispense's medicine back in stock, if it has no serial number."""
         async with undoing.returning(self._node, [(b"", dispense)]) as rows:
-            put_rows(self._node.desk.disk, rows)
-            await self._node.desk.flush()
+            await self.loose.store_rows(rows)
 
     @act(STOCK, does="Save")
     async def book(self) -> GivenBooked:
         """Enter in the stock book now what patients got today; else that is done at night."""
+        await self.loose.refresh()
         await self.loose.catch_up()
         await self.loose.note_undeducted()
-        return GivenBooked(await self.loose.book() + await self._node.desk.held_back.release())
+        booked = await self.loose.book() + await self._node.desk.held_back.release()
+        await upkeep.settle(self._node)
+        return GivenBooked(booked)
 
     async def keep(self) -> None:
         """Background task: enter medicines given on earlier days in the stock book."""

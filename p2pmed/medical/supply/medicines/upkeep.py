@@ -16,8 +16,16 @@ from p2pmed.ledger.lane import logs_beside
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
+from p2pmed.medical.supply.stockbook.counts import counted_items, has_timed_counts, settlements
+from p2pmed.medical.supply.stockbook.rules import StockUndo
+from p2pmed.medical.supply.stockbook.shelf_notes import read_notes, tell_new_readers
 from p2pmed.medical.supply.stockbook.views import first_days
-from p2pmed.medical.supply.stockbook.waiting import BACK, UNBOOKED
+from p2pmed.medical.supply.stockbook.waiting import (
+    BACK,
+    UNBOOKED,
+    repeated_bookings,
+    unbooked_moves,
+)
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.context import MedicinesContext
@@ -25,6 +33,8 @@ if TYPE_CHECKING:
 BOOK_S: Final = 3_600
 REGAIN_S: Final = 600
 """A restored home first hears from its neighbours what it booked after the backup."""
+REPEATED_DAYS: Final = 366
+NOTES_S: Final = 0.5
 
 
 async def keep(node: MedicinesContext) -> None:
@@ -39,10 +49,37 @@ async def keep(node: MedicinesContext) -> None:
         await asyncio.sleep(BOOK_S)
 
 
+async def follow_notes(node: MedicinesContext) -> None:
+    """Background task: keep the shelf up to date with the clinic's other computers."""
+    async for _ in node.desk.changes.rounds(NOTES_S):
+        with suppress(P2pmedError):  # it was locked meanwhile, say
+            await read_notes(node)
+            await tell_new_readers(node)
+
+
+async def settle(node: MedicinesContext, only: str = "") -> None:
+    """Correct the public book: dispensings that it has twice, and the differences of counts.
+
+    ``only`` names one item.
+    """
+    desk = node.desk
+    if not (has_timed_counts(desk) and node.sessions.unlocked):  # locked, it lacks the notes
+        return
+    for entry in repeated_bookings(desk, desk.days.this_day() - REPEATED_DAYS, only):
+        await desk.submit(StockUndo(moved=entry, reason="mistake"))
+    for item, lots in counted_items(desk, only).items():
+        await desk.give_way()
+        await node.catch_up()
+        await read_notes(node)
+        if bodies := [*settlements(desk, lots, unbooked_moves(desk, item))]:
+            await desk.submit_all(bodies)
+
+
 async def book_earlier_days(node: MedicinesContext) -> None:
     """Write the loose goods and packs that patients got before today."""
     await node.catch_up()
     desk = node.desk
+    await read_notes(node)
     begun = desk.days.begins_ms(day := desk.days.this_day())
     if UNBOOKED.first(desk.disk, 1) or BACK.first(desk.disk, 1):
         await node.medicines.loose.book(before=day)
@@ -50,6 +87,7 @@ async def book_earlier_days(node: MedicinesContext) -> None:
     await desk.held_back.release(lambda entry: entry.envelope.wall < begun)
     await node.erasure.release_erased()
     await note_undeducted(node)
+    await settle(node)
 
 
 def keeps_stock(desk: Desk) -> bool:

@@ -166,13 +166,17 @@ FUNCTION: Final = Function(
     places=GOODS,
     context="records",
     needs=("medicines",),
-    kinds=("p2pmed.medical.supply.stockbook.rules",),
+    kinds=("p2pmed.medical.supply.stockbook.rules", "p2pmed.medical.supply.stockbook.count_rules"),
     views=(
         "p2pmed.medical.supply.stockbook.views:BOOK",
         "p2pmed.medical.supply.stockbook.views:NAMED",
+        "p2pmed.medical.supply.stockbook.views:CHANGES",
     ),
     has_state_views=True,
-    local=tuple(f"p2pmed.medical.supply.stockbook.{e}" for e in ("undeducted", "waiting")),
+    local=tuple(
+        f"p2pmed.medical.supply.stockbook.{e}"
+        for e in ("counts", "shelf_notes", "undeducted", "waiting")
+    ),
     undone="p2pmed.medical.supply.stockbook.views:is_taken_back",
     pages=("p2pmed.medical.supply.stockbook.pages:add_supplies",),
 )

@@ -18,11 +18,14 @@ from p2pmed.medical.supply.drugs import (
     pack_stays,
     to_order,
 )
+from p2pmed.medical.supply.stockbook.count_rules import newest_count
+from p2pmed.medical.supply.stockbook.counts import book_excess
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
 from p2pmed.medical.supply.stockbook.reasons import JOINED
 from p2pmed.medical.supply.stockbook.rules import Kept, Move
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed
+from p2pmed.medical.supply.stockbook.waiting import unbooked_moves
 from p2pmed.values import Value
 
 Pending: TypeAlias = Iterable[tuple[int, str, str, int]]
@@ -144,6 +147,7 @@ def loose_changes(
     """The changes of goods without serial numbers, each with its item's code and name."""
     state = desk.state()
     moves = [(day, item, lot, -many, "used") for day, item, lot, many in pending]
+    moves += _unsettled(desk, place)
     (before, since), begun = moves_since(desk, place, first), first_days(desk, place, shelved=True)
     moves += [(day, item, "", 0, "adjusted") for item, day in begun.items()]
     moves += [(first - 1, *goods, many, "adjusted") for goods, many in before.items() if many]
@@ -167,6 +171,15 @@ def loose_changes(
         name, expiry, barred = lots[code, lot]
         change = Change(day=day, quantity=many, measure=measure, expiry=expiry, is_barred=barred)
         yield code, name, change
+
+
+def _unsettled(desk: Desk, place: str) -> Iterator[tuple[int, str, str, int, str]]:
+    """What counts have corrected and the book lacks yet, on the day of each count."""
+    if place != own_place(desk):
+        return
+    for goods, excess in book_excess(desk, unbooked_moves(desk)).items():
+        count = newest_count(desk.state(), *goods)
+        yield count.day if count else desk.days.this_day(), *goods[1:], -excess, "adjusted"
 
 
 def pack_changes(desk: Desk, place: str, first: int) -> Iterator[tuple[str, str, Change]]:

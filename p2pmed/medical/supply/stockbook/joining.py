@@ -104,6 +104,7 @@ class Joins:
         _must_keep_holds(desk, old.code, new.item)
         reached(say("what patients got today"), say("join them again"))
         await self._node.medicines.loose.book(item=old.code)
+        await self._node.medicines.loose.settle(old.code)
         held = _on_shelves(desk, old.code)
         new = _with_old_pack(new, old.item, size)
         bodies: list[Wire] = [new] if item_at(desk, new.item) != new else []

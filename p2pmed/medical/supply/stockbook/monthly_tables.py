@@ -8,14 +8,17 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from datetime import date
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.dated import TextOrDate
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, own_place
+from p2pmed.functions.finding import built, moment_ms, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import Cells, read_each
 from p2pmed.functions.importing.loads import begin
@@ -24,9 +27,12 @@ from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import STOCK
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX, Sheet
 from p2pmed.functions.table_files import LeftOut, left_out_lines
+from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.supply.medicines.rules import compared_lot
 from p2pmed.medical.supply.medicines.spare_columns import may_say_packs
 from p2pmed.medical.supply.medicines.table_products import Decided, TableOf, decided
+from p2pmed.medical.supply.stockbook.count_rules import LotCount, newest_count
+from p2pmed.medical.supply.stockbook.counts import book_by, by_lot, has_timed_counts, timed
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot, lot_number
 from p2pmed.medical.supply.stockbook.quantities import counted
@@ -41,11 +47,12 @@ from p2pmed.medical.supply.stockbook.rules import (
     StockItem,
     StockMove,
     held_in,
+    lot_balance,
 )
 from p2pmed.medical.supply.stockbook.sharing import shares
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
-from p2pmed.medical.supply.stockbook.waiting import shelves_now, unbooked
+from p2pmed.medical.supply.stockbook.waiting import shelves_now, unbooked, unbooked_moves
 from p2pmed.request import current
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value
@@ -238,7 +245,43 @@ def _deliveries(desk: Desk, lots: _Lots, note: str) -> tuple[list[StockMove], li
     return bodies, [*known]
 
 
-def _counts(desk: Desk, lots: _Lots) -> list[StockCount]:
+def _when_counted(desk: Desk, text: str) -> tuple[int, int]:
+    """The day of a stock-take and its hybrid clock, which is 0 for now. A date means its end."""
+    now, today = desk.now_ms(), desk.days.this_day()
+    at = moment_ms(desk.days, text, "counted", end_of_day=True) - 1 if text else now
+    if not 0 < at < desk.days.begins_ms(today + 1) and text:
+        raise Invalid.of("counted", "a count cannot lie in the future")
+    if at >= now:
+        return today, 0
+    if not has_timed_counts(desk):
+        raise Conflict.of("counted", "that needs every computer to be updated", code="older-rules")
+    return (date.fromisoformat(local_time(at)[:10]) - EPOCH).days, at << 16
+
+
+def _missing(desk: Desk, lots: _Lots, day: int, moment: int) -> dict[_Goods, int]:
+    """By lot, how much less was counted than the shelf had at that time."""
+    state, waiting, found = desk.state(), by_lot(unbooked_moves(desk)), dict[_Goods, int]()
+    off = unbooked(desk)
+    for goods, quantity in lots.amounts.items():
+        lot = lots.store, *goods
+        due = (
+            book_by(desk, lot, LotCount(b"", day, moment, quantity), waiting[lot])
+            if moment
+            else None
+        )
+        newest = newest_count(state, *lot) if moment else None
+        if newest and newest.moment > moment:  # it was counted again since
+            found[goods] = 0
+        elif moment and due is None:
+            raise Conflict.of("counted", "this computer does not know what was handed out since")
+        else:
+            found[goods] = lot_balance(state, *lot) - (quantity + off[lot] if due is None else due)
+    return found
+
+
+def _counts(
+    desk: Desk, lots: _Lots, differences: Mapping[_Goods, int], day: int
+) -> list[StockCount]:
     """What is missing is taken from a lot's gifts by their shares."""
     loss, held = (
         End(place=lots.store.place, kind=Kept.LOSS),
@@ -248,7 +291,7 @@ def _counts(desk: Desk, lots: _Lots) -> list[StockCount]:
         held[each.item, each.lot][each.gift] += each.quantity * (each.end == lots.store)
 
     def moves(goods: _Goods) -> Iterator[Move]:
-        missing = held[goods].total() - lots.amounts[goods]
+        missing = differences[goods]
         parts = shares(held[goods].items(), missing) if missing >= 0 else {b"": missing}
         for gift, part in parts.items():
             yield _move(lots, goods, -part, loss, reason=Why.COUNT, gift=gift, evidence="")
@@ -257,7 +300,7 @@ def _counts(desk: Desk, lots: _Lots) -> list[StockCount]:
         built(
             partial(
                 StockCount,
-                day=desk.days.this_day(),
+                day=day,
                 at=lots.store,
                 counted=tuple(Counted(*each, lots.amounts[each]) for each in part),
                 moves=tuple(move for each in part for move in moves(each)),
@@ -267,9 +310,9 @@ def _counts(desk: Desk, lots: _Lots) -> list[StockCount]:
     ]
 
 
-def _differences(lots: _Lots) -> Iterator[LotDifference]:
+def _differences(lots: _Lots, missing: Mapping[_Goods, int]) -> Iterator[LotDifference]:
     for (code, lot), there in lots.amounts.items():
-        item, book = lots.items[code], lots.lying[code].get(lot, 0)
+        item, book = lots.items[code], there + missing[code, lot]
         if there != book:
             yield LotDifference(
                 item=item.name,
@@ -367,25 +410,35 @@ class MonthlyTables:
                 help="a table with a line for each item and lot",
             ),
         ],
+        *,
+        counted: Annotated[
+            TextOrDate,
+            Says(help="when: a day and a time, or a day for its end; else now", limit=40),
+        ] = "",
     ) -> StocktakeLoaded:
         """Load a count of the store.
 
         The stock book is adjusted, and keeps the differences. A lot that the table lacks is not
-        counted.
+        counted. What has come or gone since the count stays booked.
         """
+        day, moment = _when_counted(self._desk, str(counted))
+        await self._node.medicines.loose.refresh()
         desk, (lots, left_out) = self._desk, await self._lots(STOCKTAKE, table)
         if (run := current().load) is None or run.writes:
             reached(say("what patients got today"), say("load the table again"))
             for code in sorted(lots.items.keys() & {item for _, item, _ in unbooked(desk)}):
                 await self._node.medicines.loose.book(item=code)
-        counts = await desk.reading(table, partial(_counts, lots=lots))
-        bodies = [*lots.lines.bodies(), *counts]
+        missing = await desk.reading(table, partial(_missing, lots=lots, day=day, moment=moment))
+        counts = await desk.reading(
+            table, partial(_counts, lots=lots, differences=missing, day=day)
+        )
+        bodies = [*lots.lines.bodies(), *(timed(desk, each, moment) for each in counts)]
         lying = ((code, lot) for code, some in lots.lying.items() for lot in some if some[lot])
         return StocktakeLoaded(
             receipt=await write_table(desk, STOCKTAKE, bodies, len(lots.amounts)),
             items=len(lots.lines.new_items),
             lots=len(lots.amounts),
-            differences=tuple(_differences(lots)),
+            differences=tuple(_differences(lots, missing)),
             not_counted=sum(each not in lots.amounts for each in lying),
             left_out=left_out,
         )

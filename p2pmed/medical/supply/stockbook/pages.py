@@ -30,8 +30,9 @@ from p2pmed.medical.supply.stockbook.sheet_pages import (
     filled_fields,
     receive_all,
 )
+from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import not_counted_at
-from p2pmed.medical.supply.stockbook.table import in_unit, stock_table
+from p2pmed.medical.supply.stockbook.table import StockLine, in_unit, stock_table
 from p2pmed.medical.supply.stockbook.words import end_name, late_move, moved
 from p2pmed.web.pages.rights import may_write
 from p2pmed.wire.hashing import digest
@@ -92,13 +93,19 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "never": never,
         "packs": node.drugs.stock(),
         "not_counted": [late_move(each.item, each.lot, each.amount, each.day) for each in late],
-        "is_behind": bool(lines) and is_behind(node.desk),
+        "is_behind": bool(lines) and _may_be_less(site, lines),
         "alerts": node.drugs.alerts().packs,
         "recalled": recalled_here(node),
         "recall_doubts": recall_doubts(node),
         "steps": node.stock.book(steps=STEPS).steps,
         "end_name": end_name,
     }
+
+
+def _may_be_less(site: Site, lines: list[StockLine]) -> bool:
+    """Colleagues tell each other of loose goods at once, and of packs only after midnight."""
+    has_packs = any(each.gtins for each in lines)
+    return is_behind(site.node.desk) if has_packs else may_lack_dispensings(site.node)
 
 
 async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
@@ -117,7 +124,7 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "is_medicine": line.code in node.medicines.rows(),
         "offered": node.medicines.find(language=site.language(request)).medicines,
         "is_boxed": line.code in node.medicines.rows() and is_outer_pack(line.figures.unit),
-        "is_behind": is_behind(node.desk),
+        "is_behind": _may_be_less(site, [line]),
         "may_recall": may_write(node, "drug.recall"),
         "places": sorted(node.desk.adopted()),
         "steps": node.stock.book(line.code, steps=STEPS).steps if is_booked else (),

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     ITEMS,
@@ -14,6 +15,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
     SHELVES,
     BookRow,
+    CountRow,
     End,
     Held,
     Kept,
@@ -85,16 +87,16 @@ def history(state: Readable, place: str, since: int = 0) -> Iterator[tuple[bytes
             yield entry_id, row
 
 
-def shelves(state: Readable, place: str, *, below: bool = False) -> list[Shelf]:
+def shelves(state: Readable, place: str, *, below: bool = False, item: str = "") -> list[Shelf]:
     """What lies at a place, and what is on its way there: each lot with its gifts."""
     found: dict[tuple[End, str, str], list[Held]] = {}
-    for each in held_in(state, place, below=below):
+    for each in (e for e in held_in(state, place, below=below) if item in ("", e.item)):
         if each.end.kind in (*SHELVES, Kept.WAY):
             found.setdefault((each.end, each.item, each.lot), []).append(each)
     late = {
         goods
         for at in dict.fromkeys(end.place for end, _, _ in found)
-        for goods in _late(state, at)
+        for goods in _late(state, at, item)
     }
     return [_shelf(state, held, late) for held in found.values()]
 
@@ -125,12 +127,20 @@ def _shelf(state: Readable, held: list[Held], late: set[bytes]) -> Shelf:
     )
 
 
-def _late(state: Readable, place: str) -> Iterator[bytes]:
+def _late(state: Readable, place: str, item: str) -> Iterator[bytes]:
     """Goods of which something was entered after a count, and had happened before it."""
-    counts = dict(COUNTS.scan(state, f"{place}\0".encode()))
+    start = f"{place}\0".encode()
+    rows = (each for each in COUNTS.scan(state, start) if item.encode() in each[0])
+    # A timed count already has what happened before it, whenever that is entered.
+    counts = {k: e for k, e in rows if not LOT_COUNTS.get(state, start, k, e.id)}
     first = min((row.hlc for row in counts.values()), default=None)
-    if first is None:
-        return
+    if first is not None:
+        yield from _entered_late(state, place, counts, first)
+
+
+def _entered_late(
+    state: Readable, place: str, counts: dict[bytes, CountRow], first: int
+) -> Iterator[bytes]:
     since = max(0, max(row.day for row in counts.values()) - LATE_DAYS)
     for entry_id, row in history(state, place, since):
         if row.hlc <= first or row.undone:

@@ -42,6 +42,8 @@ Word = Annotated[str, msgspec.Meta(min_length=1, max_length=40, pattern=r"\A[^\x
 AnyLot = Annotated[str, msgspec.Meta(pattern=r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{0,20}\Z")]
 """A lot or serial as GS1 spells it; empty where the goods have none."""
 Quantity = Annotated[int, msgspec.Meta(ge=1, le=QUANTITY_MAX)]
+Hlc = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+"""When an entry was written, by its envelope's hybrid clock."""
 
 
 class Kept(IntEnum):
@@ -146,6 +148,13 @@ class StockCount(Wire):
         return _first_fault(self.moves)
 
 
+class TimedCount(StockCount):
+    """``stock.count``, version 2: the shelf is these numbers, and what happened after them."""
+
+    moment: Hlc
+    """When it was counted, as a hybrid clock; 0 if that is when it was written."""
+
+
 class StockUndo(Wire):
     """``stock.undo``: a movement or count was a mistake; all of it goes back."""
 
@@ -210,9 +219,6 @@ def _first_fault(moves: tuple[Move, ...]) -> str:
 # --- the rows that stock leaves in the state --------------------------------------------------
 # Rule: balances are sums of what was moved, so they are alike in whatever order movements come.
 # Over all ends, the balances of an item are zero.
-
-Hlc = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
-"""When an entry was written, by its envelope's hybrid clock."""
 
 
 class _Balance(Wire):
@@ -322,6 +328,11 @@ def held_in(state: Readable, place: str = "", *, below: bool = False) -> Iterato
         for key, row in _BALANCES.scan(state, first):
             end, item, lot, gift = read_goods(first + key)
             yield Held(end, item, lot, gift, row.quantity)
+
+
+def lot_balance(state: Readable, end: End, item: str, lot: str) -> int:
+    """What the book has of one lot at one end, of all gifts together."""
+    return sum(row.quantity for _, row in _BALANCES.scan(state, goods_key(end, item, lot)))
 
 
 def add(view: View, entry_id: bytes, row: BookRow) -> None:
@@ -474,7 +485,8 @@ def _move(act: Act[StockMove], view: View) -> None:
     book(act, view, body.moves, body.day, patient=bool(body.told), first=body.first)
 
 
-def _check_count(act: Act[StockCount], view: View) -> Checked:
+def check_count(act: Act[Any], view: View) -> Checked:
+    """The rule of ``stock.count``, in each version."""
     fault = _check_moves(act, view)
     if fault is None and not answers_for(act.member, act.body.at.place):
         return Rejection.NOT_THE_PARTY
@@ -484,13 +496,18 @@ def _check_count(act: Act[StockCount], view: View) -> Checked:
 @_transaction(
     "stock.count",
     StockCount,
-    _check_count,
+    check_count,
     ordered=False,
     prunable=True,
     title="count of the stock",
 )
 def _count(act: Act[StockCount], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the shelf."""
+    book_count(act, view)
+
+
+def book_count(act: Act[Any], view: View) -> None:
+    """Enter a count's differences, and note it as the last count of its lots."""
     body, entry = act.body, act.entry
     book(act, view, body.moves, body.day)
     row = CountRow(day=body.day, hlc=entry.envelope.hlc, id=entry.id)

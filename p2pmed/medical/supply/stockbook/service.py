@@ -23,12 +23,13 @@ from p2pmed.identity.persons import Signer
 from p2pmed.medical.fhir.display import parts
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.records import RECORDS
-from p2pmed.medical.supply.behind import BEHIND, is_behind
+from p2pmed.medical.supply.behind import BEHIND
 from p2pmed.medical.supply.medicines.asked import Because, Second
 from p2pmed.medical.supply.medicines.listing import as_item, stock_code
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
+from p2pmed.medical.supply.stockbook.counts import timed
 from p2pmed.medical.supply.stockbook.finding import (
     Goods,
     end_text,
@@ -53,7 +54,7 @@ from p2pmed.medical.supply.stockbook.own_packs import items_used_here
 from p2pmed.medical.supply.stockbook.packs import pack_doubts, with_pack
 from p2pmed.medical.supply.stockbook.publishing import StockNorms, write
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text
-from p2pmed.medical.supply.stockbook.queries import balance, item_of, items
+from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.medical.supply.stockbook.reasons import Why
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
@@ -70,10 +71,13 @@ from p2pmed.medical.supply.stockbook.rules import (
     held_in,
 )
 from p2pmed.medical.supply.stockbook.sharing import moves_of
+from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import book_of, low_at, lying_at, not_counted_at
+from p2pmed.medical.supply.stockbook.waiting import amount_on
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say
 from p2pmed.values import replace
+from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.context import StockbookContext
@@ -218,7 +222,7 @@ class Stockbook:
             evidence=evidence,
             day=day,
         )
-        moved = await record(self._desk, asked)
+        moved = await self._record(asked)
         return replace(moved, warnings=(*moved.warnings, *assumed, *doubts))
 
     @act(STOCK, example='gloves-m "1 box" "ward 2"', words=words.moved, reads_to="show")
@@ -268,14 +272,20 @@ class Stockbook:
         if patient and goods.code in self._node.medicines.rows():
             return await self._give(patient, asked, because, second)
         await self._node.medicines.loose.book(item=goods.code)
-        moved = await record(self._desk, asked)
+        moved = await self._record(asked)
         behind = [BEHIND] if moved.left and self._is_behind([goods.code]) else []
         return replace(moved, warnings=(*moved.warnings, *behind))
+
+    async def _record(self, asked: Asked) -> Moved:
+        moved = await record(self._desk, asked)
+        if asked.day is not None:  # a later count may have it already
+            await self._node.medicines.loose.settle(asked.goods.code)
+        return moved
 
     def _is_behind(self, items: Iterable[str], place: str = "") -> bool:
         """Whether another computer may have given one of them to patients, unknown to the book."""
         listed = self._node.medicines.rows()
-        return any(each in listed for each in items) and is_behind(self._desk, place)
+        return any(each in listed for each in items) and may_lack_dispensings(self._node, place)
 
     async def _give(
         self, patient: bytes, asked: Asked, because: str, second: Sequence[Signer]
@@ -302,7 +312,7 @@ class Stockbook:
             closed = say("The patient's record is closed here: this does not stand on the chart.")
             return replace(moved, warnings=(*moved.warnings, closed))
         left = medicines.loose.lying(asked.source).get(goods.code, {}).get(lot, (-1, 0))[0]
-        behind = [BEHIND] if left >= 0 and is_behind(desk) else []
+        behind = [BEHIND] if left >= 0 and may_lack_dispensings(self._node) else []
         return Moved(
             receipt=receipt,
             item=goods.name,
@@ -367,7 +377,7 @@ class Stockbook:
             raise Invalid.of("at", "only a store, a ward or a team can be counted")
         await self._node.medicines.loose.book(item=goods.code)
         lot, there = which_lot(desk, goods, end), read_quantity(quantity, goods.item)
-        book = balance(desk.state(), end, goods.code, lot)
+        book = amount_on(desk, end, goods.code, lot)
         # Gloves are counted once a month, and what is gone was used.
         loss = End(place=place, kind=Kept.PATIENT if reason is Why.USED else Kept.LOSS)
         moves = moves_of(
@@ -387,7 +397,7 @@ class Stockbook:
             moves=moves,
         )
         return CountedShelf(
-            receipt=await write(self._desk, built(lambda: body)),
+            receipt=await write(self._desk, built(lambda: timed(desk, body))),
             item=goods.name,
             lot=lot,
             at=end_text(end, place),
@@ -419,10 +429,13 @@ class Stockbook:
             raise Invalid(
                 "entry: it was taken back before" if known else "entry: unknown here", field="entry"
             )
+        body: Wire = StockUndo(moved=entry, reason="mistake")
         if item or lot:
-            code = find_goods(self._desk, item).code
-            return await write(self._desk, line_undo(self._desk, entry, known, code, lot))
-        return await write(self._desk, StockUndo(moved=entry, reason="mistake"))
+            body = line_undo(self._desk, entry, known, find_goods(self._desk, item).code, lot)
+        receipt = await write(self._desk, body)
+        for code in dict.fromkeys(each.item for each in known.moves):  # a later count still holds
+            await self._node.medicines.loose.settle(code)
+        return receipt
 
     @act(ANYBODY, words=words.stocked)
     def show(

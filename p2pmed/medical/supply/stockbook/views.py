@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.stockbook.queries import history
-from p2pmed.medical.supply.stockbook.rules import MOVED, SHELVES, BookRow, Move, StockItem, held_in
+from p2pmed.medical.supply.stockbook.rules import (
+    MOVED,
+    SHELVES,
+    BookRow,
+    Kept,
+    Move,
+    StockItem,
+    goods_key,
+    held_in,
+)
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -42,6 +52,80 @@ BOOK: Final = View(
     state=_rows,
 )
 """``shelved``: the movement changed what the place has on its shelves."""
+
+
+_NUMBER: Final = re.compile("[0-9a-f]{24}")
+
+
+def number_of(move: Move) -> bytes:
+    """The number of the dispensing that a movement books; empty for any other movement."""
+    is_dispensed = move.target.kind is Kept.PATIENT and _NUMBER.fullmatch(move.evidence)
+    return bytes.fromhex(move.evidence) if is_dispensed else b""
+
+
+def _change_rows(desk: Desk, key: bytes, row: BookRow) -> Iterator[Row]:
+    for move in () if row.undone else row.moves:
+        for end, change in ((move.source, -move.quantity), (move.target, move.quantity)):
+            if end.kind in SHELVES:
+                goods = goods_key(end, move.item, move.lot)
+                yield "stock_change", goods, row.day, row.hlc, change, number_of(move)
+    for move in row.moves[:1]:
+        if number := number_of(move):
+            yield "stock_booked", move.target.place, number, move.item, row.day
+
+
+CHANGES: Final = View(
+    name="changes of shelves",
+    tables={
+        "stock_change": "goods BLOB, day INT, hlc INT, change INT, number BLOB",
+        "stock_booked": "place TEXT, number BLOB, item TEXT, day INT",
+    },
+    indexes=(
+        "stock_change (goods, day)",
+        "stock_booked (number)",
+        "stock_booked (place, day, number, item)",
+    ),
+    source=MOVED,
+    state=_change_rows,
+)
+"""``stock_booked`` also has the dispensings that were taken back."""
+_ASKED_AT_ONCE: Final = 500
+
+
+def changes_after(desk: Desk, goods: bytes, day: int, hlc: int) -> list[Row]:
+    """Entry, dispensing's number and change of a lot's movements that were written after ``hlc``.
+
+    Those of ``day`` come one by one, and those of later days as one sum without entry or number.
+    """
+    sql = """SELECT key, number, change FROM stock_change WHERE goods = ?1 AND day = ?2 AND hlc > ?3
+        UNION ALL SELECT x'', x'', coalesce(sum(change), 0) FROM stock_change
+        WHERE goods = ?1 AND day > ?2 AND hlc > ?3"""
+    return desk.views.query(CHANGES, sql, (goods, day, hlc))
+
+
+def bookings(desk: Desk, place: str, numbers: Iterable[bytes]) -> dict[bytes, dict[bytes, BookRow]]:
+    """The book's entries, by their ids, of each of these dispensings that it has."""
+    asked, found = [*numbers], defaultdict[bytes, dict[bytes, BookRow]](dict)
+    for at in range(0, len(asked), _ASKED_AT_ONCE):
+        some = asked[at : at + _ASKED_AT_ONCE]
+        marks = ",".join("?" * len(some))
+        sql = f"SELECT number, key FROM stock_booked WHERE +place = ? AND number IN ({marks})"  # noqa: S608
+        for number, key in sorted(desk.views.query(CHANGES, sql, (place, *some))):
+            if row := MOVED.get(desk.state(), key):
+                found[number][key] = row
+    return dict(found)
+
+
+def booked_twice(desk: Desk, place: str, since: int, item: str) -> list[bytes]:
+    """The numbers that several entries of one day have, from a day on; of one item, or all."""
+    sql = """SELECT number FROM stock_booked WHERE place = ? AND day >= ? AND ? IN ('', item)
+        GROUP BY day, number HAVING count(*) > 1"""
+    return [number for (number,) in desk.views.query(CHANGES, sql, (place, since, item))]
+
+
+def has_book(desk: Desk, place: str) -> bool:
+    """Whether the book has any balance of a place."""
+    return next(held_in(desk.state(), place), None) is not None
 
 
 def _named_rows(desk: Desk, entry: Entry) -> Iterator[Row]:

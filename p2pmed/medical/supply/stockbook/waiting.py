@@ -2,6 +2,7 @@
 
 A request that names a patient never writes the public stock book, since every member would see
 whose movement it is. It stores a local row, which ``medicines/booking.py`` enters later.
+``shelf_notes.py`` brings the rows of the clinic's other computers.
 
 Rows of ``Space.LOCAL``, under a number that only the patient's record has too:
 ``med.out`` -> a ``Dispensing``; ``med.back`` -> a ``Return``.
@@ -14,11 +15,20 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, Self, TypeAlias
 
 from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
+from p2pmed.medical.supply.stockbook.counts import (
+    RECENT_DAYS,
+    WaitingMove,
+    book_excess,
+    handed_at,
+    has_timed_counts,
+)
 from p2pmed.medical.supply.stockbook.queries import Shelf, balance, empty_shelf, shelves
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
@@ -26,18 +36,24 @@ from p2pmed.medical.supply.stockbook.rules import (
     SHELVES,
     AnyLot,
     BookRow,
+    CountRow,
     End,
     Move,
     Quantity,
     goods_key,
+    read_goods,
 )
 from p2pmed.medical.supply.stockbook.sharing import there
+from p2pmed.medical.supply.stockbook.views import booked_twice, bookings, number_of
+from p2pmed.mesh.membership import member
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
 
 UNBOOKED: Final = LocalTable(b"med.out", erased="never")
 BACK: Final = LocalTable(b"med.back", erased="never")
+RECOUNT: Final = LocalTable(b"med.recount", erased="never")
+"""By ``goods_key``, a count of which nobody knows whether it came before a dispensing."""
 DAY_BYTES: Final = 4
 ID_BYTES: Final = 32
 
@@ -92,19 +108,69 @@ class Return(Value):
 
 
 def counted_ms(state: Readable, move: Move) -> int:
-    """When the lot was last counted on the shelf that a move took it from; 0 if never."""
-    count = COUNTS.get(state, goods_key(move.source, move.item, move.lot))
+    """When an untimed count last set the lot that a move took; 0 if none did."""
+    count = _untimed_count(state, move.source, move.item, move.lot)
     return count.hlc >> 16 if count else 0
 
 
-def dispensings(desk: Desk) -> list[tuple[bytes, Dispensing]]:
-    """This computer's dispensings that wait for the stock book, each with its number."""
-    return [(number, codec.decode(raw, Dispensing)) for number, raw in UNBOOKED.rows(desk.disk)]
+def _untimed_count(state: Readable, shelf: End, item: str, lot: str) -> CountRow | None:
+    """A lot's last count, if that is only a difference, as before edition 11."""
+    count = COUNTS.get(state, key := goods_key(shelf, item, lot))
+    return count if count and not LOT_COUNTS.get(state, key, count.id) else None
+
+
+def is_written_off(state: Readable, row: Dispensing, part: LotPart) -> bool:
+    """Whether an untimed count has booked these goods as lost while they waited."""
+    count = _untimed_count(state, row.source, row.item, part.lot)
+    return count is not None and count.id != part.counted
+
+
+def dispensings(desk: Desk, item: str = "") -> list[tuple[bytes, Dispensing]]:
+    """The dispensings that wait for the stock book, each with its number; of one item, or all."""
+    stored = (each for each in UNBOOKED.rows(desk.disk) if item.encode() in each[1])
+    decoded = ((number, codec.decode(raw, Dispensing)) for number, raw in stored)
+    place = own_place(desk)
+    # A computer that has joined another clinic leaves its former colleagues' rows to them.
+    rows = {
+        e: row for e, row in decoded if row.source.place == place or may_book(desk, desk.key, e)
+    }
+    for number in _booked(desk, rows):
+        del rows[number]
+    return [each for each in rows.items() if item in ("", each[1].item)]
+
+
+def _booked(desk: Desk, numbers: Iterable[bytes]) -> list[bytes]:
+    """Those that a colleague has booked, or whose rows a backup has brought back."""
+    found = bookings(desk, own_place(desk), numbers).items()
+    return [e for e, entries in found if any(may_book(desk, row.by, e) for row in entries.values())]
+
+
+def may_book(desk: Desk, device: bytes, number: bytes) -> bool:
+    """Whether a computer books a dispensing: its own, or that of one that is revoked."""
+    author = handed.by if (handed := handed_at(desk, number)) else desk.key
+    row = member(desk.state(), author)
+    return device == author or bool(row and row.revoked)
+
+
+def repeated_bookings(desk: Desk, since: int, item: str = "") -> dict[bytes, BookRow]:
+    """The entries that book a dispensing again, as after a restore. The smallest id stands."""
+    place, found = own_place(desk), dict[bytes, BookRow]()
+    numbers = booked_twice(desk, place, since, item) if has_timed_counts(desk) else ()
+    for number, entries in bookings(desk, place, numbers).items():
+        # Two computers that fill one prescription apart give two dispensings one number.
+        firsts = dict[bytes, bytes]()
+        for key, row in (each for each in entries.items() if not each[1].undone):
+            author = b"" if may_book(desk, row.by, number) else row.by
+            if firsts.setdefault(author, key) != key:
+                found[key] = row
+    return found
 
 
 def returns(desk: Desk) -> list[tuple[bytes, Return]]:
-    """This computer's returns that wait for the stock book, each with its number."""
-    return [(number, Return.decoded(raw)) for number, raw in BACK.rows(desk.disk)]
+    """The returns that wait for the stock book, each with its number and its entries by now."""
+    rows = {number: Return.decoded(raw) for number, raw in BACK.rows(desk.disk)}
+    booked = bookings(desk, own_place(desk), rows)
+    return [(e, replace(row, entries=tuple(booked.get(e, row.entries)))) for e, row in rows.items()]
 
 
 def last_count(state: Readable, shelf: End, item: str, lot: str) -> bytes:
@@ -113,17 +179,19 @@ def last_count(state: Readable, shelf: End, item: str, lot: str) -> bytes:
     return count.id if count else b""
 
 
-def unbooked_moves(desk: Desk) -> Iterator[tuple[int, End, str, str, int]]:
-    """Yield day, shelf, item, lot and quantity of what waits. A return's quantity is negative."""
+def unbooked_moves(desk: Desk, item: str = "") -> Iterator[WaitingMove]:
+    """Yield what waits, lot by lot; of one item, or all."""
     state = desk.state()
-    for _, row in dispensings(desk):
-        for part in row.parts:
-            if part.counted == last_count(state, row.source, row.item, part.lot):
-                yield row.day, row.source, row.item, part.lot, part.quantity
+    for number, row in dispensings(desk, item):
+        for part in (each for each in row.parts if not is_written_off(state, row, each)):
+            yield WaitingMove(row.day, (row.source, row.item, part.lot), part.quantity, number)
+    entries = repeated_bookings(desk, desk.days.this_day() - RECENT_DAYS, item)
     for _, back in returns(desk):
-        for entry in to_undo(state, back, back.entries).values():
-            for move in (each for each in entry.moves if each.source.kind in SHELVES):
-                yield entry.day, move.source, move.item, move.lot, -move.quantity
+        entries |= to_undo(state, back, back.entries)
+    for entry in entries.values():
+        for move in (e for e in entry.moves if e.source.kind in SHELVES and item in ("", e.item)):
+            goods = move.source, move.item, move.lot
+            yield WaitingMove(entry.day, goods, -move.quantity, number_of(move))
 
 
 def to_undo(state: Readable, back: Return, entries: Iterable[bytes]) -> dict[bytes, BookRow]:
@@ -133,17 +201,18 @@ def to_undo(state: Readable, back: Return, entries: Iterable[bytes]) -> dict[byt
     return {each: row for each, row in standing if not back.is_counted(state, row.moves)}
 
 
-def unbooked(desk: Desk) -> Counter[tuple[End, str, str]]:
-    """Add up the waiting dispensings and returns, as ``Unbooked``."""
-    found = Counter[tuple[End, str, str]]()
-    for _, shelf, item, lot, quantity in unbooked_moves(desk):
-        found[shelf, item, lot] += quantity
+def unbooked(desk: Desk, item: str = "") -> Counter[tuple[End, str, str]]:
+    """Add up what waits and what counts correct, as ``Unbooked``; of one item, or all."""
+    waiting = [*unbooked_moves(desk, item)]
+    found = book_excess(desk, waiting, item)
+    for each in waiting:
+        found[each.goods] += each.quantity
     return found
 
 
 def amount_on(desk: Desk, shelf: End, item: str, lot: str) -> int:
     """How much of one lot lies on a shelf now."""
-    return balance(desk.state(), shelf, item, lot) - unbooked(desk)[shelf, item, lot]
+    return balance(desk.state(), shelf, item, lot) - unbooked(desk, item)[shelf, item, lot]
 
 
 def lots_on(desk: Desk, shelf: End, item: str) -> list[str]:
@@ -151,25 +220,35 @@ def lots_on(desk: Desk, shelf: End, item: str) -> list[str]:
     booked, now = Counter[str](), Counter[str]()
     for each in there(desk.state(), shelf, item):
         booked[each.lot] += each.quantity
-    for (end, code, lot), quantity in unbooked(desk).items():
+    for (end, code, lot), quantity in unbooked(desk, item).items():
         now[lot] -= quantity if (end, code) == (shelf, item) else 0
     # Whoever counts a lot that ran out today still means that lot.
     return [*((booked + now) or +booked)]
 
 
 def shelves_now(
-    desk: Desk, place: str, waiting: Unbooked | None = None, *, below: bool = False
+    desk: Desk, place: str, waiting: Unbooked | None = None, *, below: bool = False, item: str = ""
 ) -> Iterator[Shelf]:
     """Yield each lot at a place, or on its way there, with the amount that it has now.
 
     A lot that ran out today is among them with 0. With ``below``, it covers a whole area.
+    With an ``item``, the book's other items are not read.
     """
     state, waiting = desk.state(), unbooked(desk) if waiting is None else waiting
-    booked = {(each.end, each.item, each.lot): each for each in shelves(state, place, below=below)}
+    booked = {
+        (each.end, each.item, each.lot): each
+        for each in shelves(state, place, below=below, item=item)
+    }
     # The book has no row for a balance of zero, to which goods may have come back.
     here = (e for e in waiting if (covers(place, e[0].place) if below else place == e[0].place))
+    unsure = _to_recount(desk)
     for goods in dict.fromkeys((*booked, *here)):
         shelf = booked.get(goods) or empty_shelf(state, *goods)
         left = shelf.quantity - waiting.get(goods, 0)
-        doubt = shelf.to_count.replace("negative", "")
+        doubt = "late" if goods in unsure else shelf.to_count.replace("negative", "")
         yield replace(shelf, quantity=left, to_count="negative" if left < 0 else doubt)
+
+
+def _to_recount(desk: Desk) -> set[tuple[End, str, str]]:
+    rows = ((read_goods(key)[:3], count) for key, count in RECOUNT.rows(desk.disk))
+    return {goods for goods, count in rows if last_count(desk.state(), *goods) == count}

@@ -36,7 +36,7 @@ OWN_FIELDS = {
     "by": "which laptop wrote it",
     "document": "a summary's FHIR names the laptop that made it",
     "number": "each laptop numbers its own receipts and prescriptions",
-    "behind": "whether other laptops may have dispensed since midnight",
+    "behind": "these laptops sync without a link, so they count as cut off",
     "names": "the random ids by which receipts may name a visit",
 }
 _SIGNED_CODE = r"^(?:P2P\w+:|RECEIPT).*"
@@ -184,8 +184,6 @@ async def play(week, laptops, nodes, seed):
                 outcomes.append(step.__name__)
             except P2pmedError as error:
                 outcomes.append(f"{step.__name__}: {error}")
-    for each in working:
-        await each.medicines.book()  # as after midnight
     await laptops.sync(*working, week.hospital)
     return outcomes
 

@@ -360,7 +360,7 @@ async def test_another_computer_says_that_there_may_be_less(
     answers = post.stock.show(), post.medicines.find("zinc"), post.drugs.order()
     assert [each.behind for each in answers] == [True] * 3
     assert "There may be less" in stocked(plain(answers[0]))[-1]
-    assert (await post.stock.count(ZINC, "80")).behind
+    assert (await post.stock.count(ZINC, "80")).difference == 0
     await meet(mu, post)
     second = await mu.medicines.give(patient, ZINC, quantity=5)
     await meet(mu, post)

@@ -97,7 +97,7 @@ async def test_what_another_place_sent_is_missing_until_it_comes(opened_at: Any,
 async def test_what_really_happens_in_a_store(opened_at: Any) -> None:
     """Situations that other programs got wrong: a count needs no settings; doses of an open vial
     are whole doses; a darker heat mark concerns a part of a lot; yesterday's use is
-    entered today, and an entry from before a count asks for another one.
+    entered today, and an entry from before a count is in that count already.
     """
     clinic = await opened_at("clinic")
     stock, today = clinic.stock, clinic.desk.days.this_day()
@@ -109,7 +109,7 @@ async def test_what_really_happens_in_a_store(opened_at: Any) -> None:
     assert dark.left == "53\u00a0doses"
     assert [each.to_count for each in stock.show().lying] == ["", ""]
     await stock.move("mr", "3", "ward 2", day=today - 1)
-    assert [each.to_count for each in stock.show().lying if each.at == "store"] == ["late"]
+    assert [each.quantity for each in stock.show().lying] == [53, 7, 3]
     mistake = await stock.count("mr", "500")
     await stock.undo(mistake.receipt.id)
     assert {each.counted for each in stock.show().lying} == {None}

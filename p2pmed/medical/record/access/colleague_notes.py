@@ -1,0 +1,154 @@
+"""Write notes to this facility's computers, and read theirs (``record/facility_notes.py``)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.local import LocalTable
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.lane import LaneKey
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.parties import are_colleagues, shared_key
+from p2pmed.medical.record.facility_notes import (
+    NOTE,
+    FacilityNote,
+    NoteText,
+    logs_with_notes,
+    opened_note,
+    sealed_note,
+)
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.pharmacies import is_only_pharmacy
+from p2pmed.values import replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.context import Records
+
+ENTRIES_AT_ONCE: Final = 200
+
+
+class _Position(Wire):
+    """How far a log's notes are read."""
+
+    next_seq: Count
+    closed: tuple[Count, ...]
+    """Where the first one stands that did not open, if there is one."""
+    keys: Bytes32
+    """A digest of the ids of the keys that were tried."""
+    closed_ms: TimeMs
+    """When the last one was written that did not open."""
+
+
+def note_readers(desk: Desk) -> list[bytes]:
+    """The keys for which this computer seals a note. A county's list may lack the newest."""
+    shared = shared_key(desk, desk.key)
+    me = member(desk.state(), desk.key)
+    return (
+        [shared] if shared and me and not is_only_pharmacy(me) else desk.readers_at(own_place(desk))
+    )
+
+
+def note_drafts(desk: Desk, topic: str, texts: Sequence[bytes], size: int) -> list[Draft]:
+    """A note for each text, padded to ``size``; none if no device of this place could read it."""
+    readers = note_readers(desk)
+    notes = (
+        sealed_note(
+            NoteText(topic, each),
+            readers,
+            network=desk.network,
+            author=desk.key,
+            entropy=desk.entropy,
+            size=size,
+        )
+        for each in texts
+    )
+    return [Draft(body=each) for each in notes] if readers else []
+
+
+async def submit_noted(
+    node: Records,
+    drafts: Sequence[Draft],
+    rows: Sequence[tuple[bytes, bytes | None]],
+    staged: Callable[[], object] = lambda: None,
+) -> list[Receipt]:
+    """Write drafts with local rows, and tell colleagues what those rows change on the shelf.
+
+    The notes go first, so that whoever has the drafts has them too. They get no receipts.
+    ``staged`` is called in the step that stages the rows.
+    """
+
+    def local(_: object) -> Sequence[tuple[bytes, bytes | None]]:
+        staged()
+        return rows
+
+    notes = node.hooks.shelf_notes(rows, len(drafts)) if drafts and node.desk.knows(NOTE, 1) else []
+    every = [*notes, *(_behind(each, len(notes)) for each in drafts)]
+    receipts = await node.submit_drafts(every, local=local)
+    return receipts[len(notes) :]
+
+
+def _behind(draft: Draft, count: int) -> Draft:
+    """A draft names its parts by their positions, which the notes have shifted."""
+    body = draft.body
+    return draft if isinstance(body, Wire) else replace(draft, body=lambda ids: body(ids[count:]))
+
+
+def new_notes(
+    node: Records, topic: str, positions: LocalTable
+) -> Iterator[list[tuple[Entry, bytes]]]:
+    """Yield a topic's unread notes in small batches, this computer's too. Raises ``Locked``.
+
+    ``positions`` keeps how far each log is read. A note may come twice: after a power cut, or when
+    a new key may open those that were closed.
+    """
+    desk = node.desk
+    for log, span in [*logs_with_notes(desk.state(), own_place(desk))]:
+        # Anybody with an invitation can claim this place.
+        if are_colleagues(desk, desk.key, log.author):
+            for batch in _notes_of(node, log, span, positions):
+                yield [(entry, note.text) for entry, note in batch if note.topic == topic]
+
+
+def _notes_of(
+    node: Records, log: LaneKey, span: range, positions: LocalTable
+) -> Iterator[list[tuple[Entry, NoteText]]]:
+    desk, raw = node.desk, positions.get(node.desk.disk, log.to_bytes())
+    read = codec.decode(raw, _Position) if raw else _Position(0, (), bytes(32), 0)
+    end, closed_ms = span.stop, read.closed_ms
+    if read.next_seq >= end and not read.closed:
+        return
+    keys = digest("name", b"".join(sorted(desk.secrets())))
+    first, closed = max(read.next_seq, span.start), read.closed
+    if closed and keys != read.keys:
+        first, closed, closed_ms = max(closed[0], span.start), (), 0
+    for start in range(first, end, ENTRIES_AT_ONCE):
+        stop, batch = min(start + ENTRIES_AT_ONCE, end), []
+        for entry in [*desk.logs.of_kinds(log, start, stop, (NOTE,))]:
+            if note := _opened(node, entry):
+                batch.append((entry, note))
+            else:
+                closed, closed_ms = closed or (entry.seq,), entry.envelope.wall
+        yield batch
+        positions.put(
+            desk.disk, log.to_bytes(), codec.encode(_Position(stop, closed, keys, closed_ms))
+        )
+
+
+def _opened(node: Records, entry: Entry) -> NoteText | None:
+    desk, body = node.desk, node.desk.body(entry)
+    if not isinstance(body, FacilityNote) or not desk.verdict_of(entry).applied:
+        return None
+    return opened_note(body, desk.secrets(), network=desk.network, author=entry.author)
+
+
+def has_closed_notes(desk: Desk, positions: LocalTable, since_ms: int) -> bool:
+    """Whether a note that a colleague wrote since that time did not open here."""
+    rows = (codec.decode(raw, _Position) for _, raw in positions.rows(desk.disk))
+    return any(each.closed_ms >= since_ms for each in rows)

@@ -1,0 +1,120 @@
+"""Counts that keep their number and their time, and the entries that settle the book to them.
+
+Implements ``spec/stock.md``, clauses 5a and 5b. ``counts.py`` works out a shelf from them.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from p2pmed.kinds.declaring import Family
+from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.tables import Newest, Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.stockbook.rules import (
+    KEEPERS,
+    MOVED,
+    AnyLot,
+    End,
+    Hlc,
+    Moves,
+    TimedCount,
+    answers_for,
+    book,
+    book_count,
+    check_count,
+    goods_key,
+    is_party,
+    line_id,
+    take_back,
+)
+from p2pmed.wire.codec import Bytes32, Count, Wire
+
+
+class StockSettle(Wire):
+    """``stock.settle``: by what is known now, a count's difference needs these moves too."""
+
+    count: Bytes32
+    day: Day
+    at: End
+    item: Code
+    lot: AnyLot
+    moves: Moves
+
+    @property
+    def fault(self) -> str:
+        """It moves only its own lot, to or from its shelf."""
+        for each in self.moves:
+            is_own = (each.item, each.lot) == (self.item, self.lot)
+            if each.fault or not is_own or self.at not in (each.source, each.target):
+                return "moves"
+        return ""
+
+
+class LotCount(Wire):
+    """So much of one lot lay on a shelf at a moment."""
+
+    id: Bytes32
+    day: Day
+    moment: Hlc
+    quantity: Count
+
+
+class _Settled(Newest):
+    """The settlement that holds."""
+
+
+LOT_COUNTS: Final = Table("stock_lot_count", LotCount, b"kC")
+"""Key: as a balance, with the count's id in place of the gift."""
+SETTLED: Final = Table("stock_settled", _Settled, b"kS")
+"""Key: as ``LOT_COUNTS``."""
+_transaction: Final = Family(roles=KEEPERS, since=11)
+
+
+def newest_count(state: Readable, shelf: End, item: str, lot: str) -> LotCount | None:
+    """The latest timed count of a lot that was not taken back."""
+    counts = (row for _, row in LOT_COUNTS.scan(state, goods_key(shelf, item, lot)))
+    for each in sorted(counts, key=lambda each: (each.moment, each.id), reverse=True):
+        entry = MOVED.get(state, each.id)
+        if entry and not entry.undone and not MOVED.get(state, line_id(each.id, item, lot)):
+            return each
+    return None
+
+
+@_transaction("stock.count", TimedCount, check_count, version=2, ordered=False, prunable=True)
+def _count(act: Act[TimedCount], view: View) -> None:
+    """As version 1, and it keeps each number with its time."""
+    body, entry = act.body, act.entry
+    book_count(act, view)
+    moment = min(body.moment or entry.envelope.hlc, entry.envelope.hlc)
+    for each in body.counted:
+        row = LotCount(entry.id, body.day, moment, each.quantity)
+        LOT_COUNTS.put(view, row, goods_key(body.at, each.item, each.lot, entry.id))
+
+
+def _check_settle(act: Act[StockSettle], view: View) -> Checked:
+    body = act.body
+    if body.fault or act.entry.envelope.subject:
+        return Rejection.MALFORMED
+    is_own = answers_for(act.member, body.at.place) and is_party(act.member, body.moves)
+    return None if is_own else Rejection.NOT_THE_PARTY
+
+
+@_transaction("stock.settle", StockSettle, _check_settle, ordered=False, prunable=True)
+def _settle(act: Act[StockSettle], view: View) -> None:
+    """Refused `not_the_party` unless the author answers for the shelf. Of several for one count and
+    lot, the newest holds.
+    """
+    body, entry = act.body, act.entry
+    key = goods_key(body.at, body.item, body.lot, body.count)
+    book(act, view, body.moves, body.day)
+    rows = filter(None, (SETTLED.get(view, key), _Settled(hlc=entry.envelope.hlc, id=entry.id)))
+    *older, newest = sorted(rows, key=lambda each: (each.hlc, each.id))
+    SETTLED.put(view, newest, key)
+    for each in older:
+        take_back(view, each.id, by=each.id)  # its own id is the same in any order
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_count, _settle)
