@@ -288,7 +288,7 @@ def _flag(name: str, says: Says, value: Any) -> bool:
     # A text or a list has no ``__bool__`` of its own, and 2 or 0.5 is no answer.
     if hasattr(type(value), "__bool__") and not hasattr(value, "__len__") and value is not None:
         with suppress(TypeError):  # a table library's missing value is neither true nor false
-            if not isinstance(value, Number) or value in (0, 1):
+            if value in (0, 1) or not isinstance(value, Number):
                 return bool(value)
     raise wrong_type(name, say("true or false is needed"), value)
 

@@ -481,9 +481,9 @@ async def test_a_prescription_follows_its_country_s_rules(desk: Desk) -> None:
         "苯磺": str(day.fromordinal(day.toordinal() + 2)),
         "氯雷": str(day),
     }
-    for later, is_taken in ((3, True), (89, True), (90, False)):
+    for later, ran_out in ((3, False), (89, True), (400, True)):
         chart = await node.charts.read(desk.patient, day=day.fromordinal(day.toordinal() + later))
-        assert any("氨氯地平" in each.name for each in chart.medicines.items) == is_taken
+        assert [e.ran_out for e in chart.medicines.items if "氨氯地平" in e.name] == [ran_out]
 
 
 @pytest.mark.parametrize("clinic", [["clinic", "county"]], indirect=True)
