@@ -27,13 +27,13 @@ def test_a_device_is_read_from_its_label_and_ends_with_its_statement():
     assert [*implants_in([device, said | {"status": "completed"}])] == []
 
 
-def test_an_active_request_ends_with_its_dosage():
+def test_an_active_request_runs_out_with_its_dosage():
     bounds = {"boundsPeriod": {"start": "2026-01-01", "end": "2026-03-01"}}
     request = {"resourceType": "MedicationRequest", "status": "active", "intent": "order"}
     request |= {"authoredOn": "2026-01-01", "medicationCodeableConcept": {"text": "Warfarin"}}
     request["dosageInstruction"] = [{"timing": {"repeat": bounds}}]
     charts = (chart_of({}, [(b"1", request)], date(2026, 3, day)) for day in (1, 2))
-    assert [len(each.medicines.items) for each in charts] == [1, 0]
+    assert [[e.ran_out for e in each.medicines.items] for each in charts] == [[False], [True]]
 
 
 def test_the_first_step_of_a_later_taper_has_its_last_day():
