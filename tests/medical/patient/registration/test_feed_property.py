@@ -209,6 +209,9 @@ class Story:
             await self.world.rest(1)
             await self.amend(other, None)
         await self.refer(east, self.patients[1])
+        # So the county has a cursor behind records that are closed to it.
+        await east.consent.grant(self.patients[2], self.world.county.node.box_key)
+        await self.visit(west, self.patients[2])
         await self.judge()
         await east.consent.grant(self.patients[0], self.world.county.node.box_key)
 
