@@ -7,7 +7,7 @@ request; ``WAYS`` is the table of what differs on purpose.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum, auto
@@ -150,7 +150,7 @@ class RequestContext(Discreet, kw_only=True):
     """The table that it previews or loads."""
 
     # --- what its caller is told; each is None while nobody collects it ---
-    watchers: tuple[Callable[[bytes], None], ...] = ()
+    watchers: Sequence[Callable[[bytes], None]] = ()
     """They hear whose records this request opens."""
     weak_secrets: list[str] | None = None
     found: list[dict[str, str]] | None = None

@@ -32,6 +32,7 @@ AFTER_A_REVOCATION = {
     "patient.reads.changes": "lists the new keys that follow",
     "patient.unshared.devices": "lists the working computers",
     "closure.plan.closing": "likewise",
+    "facility.show": "likewise, with the short id of the one that is asked",
 }
 """Fields that may differ once a computer of the place is revoked, and why."""
 OF_THE_MOMENT = {

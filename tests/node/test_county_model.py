@@ -74,7 +74,8 @@ def test_a_proof_has_its_anchor_though_the_countys_block_is_here_without_verdict
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("episode", LOSSES)
 def test_a_place_goes_on_as_before_or_names_a_gap(episode):
-    assert not "\n".join(faults_of(LOSS_SEED, only=episode))
+    found = "\n".join(faults_of(LOSS_SEED, only=episode))
+    assert not found, found
 
 
 def test_the_general_judge_has_real_arguments_for_all_but_these():

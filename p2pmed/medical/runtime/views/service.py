@@ -14,7 +14,7 @@ import contextvars
 import logging
 import sqlite3
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -24,6 +24,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import ConfigError, DecodeError, Denied, Locked, P2pmedError, StorageError
 from p2pmed.functions.hooks import load
+from p2pmed.functions.purposes import scope
 from p2pmed.functions.views import Row, View
 from p2pmed.identity.sealing import box_id, wrap
 from p2pmed.ledger.drafts import Draft
@@ -40,6 +41,7 @@ from p2pmed.medical.runtime.views.state import StateView
 from p2pmed.medical.runtime.views.store import Store, delete_files, errors, is_damage, sqlcipher
 from p2pmed.medical.runtime.views.transactions import TransactionView
 from p2pmed.node.functions import all_functions
+from p2pmed.request import change, current
 from p2pmed.storage.files import replace_file
 from p2pmed.wire import codec
 from p2pmed.world import Space, rows_under
@@ -80,6 +82,8 @@ class Views:
         self._follower: Follower | None = None
         self._public: Store | None = None
         self._kept: dict[View, StateView | TransactionView] = {}
+        self._watchers: list[Callable[[bytes], None]] = []
+        """Those of the lists that wait for the feeding: it reads records on their behalf."""
         self._awaited: Counter[View] = Counter()
         self._background: dict[View, None] = {}
         self._feeding: asyncio.Task[None] | None = None
@@ -224,17 +228,23 @@ class Views:
     def _awaiting(self, views: list[View]) -> Iterator[None]:
         """Somebody waits for the feeding, which therefore gives way to no page."""
         self._awaited.update(views)
+        watchers = [*current().watchers] if scope().lists else []
+        self._watchers += watchers
         if self._yielding is not None:
             self._yielding.cancel()
         try:
             yield
         finally:
             self._awaited -= Counter(views)
+            for each in watchers:
+                self._watchers.remove(each)
 
     def _start(self, follower: Follower) -> tuple[asyncio.Task[None], asyncio.Future[None]]:
         if self._feeding is None or self._feeding.done():
             # In a context of its own: it serves no person, and has no card at hand.
-            self._feeding = asyncio.create_task(self._feed(follower), context=contextvars.Context())
+            context = contextvars.Context()
+            context.run(change, watchers=self._watchers)
+            self._feeding = asyncio.create_task(self._feed(follower), context=context)
             self._feeding.add_done_callback(_log_failure)
         if self._batch_done is None or self._batch_done.done():
             self._batch_done = asyncio.get_running_loop().create_future()
