@@ -88,7 +88,7 @@ async def _check_in_form(
         "last": {},
         "doubts": (),
     }
-    return site.show(request, "arrive.html", **variables | more)
+    return site.show(request, "arrive.html", 200, **variables | more)
 
 
 async def show_new_visit(
