@@ -392,7 +392,8 @@ async def _hang_up(ws: WebSocket) -> None:
 
 def drop_unsent(transport: asyncio.Transport) -> None:
     """Reset a connection whose peer no longer reads: closing would go on sending for minutes."""
-    with contextlib.suppress(OSError, AttributeError):  # its socket may be gone
+    # Its socket may be gone, for which uvloop raises ValueError.
+    with contextlib.suppress(OSError, AttributeError, ValueError):
         transport.get_extra_info("socket").setsockopt(
             socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER
         )
@@ -403,7 +404,7 @@ def tune_socket(sock: Any) -> None:
     """Small writes leave at once, and the kernel hoards little; best effort."""
     if sock is None:
         return
-    with contextlib.suppress(OSError):
+    with contextlib.suppress(OSError, ValueError):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if hasattr(socket, "TCP_NOTSENT_LOWAT"):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, NOT_SENT_BYTES)
