@@ -125,7 +125,9 @@ def medicines_of(
     coded = {each.words: each for each in products if not each.base.startswith(UNKNOWN)}
     ends = [_as_coded(each, coded) for each in ends]
     found = [_as_coded(_as_ordered(each, orders), coded) for each in found]
-    found = _without_followed([_on(each, today) for each in _with_supplied_days(found)], ends)
+    found = _without_followed(
+        [_on(each, today) for each in _with_supplied_days(found)], ends, today
+    )
     same: dict[str, list[tuple[str, Item]]] = {}
     for each in found:  # a refill is as old as its prescription
         begun = next((orders[n].day for n in orders_of(each.resource) if n in orders), each.day)
@@ -284,11 +286,12 @@ def _end_of_order(item: Item, today: date) -> tuple[date | None, int | None]:
     return first if _is_supplied_in_full(item) else None, None
 
 
-def _without_followed(items: Sequence[Item], stops: Sequence[Item]) -> list[Item]:
+def _without_followed(items: Sequence[Item], stops: Sequence[Item], today: date) -> list[Item]:
     """End each spent order for which a dispensing or a later order stands."""
     supplies = (each for each in items if each.is_supply and each.state is not State.NONE)
     followed = {number for each in supplies for number in orders_of(each.resource)}
-    prior = objects([each.resource.get("priorPrescription") for each in (*items, *stops)])
+    begun = (each for each in (*items, *stops) if _has_begun(each, today))
+    prior = objects([each.resource.get("priorPrescription") for each in begun])
     followed.update(_numbers_in(prior))
     return [
         replace(each, state=State.NONE, ran_out=False)
@@ -296,6 +299,13 @@ def _without_followed(items: Sequence[Item], stops: Sequence[Item]) -> list[Item
         else each
         for each in items
     ]
+
+
+def _has_begun(item: Item, today: date) -> bool:
+    """An order replaces nothing while it is only proposed, is on hold, or starts later."""
+    members = item.resource
+    is_ordered = not is_only_planned(members) and status_of(members) != "on-hold"
+    return not item.is_order or (is_ordered and max(item.day, start_of(members)) <= str(today))
 
 
 def _is_spent_supply(item: Item) -> bool:
@@ -422,7 +432,7 @@ def _last_supply(group: Sequence[Item]) -> list[Item]:
 
     A later supply, prescription or statement answers that; a single dose does not.
     """
-    later = (e for e in group if e.state is not State.NONE)
+    later = (e for e in group if e.state is not State.NONE and not is_only_planned(e.resource))
     days = (each.day for each in later if supply_days(each.resource) != 1)
     newest = max(days, default="")
     return [

@@ -115,6 +115,7 @@ _PHRASE: Final = re.compile(
 _SLOTS_IN_LINE: Final = re.compile(
     rf"(?<= )({_PHRASES['slots']})(?: ?[x×] ?(\d+) ?days?)?(?![^ ,])"
 )
+_NAMED_SLOTS: Final = re.compile(rf"早({_SLOT})[ ,]?(?:中({_SLOT})[ ,]?)?晚({_SLOT})")
 _DAYS_APART: Final = {"weekday": (7,), "month": (28, 30, 31)}
 _Phrases = Sequence[tuple[str, str]]
 
@@ -187,7 +188,8 @@ def _with_slots_as_dose(said: MedicationOrder) -> MedicationOrder:
 def _plain(text: str) -> str:
     text = unicodedata.normalize("NFKC", text).casefold().replace("⁄", "/")
     text = " ".join(re.sub(r"(?<=[a-z])\.", "", text).replace("_", " ").split())
-    return _WORD.sub(lambda word: _IN_FIGURES.get(word[0], word[0]), text)
+    text = _WORD.sub(lambda word: _IN_FIGURES.get(word[0], word[0]), text)
+    return "-".join(named.groups("0")) if (named := _NAMED_SLOTS.fullmatch(text)) else text
 
 
 def _phrases_in(words: str) -> _Phrases:

@@ -212,9 +212,7 @@ class ProductStep:
         """A preview asks. A load that nobody answers takes the amounts as they stand, and warns."""
         choices = self._choices
         if self._undivided or "/prices" in choices.chosen:
-            asked = say(
-                "{0} has no unit: what are the prices for?", next(iter(self._undivided), "")
-            )
+            asked = say("{0} has no unit: what are the prices for?", _some_of([*self._undivided]))
             proposed = "" if choices.is_preview else SINGLES
             choices.ask("/prices", asked, (PACKS, SINGLES), proposed, holds_for="file")
         if "/prices" in choices.chosen:
@@ -521,6 +519,12 @@ def _is_settled(line: LineKind) -> bool:
 
 def _with_products(lines: Sequence[LineKind]) -> Iterator[tuple[LineKind, Medicine]]:
     return ((each, each.product) for each in lines if each.product)
+
+
+def _some_of(lines: Sequence[str]) -> str:
+    """Name the first lines that one answer decides, and count the others."""
+    more = len(lines) - OPTIONS_MAX
+    return "; ".join(lines[:OPTIONS_MAX]) + (f" (+{more})" if more > 0 else "")
 
 
 def _label(words: str) -> str:

@@ -89,6 +89,10 @@ def test_a_lasting_order_stays_until_it_is_stopped_or_replaced(status):
     assert current(old, order(99, name="Warfarin 3 mg", **month)) == [("Warfarin 3 mg", True)]
     other = order(9, name="Apixaban 5 mg", priorPrescription={"reference": "MedicationRequest/1"})
     assert current(old, other) == [("Apixaban 5 mg", False)]
+    later = dosed({"boundsPeriod": {"start": ago(-14)}})
+    for not_yet in (later, {"intent": "proposal"}, {"status": "on-hold"}):
+        assert ("Warfarin 5 mg", True) in current(old, other | not_yet)
+    assert ("Warfarin 5 mg", True) in current(old, order(9, intent="proposal"))
 
 
 def test_an_order_without_an_end_goes_on():

@@ -42,6 +42,7 @@ def test_words_that_may_change_the_numbers_give_no_amount(words):
     ("fields", "amount"),
     [
         ({"frequency": "2-0-1"}, 30),
+        ({"frequency": "早1晚2"}, 30),
         ({"frequency": "2-1-0"}, 0),
         ({"dose": "½-0-½"}, 10),
         ({"dose": "1000 mg", "frequency": "1-0-1"}, 40),

@@ -54,3 +54,8 @@ async def test_a_price_is_divided_only_by_a_pack_that_it_is_known_to_be_for(open
     assert await loaded("Ceftriaxone 1 g injection", text) == (1, False)
     text = "name,Unit,amount,currency\nGloves,box,24.00,CNY\n"
     assert await loaded("Gloves", text, "/unlisted=yes") == (1, True)
+    text = f"name,Pack,amount,currency\n{ZINC},100,1.00,CNY\n{SYRUP},60 ml,1.00,CNY\n"
+    [asked] = (
+        e for e in (await node.tables.preview("price.publish", text)).choices if not e.answer
+    )
+    assert all(each in asked.question for each in (ZINC, SYRUP))
