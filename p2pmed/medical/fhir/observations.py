@@ -24,6 +24,8 @@ OBSERVATION: Final = "Observation"
 _TIMES: Final = ("effectiveDateTime", "effectiveInstant", "effectivePeriod")
 _SHARED: Final = ("resourceType", "status", "category", "performer", "focus", "issued", "meta")
 """The elements that a component inherits from its Observation."""
+IMPOSSIBLE: Final = "urn:p2pmed:impossible-value"
+"""An extension of a quantity that is kept as it was given, such as a weight of 3200 kg."""
 
 
 class ObservedNumber(Discreet, kw_only=True):

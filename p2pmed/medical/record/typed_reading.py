@@ -16,6 +16,7 @@ from msgspec.structs import asdict
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import Number, canonical_json, decimal_of, parse
+from p2pmed.medical.fhir.observations import IMPOSSIBLE
 from p2pmed.medical.record import typed, typed_facts
 from p2pmed.medical.record import typed_documents as documents
 from p2pmed.medical.record.typed_fields import (
@@ -320,6 +321,9 @@ def _remarks(members: Members, values: Mapping[str, Any]) -> Iterator[tuple[str,
         for text in map(_plain, _all(members, path)):
             if text and not any(f"; {text}; " in each for each in held):
                 yield path.rpartition(".")[0] or path, text
+    for path in ("valueQuantity", "component.valueQuantity"):
+        if IMPOSSIBLE in _all(members, f"{path}.extension.url"):
+            yield path, "impossible"
 
 
 def _fact(when: str, **fields: Read) -> dict[str, Read]:

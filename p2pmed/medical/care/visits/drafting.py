@@ -36,6 +36,7 @@ from p2pmed.medical.care.visits.known import coded_problems
 from p2pmed.medical.care.visits.numbers import (
     Question,
     Reading,
+    bounded,
     doubt_of_period,
 )
 from p2pmed.medical.care.visits.standing import Standing, read_typed
@@ -146,10 +147,16 @@ def moment_of(node: Records, at: datetime | date | None) -> int | None:
 
 def readings_in(node: Records, now: Standing, visit: ClinicVisit, *, sure: bool) -> list[Reading]:
     """Check a visit's measurements against the patient's age and history."""
-    measured = by_form_name(visit.measurements).items()
-    given = {name: e if isinstance(e, str) else Decimal(e.value) for name, e in measured}
+    given, bounds = dict[str, str | Decimal](), list[Reading]()
+    for name, each in by_form_name(visit.measurements).items():
+        if isinstance(each, str):
+            given[name] = each
+        elif each.comparator:
+            bounds.append(bounded(name, each.comparator, Decimal(each.value)))
+        else:
+            given[name] = Decimal(each.value)
     confirmed, bare = confirmed_names(visit.measurements), bare_names(visit.measurements)
-    return read_typed(node, given, now, sure=sure, confirmed=confirmed, bare=bare)
+    return read_typed(node, given, now, sure=sure, confirmed=confirmed, bare=bare) + bounds
 
 
 async def draft_of(

@@ -18,6 +18,7 @@ from p2pmed.medical.care.visits.entered import shown as shown
 from p2pmed.medical.care.visits.units import Limits
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import LONGEST_DAYS, Age
+from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.sentences import joined, say, say_amount, say_as
 from p2pmed.values import Discreet, replace
 
@@ -71,6 +72,8 @@ class Reading(Discreet, kw_only=True):
     question: Question | None = None
     is_impossible: bool = False
     """Nobody of that age can have ``value``: no dose or graph rests on it."""
+    bound: Quantity | None = None
+    """The end of a meter's scale, beyond which the value lies; ``word`` shows it."""
 
     @property
     def label(self) -> str:
@@ -83,6 +86,14 @@ class Reading(Discreet, kw_only=True):
         if self.value is None:
             return self.word or say("typed: {0}", say_as("typed", self.typed))
         return say_amount(shown(self.value), usual().measurement(self.name).shown, " ")
+
+
+def bounded(name: str, comparator: str, value: Decimal) -> Reading:
+    """Make the reading of a meter that is off its scale. As its ``Hi``, that raises no question."""
+    row = usual().measurement(name)
+    word = f"{comparator}{shown(value)} {row.shown}"
+    bound = Quantity(value=value, unit=row.unit, comparator=comparator)
+    return Reading(name=name, typed=word, word=word, bound=bound)
 
 
 def label_of(name: str) -> str:
@@ -122,12 +133,18 @@ def likely_values(reading: Reading, age: Age) -> dict[str, Decimal]:
 
     Its danger signs must not wait for the answer to its question.
     """
+    if reading.bound:
+        return {reading.name: _beyond(reading.bound.comparator, Decimal(reading.bound.value))}
     number = reading.typed.lstrip("<>=≤≥")
     entered = entered_in({reading.name: number}, sure=False).get(reading.name)
     if entered and number != reading.typed and (bound := _judged(entered, age, None).value):
-        # A meter's "<35" is below a limit of 35.
-        return {reading.name: bound.next_minus() if reading.typed[0] in "<≤" else bound.next_plus()}
+        return {reading.name: _beyond(reading.typed, bound)}
     return _likely(entered, age) if entered else {}
+
+
+def _beyond(sign: str, bound: Decimal) -> Decimal:
+    """A meter's "<35" is below a limit of 35."""
+    return bound.next_minus() if sign[0] in "<≤" else bound.next_plus()
 
 
 def _likely(entered: Entered, age: Age) -> dict[str, Decimal]:

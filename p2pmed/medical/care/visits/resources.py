@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
-from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period
+from p2pmed.medical.care.visits.numbers import Reading, bounded, doubt_of_period
 from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.typed_words import each_reason
 from p2pmed.medical.care.visits.usual import usual
@@ -27,11 +27,11 @@ from p2pmed.medical.catalogue.diagnoses import REASON, Diagnosis
 from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.parts import plain
-from p2pmed.medical.fhir.observations import number_in, observations_in
+from p2pmed.medical.fhir.observations import IMPOSSIBLE, number_in, observations_in
 from p2pmed.medical.fhir.reading import time_of
 from p2pmed.medical.fhir.secrecy import RestrictedWords
 from p2pmed.medical.patient.chart import PERIOD_WORDS
-from p2pmed.medical.patient.chart.measurements import IMPOSSIBLE, is_impossible, measured_codes
+from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
 from p2pmed.medical.record.typed_fields import (
     LOINC,
     TERMINOLOGY,
@@ -197,12 +197,14 @@ def _pressure(about: About, pressures: Sequence[Reading]) -> bytes:
 
 
 def _value(reading: Reading) -> dict[str, Any]:
+    unit = usual().measurement(reading.name)
+    if reading.bound:
+        return {"valueQuantity": measured(reading.bound) | {"unit": unit.shown}}
     if reading.word:
         return {"valueString": reading.word}
     if reading.value is None:
         absent = Coding("error", TERMINOLOGY + "data-absent-reason")
         return {"dataAbsentReason": {**concept(absent), "text": reading.text}}
-    unit = usual().measurement(reading.name)
     quantity = measured(Quantity(value=reading.value, unit=unit.unit))
     if reading.is_impossible:
         quantity["extension"] = [{"url": IMPOSSIBLE, "valueBoolean": True}]
@@ -231,7 +233,11 @@ def readings_of(members: Mapping[str, Any]) -> list[Reading]:
     for part in observations_in(members):
         number = number_in(part)
         for known in filter(None, map(by_code.get, measured_codes(part))):
-            if number is None or number.unit in (known.unit, known.shown):
+            if number and number.unit not in (known.unit, known.shown):
+                continue
+            if number and number.comparator in ("<", "<=", ">=", ">"):
+                found.append(bounded(known.name, number.comparator, number.value))
+            else:
                 value, word = number.value if number else None, plain(part.get("valueString"))
                 found.append(
                     Reading(

@@ -177,7 +177,7 @@ def _field_of(members: Members) -> str:
 def _measurements(readings: Sequence[Reading]) -> Measurements:
     return Measurements.typed(
         {
-            each.name: Unmeasured(each.word or each.typed)
+            each.name: each.bound or Unmeasured(each.word or each.typed)
             if each.value is None
             else Quantity(value=each.value, unit=usual().measurement(each.name).unit)
             for each in readings

@@ -59,6 +59,8 @@ class Measurement(Value, kw_only=True):
     other_units: tuple[OtherUnit, ...] = ()
     decimals: int = 1
     """Of a converted reading."""
+    decimals_under_ten: int = 0
+    """More, where small values need them: a baby of 1,996 g is under 2 kg."""
     home_codes: tuple[str, ...] = ()
     """LOINC codes of the same by posture, method or meal, as devices at home send them."""
     graph: str = ""
@@ -84,7 +86,9 @@ class Measurement(Value, kw_only=True):
             return value
         for other in self.other_units:
             if unit in other.spellings and -VALUE_MAX < value < VALUE_MAX:
-                return round(other.convert(value), decimals or self.decimals)
+                ours = other.convert(value)
+                least = self.decimals_under_ten if ours < 10 else 0
+                return round(ours, max(least, decimals or self.decimals))
         return None
 
     def guesses(self, value: Decimal) -> Iterator[Decimal]:

@@ -75,9 +75,7 @@ def _measure(row: Measurement, given: Any) -> Quantity | str | None:
     value = row.convert(Decimal(exact_number(name, given.value)), given.unit, decimals=2)
     if value is None:
         raise InvalidArgument.of(name, say("an exact number in {0} is needed", row.unit))
-    if given.comparator:  # a meter's bound is no value, as its ``Hi`` is none
-        return Unmeasured(f"{given.comparator}{number_text(given.value)} {given.unit}")
-    return Quantity(value=exact_number(name, value), unit=row.unit)
+    return Quantity(value=exact_number(name, value), unit=row.unit, comparator=given.comparator)
 
 
 class Measurements(CheckedValue, kw_only=True, dict=True):
@@ -139,7 +137,10 @@ class Measurements(CheckedValue, kw_only=True, dict=True):
     def as_typed(self) -> dict[str, str]:
         """Return the measurements as the texts of a form's fields."""
         given = by_form_name(self).items()
-        return {name: e if isinstance(e, str) else number_text(e.value) for name, e in given}
+        return {
+            name: e if isinstance(e, str) else e.comparator + number_text(e.value)
+            for name, e in given
+        }
 
 
 def by_form_name(measurements: Measurements) -> dict[str, Quantity | str]:

@@ -9,13 +9,12 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
+from p2pmed.medical.fhir.observations import IMPOSSIBLE
 from p2pmed.medical.fhir.reading import own_codes, quantity_of, status_of
 from p2pmed.medical.fhir.resources import shown_day
 from p2pmed.medical.fhir.whole_reports import has_unread_fields
 from p2pmed.medical.patient.chart.sources import Source, first_day, moment_of
 
-IMPOSSIBLE: Final = "urn:p2pmed:impossible-value"
-"""An extension of a quantity that is kept as it was given, such as a weight of 3200 kg."""
 WEIGHT: Final = "29463-7"
 SAME: Final = {
     **dict.fromkeys(("3141-9", "3142-7", "8335-2"), WEIGHT),

@@ -85,4 +85,5 @@ def _grams(members: Mapping[str, Any]) -> Fraction | None:
     units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
     unit = next((GRAMS[each] for each in units if each in GRAMS), 0)
     grams = Fraction(decimal_of(quantity.get("value")) or 0) * unit
-    return grams if grams > 0 and not is_impossible(members) else None
+    is_exact = not (quantity.get("comparator") or is_impossible(members))
+    return grams if grams > 0 and is_exact else None

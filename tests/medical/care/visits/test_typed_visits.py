@@ -17,6 +17,7 @@ from p2pmed.medical import (
     MedicationOrder,
     Quantity,
     VisitDiagnosis,
+    read_typed,
 )
 from p2pmed.medical.care.visits import field_pages
 from p2pmed.medical.care.visits.asked import Ended, Numbers
@@ -209,3 +210,26 @@ async def test_a_reading_from_home_takes_a_quantity_and_a_mean_pressure(mu):
     records = (await mu.charts.open(patient)).records
     values = {str(each.value) for _, members in records for each in readings_of(members)}
     assert values == {"1.39", "158.67", "112.33"}
+
+
+@pytest.mark.parametrize("weight", [Quantity(value=1996, unit="g"), "1996 g", "4.4 lb"])
+async def test_a_babys_weight_keeps_its_grams(mu, weight):
+    baby = await person(mu, str(today(mu) - timedelta(8)))
+    saved = await mu.visits.save(baby, ClinicVisit(measurements=Measurements(weight=weight)))
+    assert (saved.measured[0].text.split()[0], saved.danger.level) == ("1.996", "first")
+
+
+async def test_a_bound_stays_a_quantity_and_a_typed_record_names_the_impossible(mu):
+    over = Quantity(value=600, unit="mg/dL", comparator=">")
+    heavy = Quantity(value=150, unit="kg", comparator=">")
+    given = Measurements(glucose=over, weight=heavy, systolic=900, temperature=101, pulse=150)
+    saved = await mu.visits.save(patient := await person(mu), ClinicVisit(measurements=given))
+    back = (await mu.visits.read(saved.receipt.id)).visit
+    assert (back.measurements, given.as_typed()["sugar"]) == (given, ">33.3")
+    assert not (await mu.visits.amend(saved.receipt.id, back)).removed
+    assert (await mu.charts.read(patient)).weight.grams is None
+    typed = (
+        read_typed(e.resource) for e in await mu.timelines.of(patient) if e.kind == "Observation"
+    )
+    marked = sorted(path for each in typed for path, text in each.remarks if text == "impossible")
+    assert marked == ["component.valueQuantity", "valueQuantity"]
