@@ -20,8 +20,8 @@ from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.ledger.lane import LaneKey
 from p2pmed.ledger.state import Readable, View
+from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.record.envelope import Envelope, Secret
 from p2pmed.medical.record.telling import READERS_MAX, Told
 from p2pmed.wire import codec

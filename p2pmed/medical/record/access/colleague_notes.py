@@ -9,8 +9,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.lane import LaneKey
-from p2pmed.ledger.transaction import Entry
+from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access.parties import are_colleagues, shared_key
 from p2pmed.medical.record.facility_notes import (
     NOTE,
