@@ -38,6 +38,7 @@ from p2pmed.mesh.pharmacies import (
     pharmacies_beside_clinic,
 )
 from p2pmed.mesh.successors import is_or_succeeds
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
 from p2pmed.wire.hashing import digest
@@ -204,6 +205,14 @@ def keys_of_left_out_pharmacies(view: Readable, place: str) -> frozenset[bytes]:
             if _is_among(view, who, HOLDERS.get(view, row.entry)):
                 found.update(box_id(each.public) for each in rows[: at + 1])  # they came with it
     return frozenset(found)
+
+
+def holders_named(view: Readable, place: str) -> str:
+    """Name the holders of a facility's key, for a list of readers."""
+    there = pharmacies_beside_clinic(view, place).values()
+    if there and all(is_left_out_pharmacy(view, each) for each in there):
+        return say("everybody at {0}, except its pharmacy", place)
+    return say("everybody at {0}", place)
 
 
 def _is_among(view: Readable, who: Member, given: HoldersRow | None) -> bool:

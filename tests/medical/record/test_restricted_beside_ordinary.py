@@ -222,3 +222,10 @@ async def test_a_lasting_treatment_stays_open_however_late_its_refill(places):
     await clinic.visits.save(patient, visit("", order("Amlodipine 5 mg"), at=ago(200)))
     late = visit("Depression", order("Amlodipine 5 mg"))
     assert (await clinic.visits.save(patient, late, happened=True)).closed == ("Depression",)
+
+
+async def test_an_open_medicine_stays_open_under_the_name_of_its_salt(places):
+    clinic, patient, _ = places
+    for name in ("盐酸二甲双胍片0.5g", "Tab metformin HCl 500mg", METFORMIN):
+        saved = await clinic.visits.save(patient, visit("Depression", order(name)), happened=True)
+        assert (saved.given, saved.closed) == ((name,), ("Depression",))

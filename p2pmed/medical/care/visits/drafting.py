@@ -58,11 +58,17 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import stripped
 from p2pmed.medical.patient.chart import Pregnancy, could_bear
 from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.supply.medicines.carriers import AssignedTests
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.parts import parts_in
 from p2pmed.medical.supply.medicines.reading import read_order
 from p2pmed.medical.supply.medicines.shipped_tables import read_ahead
-from p2pmed.medical.supply.medicines.skin_tests import assigned, is_positive, results_of
+from p2pmed.medical.supply.medicines.skin_tests import (
+    assigned,
+    is_positive,
+    results_of,
+    unconfirmed,
+)
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -186,13 +192,11 @@ async def draft_of(
     for raw in _entries(now, visit, said, unsaid(now, signs, danger, pregnant=visit.pregnant)):
         await give_way()  # coding a long visit must not hold the loop
         entries.append(raw)
-    orders, doubts = assigned(node, visit.orders)
-    visit = replace(visit, orders=orders)
-    ordered = tuple(map(tuple, node.medicines.read(orders)))
-    left_out, more_doubts = assigned(node, visit.left_out)
-    tested = tested_products(node, (*orders, *left_out))
-    allergies = skin_results(node, now, filter(is_positive, tested))
-    entries += skin_results(node, now, filterfalse(is_positive, tested_products(node, left_out)))
+    given, left_out = assigned(node, visit.orders), assigned(node, visit.left_out)
+    ordered = tuple(map(tuple, node.medicines.read(given.orders)))
+    allergies = [*dict.fromkeys((*_allergies(node, now, given), *_allergies(node, now, left_out)))]
+    negative = filterfalse(is_positive, tested_products(node, left_out.orders))
+    entries += skin_results(node, now, negative)
     entries += await _answers(node, now, visit, allergies, opened)
     problems = [*fhir.problems_in(now.about.catalogue, said.reasons), *said.diagnoses]
     day = visit.next_visit
@@ -202,7 +206,7 @@ async def draft_of(
         said=said,
         signs=signs,
         ordered=ordered,
-        doubts=(*doubts, *more_doubts),
+        doubts=(*given.questions, *left_out.questions),
         readings=tuple(readings),
         danger=danger,
         numbers=tuple(fhir.numbers(now.about, readings)),
@@ -232,6 +236,12 @@ async def _read_rules(node: Records, now: Standing, visit: ClinicVisit) -> None:
     """Load the medicine rules off the loop, for the visits whose checks or chart need them."""
     if visit.orders or visit.tests or visit.takes or could_bear(now.person.gender, now.age):
         await read_ahead(node.desk)
+
+
+def _allergies(node: VisitsContext, now: Standing, tests: AssignedTests) -> Iterator[bytes]:
+    for each in filter(is_positive, tested_products(node, tests.orders)):
+        found = skin_results(node, now, [each])
+        yield from map(unconfirmed, found) if each.medicine in tests.guessed else found
 
 
 async def _answers(

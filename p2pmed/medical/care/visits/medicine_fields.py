@@ -106,7 +106,7 @@ def skin_tests_in(
     rows, left_out = shown_rows(typed), list[MedicationOrder]()
     for order in _orders_among(rows):
         named = [rows[at] for at in order if _names_product(rows[at])]
-        tested, questions = assign([_only_tested(row, named[0]) for row in named])
+        tested, questions, _ = assign([_only_tested(row, named[0]) for row in named])
         if questions:
             raise Invalid(questions[0])
         for row, each in zip(named, tested, strict=True):

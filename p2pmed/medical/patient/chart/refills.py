@@ -84,6 +84,7 @@ class OrderHistory:
         """List each medicine with the orders that it follows, the oldest first."""
         return [*self._linked(self._orders)]
 
+    @remembering()
     def refilled_by(self, members: Mapping[str, Any]) -> Heir | None:
         """The order of which an unwritten medicine is a refill, a changed dose or the stop."""
         if members.get("resourceType") not in ORDERS:
@@ -92,14 +93,14 @@ class OrderHistory:
             medicine_item(b"new", members, self._codes),
             Heir(names=(b"new",), members=members),
         )
-        same = [each for each in self._orders if each[0].product.base == item.product.base]
+        same = [each for each in self._orders if _substance(each[0]) == _substance(item)]
         source = next(e.refilled for e in self._linked([*same, (item, new)]) if e.order is new)
         return next((each for _, each in same if each.names[0] == source), None)
 
     def _linked(self, orders: Iterable[tuple[Item, Heir]]) -> Iterator[OrderLink]:
         last, stopped, refilled = dict[str, Item](), dict[str, str](), dict[bytes, bytes]()
         for item, each in sorted(orders, key=lambda pair: pair[0].day):
-            base = item.product.base
+            base = _substance(item)
             named, before = self._items.get(origin_in(each.members).order), last.get(base)
             source = _refilled(item, named, before, stopped.get(base, ""))
             if source and _is_same_event(item, self._items[source]):
@@ -114,6 +115,16 @@ class OrderHistory:
                 stopped[base] = item.day
             else:
                 last[base] = item
+
+
+def _substance(order: Item) -> str:
+    """What a treatment is of. With a salt or a form in it, a name may only mention that."""
+    product = order.product
+    mentioned = sorted(product.suspects - {OTHER})
+    if not product.base.startswith(UNKNOWN) or len(mentioned) != 1:
+        return product.base
+    # An antibiotic's name may mention only its class, and a combination's only its open part.
+    return product.base if is_usually_a_course(product) or _tells_illness(order) else mentioned[0]
 
 
 def _alike(order: Item, others: Iterable[Item]) -> Iterator[Item]:
@@ -141,7 +152,7 @@ def _is_same_event(one: Item, other: Item) -> bool:
 
 def _refilled(order: Item, named: Item | None, before: Item | None, stopped: str) -> bytes:
     """The order whose treatment goes on. One that was over may begin again for another illness."""
-    if named and named.product.base == order.product.base:
+    if named and _substance(named) == _substance(order):
         return named.record if _goes_on(order, named, is_named=True) else b""
     if before is None:
         return b""

@@ -73,6 +73,7 @@ from p2pmed.medical.record.access.refiled import file_for_this_place, filing_of
 from p2pmed.medical.record.access.restricting import as_chosen, decide
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.facilities import holders_named
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.origins import event_in
@@ -358,7 +359,7 @@ class Closing:
         """The place that wrote it reads it, also when it is closed; so do its recipients."""
         place = self._node.desk.describe(entry.author).place
         writers = (
-            [say("everybody at {0}", place)] if place else []
+            [holders_named(self._node.state(), place)] if place else []
         )  # as its facility's grant is named
         writers += self._node.timelines.apart.recipients(entry)
         return tuple(dict.fromkeys([*self.readers(patient, category), *writers]))

@@ -102,6 +102,7 @@ from p2pmed.medical.record.delegation import (
 from p2pmed.medical.record.emergency import emergency_of
 from p2pmed.medical.record.facilities import (
     facility_keys,
+    holders_named,
 )
 from p2pmed.medical.record.grant_sources import ending_with, within
 from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category, KeyRing, Wrapped
@@ -713,7 +714,11 @@ class Consent:
         if held.purpose == DELEGATION_PURPOSE:
             device, name, place = None, "a guardian", None
         elif held.facility:
-            device, name, place = None, say("everybody at {0}", held.facility), held.facility
+            device, name, place = (
+                None,
+                holders_named(self._node.state(), held.facility),
+                held.facility,
+            )
         elif where := emergency_of(self._node.state(), held.grantee):
             device, name, place = None, f"two at {where} in an emergency", where
         return ReaderRow(

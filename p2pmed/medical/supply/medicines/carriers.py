@@ -23,6 +23,8 @@ class AssignedTests(NamedTuple):
     orders: tuple[MedicationOrder, ...]
     questions: tuple[str, ...] = ()
     """One for each result of which nothing tells whose it is."""
+    guessed: frozenset[str] = frozenset()
+    """The medicines that have such a result only to be safe."""
 
 
 def is_carrier(name: str, row_of: RowOf, codes: MedicineCodes, *, is_bag: bool = False) -> bool:
@@ -46,16 +48,18 @@ def with_tested_substances(
     """Move each carrier's result to what runs in it."""
     parts = parts_in(orders)
     results, questions = [each.order.skin_test for each in parts], list[str]()
+    guessed = set[str]()
     for group in infusions_of(parts):
         names = {at: parts[at].order.medicine for at in group}
         bag = group[0] if group[1:] else None
         fluids = [at for at in group if is_carrier(names[at], row_of, codes, is_bag=at == bag)]
         for at in fluids:
             if not _move(results, at, sorted(names.keys() - fluids)):
+                guessed |= {names[e] for e in group if results[e] != parts[e].order.skin_test}
                 questions.append(
                     say("{0} is only a carrier. Which medicine had the skin test?", names[at])
                 )
-    return AssignedTests(_with_results(orders, results), tuple(questions))
+    return AssignedTests(_with_results(orders, results), tuple(questions), frozenset(guessed))
 
 
 def _move(results: list[SkinTest | None], carrier: int, substances: Sequence[int]) -> bool:

@@ -10,6 +10,7 @@ from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.catalogue.medicines import CARRIERS, WITHOUT_CARRIER, MedicineCodes
 from p2pmed.medical.catalogue.rows import SUBSTANCE
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.allergies import POSITIVE_SKIN_TEST, tested_in
 from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST, passed_in
@@ -92,7 +93,7 @@ def as_tested_alone(node: _SkinTestsContext, order: MedicationOrder) -> Medicati
 
     Raises ``Invalid`` for a carrier's positive one, whose substance would stay unrecorded.
     """
-    (order,), questions = assigned(node, [order])
+    (order,), questions, _ = assigned(node, [order])
     if questions and order.skin_test:
         raise Invalid(questions[0])
     return order
@@ -123,6 +124,12 @@ async def stop_if_newly_positive(
     if await record_if_positive(node, patient, order):
         hint = "prescribe something else, or say why it is right (--because)"
         raise Against(say("CHECK FIRST: {0}", POSITIVE), hint=hint, grave=True)
+
+
+def unconfirmed(allergy: bytes) -> bytes:
+    """Mark the allergy of a test that may have been another substance's."""
+    status = concept(Coding("unconfirmed", f"{TERMINOLOGY}allergyintolerance-verification"))
+    return spelled({**parse(allergy, "record"), "verificationStatus": status})
 
 
 def _allergen(ordered: Ordered, resolver: MedicineCodes) -> dict[str, Any]:

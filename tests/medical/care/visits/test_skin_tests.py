@@ -54,6 +54,10 @@ async def test_a_bags_positive_result_is_its_substances(clinic, bag, mixed, expe
     saved = await clinic.visits.save(patient, ClinicVisit(orders=(drip(bag, "positive", **mixed),)))
     assert (await results(clinic, patient), saved.given) == (expected, ())
     assert any("only a carrier" in each for each in saved.to_do) is is_warned
+    for line in (await clinic.charts.show(patient)).must_not_have.lines:
+        assert (line.state == "maybe") is is_warned
+    for name in expected[0]:
+        assert (await clinic.medicines.check(patient, name)).grave
 
 
 async def test_a_bags_negative_result_clears_only_what_it_is_surely_of(clinic):

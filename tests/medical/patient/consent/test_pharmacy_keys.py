@@ -191,3 +191,11 @@ async def test_an_invited_device_that_claims_the_place_shares_no_search_key(
         assert await finds(desk, "Khin") == [patient]
         await meet(desk, claimant)
         assert (await claimant.search.patients(name="Khin Su")).closed == 0
+
+
+@pytest.mark.parametrize("has_key", [False, True])
+async def test_a_form_says_whether_the_pharmacy_reads(village, has_key):
+    desk = village[0]
+    await (share_as_version_7(*village) if has_key else desk.consent.renew())
+    readers = desk.closing.audience(await register(desk)).closed_to
+    assert "everybody at shan/mu" + ("" if has_key else ", except its pharmacy") in readers
