@@ -177,13 +177,22 @@ class Locked(LocalProtocolError):
     category = "locked"
 
 
+class WrongLoop(LocalProtocolError):
+    """The program's own mistake, and not its user's; a traceback shows the remedy."""
+
+    category = "failed"
+    code = "wrong-loop"
+
+    def __str__(self) -> str:
+        return ": ".join((self.sentence, self.hint))
+
+
 def wrong_loop() -> LocalProtocolError:
     """The error for a call of a node from another thread or event loop."""
-    return LocalProtocolError(
+    return WrongLoop(
         "the node was called from another thread or event loop than its own",
         hint="call it on the loop that opened it, as from an `async def` route; "
         "or use `p2pmed.NodeThread`",
-        code="wrong-loop",
     )
 
 

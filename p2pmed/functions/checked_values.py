@@ -84,7 +84,9 @@ def _date(name: str, has_time: bool, given: object) -> date:
             is_day = len(given) <= len("2027-03-31")
             given = (date if is_day else datetime).fromisoformat(given)
     if not isinstance(given, date):
-        raise wrong_type(name, say("a date is needed, such as 2027-03-31"), given)
+        raise InvalidArgument.of(
+            name, say("a date is needed, such as 2027-03-31"), code="wrong-type"
+        )
     if has_time or not isinstance(given, datetime):
         return given
     return (given.astimezone() if given.tzinfo else given).date()  # the clinic's day, not UTC's

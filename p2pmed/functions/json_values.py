@@ -149,7 +149,7 @@ def _struct(name: str, kind: type[Struct], given: Any) -> Any:
     for key in given if isinstance(given, Mapping) else ():
         _refuse_misspelt(key, kind)
     if issubclass(kind, CheckedValue):
-        return kind.from_argument(name, given)
+        return kind.from_argument(name, _with_parts(kind, given))
     if not isinstance(given, Mapping):
         raise wrong_type(name, say("a JSON object is needed"), given)
     declared = _fields(kind)
@@ -165,12 +165,34 @@ def _struct(name: str, kind: type[Struct], given: Any) -> Any:
     return kind(**values)
 
 
+def _with_parts(kind: type[CheckedValue], given: Any) -> Any:
+    """Make the nested values first, so that an error has their path. ``null`` means left out."""
+    if not isinstance(given, Mapping):
+        return given
+    found = {key: each for key, each in given.items() if each is not None}
+    for key, (_, hint, _) in _fields(kind).items():
+        part = (*typing.get_args(hint), hint)[0]  # of a tuple or an optional field, its class
+        if key in found and hasattr(part, "from_argument"):
+            found[key] = _part(key, part, found[key])
+    return found
+
+
+def _part(path: str, kind: type[CheckedValue], given: Any) -> Any:
+    if isinstance(given, list):
+        return [_part(f"{path}[{at}]", kind, each) for at, each in enumerate(given)]
+    try:
+        return _struct(path, kind, given) if isinstance(given, Mapping) else given
+    except P2pmedError as error:
+        error.field = path if error.field in ("", path) else f"{path}.{error.field}"
+        raise
+
+
 def _refuse_misspelt(key: object, kind: type[Struct]) -> None:
     """Another unknown key is not repeated in the error, since it might be a patient's name."""
     names = kind.__struct_encode_fields__
     if key not in names and (meant := get_close_matches(str(key)[:64], names, cutoff=0.8)):
         hint = say("one of {0}", ", ".join(meant))
-        raise InvalidArgument(say("no such field"), hint=hint, field=str(key))
+        raise InvalidArgument(say("{0}: {1}", key, say("no such field")), hint=hint, field=str(key))
 
 
 @cache

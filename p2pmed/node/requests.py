@@ -97,6 +97,7 @@ async def program_request(
     node: Node, once_key: str, *, hide_patient: bool
 ) -> AsyncIterator[RequestNotes]:
     """Treat the API calls in a ``with`` block as one request, and collect their warnings."""
+    node.inner.changes.must_be_own_loop()
     notes, own = RequestNotes(), OperationCall(is_built_in=True)
     way = replace(PYTHON, hides_patient=True) if hide_patient else PYTHON
     request = OpenRequest(way=way, notes=notes, note_change=partial(note_change, node))

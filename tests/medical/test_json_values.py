@@ -102,3 +102,23 @@ def test_half_an_emoji_is_refused_and_a_whole_one_is_not(field):
 def test_a_quotient_comes_back_equal():
     visit = ClinicVisit(measurements=Measurements(temperature=Decimal(112) / 3))
     assert from_json(ClinicVisit, json.dumps(to_json(visit))) == visit
+
+
+@pytest.mark.parametrize(
+    ("data", "path"),
+    [
+        ({"orders": [{"medicine": "Zinc"}, {"medicine": "Zinc", "days": -1}]}, "orders[1].days"),
+        ({"orders": [{"days": 1}]}, "orders[0]"),
+        ({"measurements": {"puls": 1}}, "measurements.puls"),
+        ({"measurements": {"weight": 1e300}}, "measurements.weight"),
+        ({"next_visit": "2027-02-30"}, "next_visit"),
+    ],
+)
+def test_a_fault_in_a_visit_has_its_path_and_blames_no_right_type(data, path):
+    with pytest.raises(p2pmed.InvalidArgument) as raised:
+        from_json(ClinicVisit, data)
+    assert (raised.value.field, "was given" in raised.value.hint) == (path, False)
+
+
+def test_null_is_a_field_left_out():
+    assert from_json(ClinicVisit, dict.fromkeys(ClinicVisit.__struct_fields__)) == ClinicVisit()

@@ -28,7 +28,7 @@ async def clinic():
 async def is_refused_in_a_thread(call):
     with pytest.raises(p2pmed.LocalProtocolError) as raised:
         await asyncio.to_thread(call)
-    assert (raised.value.code, "NodeThread" in raised.value.hint) == ("wrong-loop", True)
+    assert (raised.value.code, "NodeThread" in str(raised.value)) == ("wrong-loop", True)
 
 
 async def is_refused_on_another_loop(call):
@@ -54,6 +54,9 @@ async def test_another_thread_or_loop_is_named_and_the_clinic_goes_on(clinic):
         lambda: anext(clinic.events()),
         receipt.final,
         clinic.ended,
+        clinic.neighbours.first,
+        lambda: anext(clinic.neighbours.events()),
+        lambda: clinic.request().__aenter__(),
     ):
         await is_refused_on_another_loop(call)
     assert len(await asyncio.to_thread(clinic.patients.new_pseudonym)) == 16, "it needs no node"

@@ -175,6 +175,7 @@ class Neighbours:
         """
         wanted = set(sort_roles([role] if role else []))
         node = self._node
+        node.inner.changes.must_be_own_loop()
         while True:
             node.inner.refuse_if_stopped()
             for peer in self.now():
@@ -203,6 +204,7 @@ class Neighbours:
         It begins with a ``PeerUp`` for everybody who is connected. A peer that was gone and back
         between two iterations yields both events. Raises what stopped the node.
         """
+        self._node.inner.changes.must_be_own_loop()
         told: dict[bytes, _Told] = {}
         alarms: deque[Alarm] = deque(maxlen=ALARMS_WAITING_MAX)
         self._listeners.append(alarms)

@@ -86,7 +86,7 @@ def _overrun_successor(node: Operator, *, is_replacement: bool) -> bytes:
 async def _follow_or_recover(node: Operator, named: bytes) -> None:
     core = node.inner.core
     ledgers = core.succession.present_ledgers()
-    present = next((ledgers[each] for each in _places(node, named) if each in ledgers), None)
+    present = next(filter(None, map(ledgers.get, _places(node, named))), None)
     founding = core.chains.founding(present) if present else None
     if present is None or founding is None:
         return

@@ -400,15 +400,17 @@ class Settler:
 
     def _validators(self, home: LocalLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""
-        core, me = self._core, self._node.key
-        state, seated = home.chain.state, nodes_of(home.epoch)
+        me, seated = self._node.key, nodes_of(home.epoch)
         if me not in seated:
             return (
                 self._offer(home) if len(seated) < self._village.seats else self._withdrawal(home)
             )
         self._note_offer(None)
-        if len(seated) >= self._village.seats:
-            return None
+        return self._addition(home) if len(seated) < self._village.seats else None
+
+    def _addition(self, home: LocalLedger) -> Request | None:
+        """A validator's request to seat the next willing follower."""
+        core, state, seated = self._core, home.chain.state, nodes_of(home.epoch)
         # Raft adds one at a time, and the second must not be a laptop that is only passing: a lone
         # validator takes the longest connected. Several must all choose alike.
         linked = list(core.links) if len(seated) == 1 else sorted(core.links)

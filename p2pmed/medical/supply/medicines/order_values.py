@@ -47,6 +47,9 @@ def exact_number(name: str, given: object) -> int | Decimal:
         if number.is_finite() and abs(number.adjusted()) < _DIGITS_MAX:
             number = Decimal(repr(float(number)))  # no more digits than JSON carries
             return int(number) if number == int(number) else Decimal(f"{number.normalize():f}")
+        raise InvalidArgument.of(
+            name, say("a number is needed"), hint=say("this one is out of range"), code="wrong-type"
+        )
     raise wrong_type(name, say("a number is needed"), given)
 
 
@@ -74,7 +77,9 @@ def _check_dosing(value: CheckedValue, doses: tuple[str, ...], counts: tuple[str
         if (given := getattr(value, name)) is not None and type(given) is not int:
             force_setattr(value, name, given := exact_number(name, given))
         if given is not None and (given < 0 or type(given) is not int):
-            raise wrong_type(name, say("a whole number is needed"), given)
+            raise InvalidArgument.of(
+                name, say("a whole number is needed"), hint=say("0 or more"), code="wrong-type"
+            )
 
 
 class DoseStep(CheckedValue, kw_only=True):
