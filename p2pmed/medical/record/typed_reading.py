@@ -321,6 +321,10 @@ def _remarks(members: Members, values: Mapping[str, Any]) -> Iterator[tuple[str,
         for text in map(_plain, _all(members, path)):
             if text and not any(f"; {text}; " in each for each in held):
                 yield path.rpartition(".")[0] or path, text
+    yield from _impossible_values(members)
+
+
+def _impossible_values(members: Members) -> Iterator[tuple[str, str]]:
     for path in ("valueQuantity", "component.valueQuantity"):
         if IMPOSSIBLE in _all(members, f"{path}.extension.url"):
             yield path, "impossible"
