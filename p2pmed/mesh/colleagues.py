@@ -134,6 +134,12 @@ def is_pooled(view: Readable, place: str, box: bytes) -> bool:
     return _POOLED.get(view, _name(place), box) is not None
 
 
+def has_admission(view: Readable, device: bytes) -> bool:
+    """Whether a device or its predecessor joined its clinic, or admitted a device that did."""
+    line = filter(None, (member(view, each) for each in with_predecessors(view, device)))
+    return any(is_pooled(view, each.place, box_id(each.box_key)) for each in line)
+
+
 def sponsors(view: Readable, device: bytes) -> list[bytes]:
     """A device, the devices that it succeeds, those that admitted any of them, and so on."""
     found, place = [device], getattr(member(view, device), "place", "")

@@ -271,8 +271,9 @@ def _withdrawn(node: Node, item: TimelineItem) -> Withdrawn | None:
 
 
 def _staff(node: Node) -> dict[bytes, str]:
-    """Names of those who may unlock this device, by the key with which they sign."""
-    return {file.person: file.name for file in node.sessions.staff() if not file.anonymous}
+    """The names of the clinic's staff, by the key with which they sign."""
+    clinics = {each.person: each.name for each in node.sessions.clinic_accounts()}
+    return clinics | {e.person: e.name for e in node.sessions.staff() if not e.anonymous}
 
 
 def kept(receipt: Receipt, *, is_settled: bool = False) -> Kept:

@@ -20,7 +20,7 @@ import contextlib
 import gc
 import secrets
 import time
-from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping
 from contextvars import ContextVar
 from functools import cached_property
 from pathlib import Path
@@ -32,6 +32,7 @@ from p2pmed.identity import chosen_secrets
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
+from p2pmed.node.access.accounts import Account
 from p2pmed.node.access.endings import Endings
 from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.access.people import EnrolledPeople
@@ -119,6 +120,10 @@ class Sessions:
         self.at_lock: list[Callable[[], None]] = []
         """What else is dropped when a session ends: by parts that keep what was opened in it."""
         self.at_sign_in: list[Callable[[], None]] = []
+        self.before_work: list[Callable[[], Awaitable[None]]] = []
+        """Awaited before a sign-in returns; one may find that the person was removed elsewhere."""
+        self.clinic_accounts: Callable[[], list[Account]] = list
+        """Gives the accounts of all laptops of this clinic."""
         self.at_sign_out: list[Callable[[bytes], None]] = []
         """Given the key of a person who leaves while others stay."""
         self.closed = False
@@ -465,8 +470,10 @@ class Sessions:
             vault, begun = await opening(words, name, by_pin=by_pin)
             if (before := self._terminal) and not before.on_pages:
                 self.sign_out(before, "another person takes over")
-            self._terminal = self._joined(vault, begun)
-        return self._status(self._terminal)
+            who = self._terminal = self._joined(vault, begun)
+        if not is_start:
+            await self._confirm(who)
+        return self._status(who)
 
     async def sign_in(self, words: str, name: str) -> SignedIn:
         """Sign a person in to the web pages by PIN or passphrase; others stay signed in.
@@ -477,7 +484,16 @@ class Sessions:
             vault, begun = await self._typed(words, name)
             who = self._joined(vault, begun)
             who.on_pages = True
+        await self._confirm(who)
         return who
+
+    async def _confirm(self, who: SignedIn) -> None:
+        """A locked laptop could not read what its colleagues decided. Raises ``Locked``."""
+        for hook in self.before_work:
+            with contextlib.suppress(Locked):  # the removal has locked it again
+                await hook()
+        if not files.is_staff(self.folder, who.begun.person):
+            raise Locked("that person was removed")
 
     def _joined(self, vault: SessionVault, begun: VaultHolder) -> SignedIn:
         if who := self._here.get(begun.person):
@@ -689,9 +705,14 @@ class Sessions:
         return not roles or not set(roles).isdisjoint(allowed(operation))
 
     def names(self) -> dict[bytes, str]:
-        """Names by key, for the audit: also of people who were removed or got new keys."""
+        """The names of the clinic's present and former staff, by key."""
+        clinics = {each.person: each.name for each in self.clinic_accounts()}
+        return clinics | self.former_names() | self._node.desk.staff()
+
+    def former_names(self) -> dict[bytes, str]:
+        """The names behind this device's ended keys: of people who left, or got new keys."""
         former = rows_under(self._node.desk.disk, Space.LOCAL, FORMER)
-        return {key: name.decode() for key, name in former} | self._node.desk.staff()
+        return {key: name.decode() for key, name in former}
 
     async def add(self, name: str, words: str) -> bytes:
         """Add a staff member who may unlock this device; returns their new key (32 bytes).

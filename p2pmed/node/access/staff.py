@@ -65,6 +65,8 @@ class Everybody(Value):
     others: tuple[Mapping[str, Any], ...] = ()
     """What else acts for a person: each with the person's ``name``, its ``kind`` (``key file``,
     ``token``, ``adopted``) and ``what`` it is called."""
+    elsewhere: tuple[Mapping[str, Any], ...] = ()
+    """The ``name`` and ``roles`` of each person who signs in only at the clinic's other laptops."""
 
 
 class Words(Value):
@@ -150,7 +152,13 @@ class Staff:
                 for file in self._node.sessions.staff()
             ),
             others,
+            self._elsewhere(),
         )
+
+    def _elsewhere(self) -> tuple[dict[str, Any], ...]:
+        here, accounts = self._node.desk.staff().values(), self._node.sessions.clinic_accounts()
+        found = {e.name: e.roles for e in accounts if not e.is_removed and e.name not in here}
+        return tuple({"name": name, "roles": [*map(str, found[name])]} for name in sorted(found))
 
     def _others(self) -> Iterator[tuple[str, str, str]]:
         sessions = self._node.sessions

@@ -33,6 +33,8 @@ def people(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["staff"]
     ]
     rows += [[e["name"], e["what"], "", "", say(e["kind"])] for e in answer.get("others", ())]
+    for each in answer.get("elsewhere", ()):
+        rows.append([each["name"], say("at another computer"), "", "", joined(", ", each["roles"])])
     return columns(rows, empty=say("nobody may unlock this device"))
 
 

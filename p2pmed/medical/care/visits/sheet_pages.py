@@ -17,7 +17,7 @@ from aiohttp import web
 
 from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.columns import money
-from p2pmed.functions.roles import PRESCRIBER
+from p2pmed.functions.roles import PRESCRIBER, StaffRole
 from p2pmed.medical.care.prescriptions import Line, Paper, open_papers, papers_of
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.answers import Recorded
@@ -174,10 +174,13 @@ def _own_papers(
 
 
 def _prescriber(site: Site, event: bytes) -> str:
-    """The name of whoever recorded an Encounter, if that is a prescriber of this computer."""
+    """The name of whoever recorded an Encounter, if that is a prescriber of this clinic."""
     node, entry = site.node, site.node.find(event)
     person = entry.envelope.actor if entry else b""
-    return node.desk.staff()[person] if node.sessions.may(person, "prescription.issue") else ""
+    if node.sessions.may(person, "prescription.issue"):
+        return node.desk.staff()[person]
+    known = (e for e in node.sessions.clinic_accounts() if e.person == person and not e.is_removed)
+    return next((e.name for e in known if not e.roles or StaffRole.PRESCRIBER in e.roles), "")
 
 
 def _is_of_no_visit(opened: Opened, visit_of: Container[bytes], record: bytes) -> bool:

@@ -19,7 +19,7 @@ FUNCTION: Final = Function(
     context="records",
     needs=("medicines", "mesh", "scheme", "search"),
     kinds=("p2pmed.medical.oversight.facility.rules",),
-    local=("p2pmed.medical.oversight.facility.sharing",),
-    tasks=("keep",),
+    local=("p2pmed.medical.oversight.facility.sharing", "p2pmed.medical.oversight.facility.staff"),
+    tasks=("keep", "keep_staff"),
     hears=("heard",),
 )

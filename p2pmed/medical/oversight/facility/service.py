@@ -19,6 +19,7 @@ from p2pmed.medical.oversight.facility.joining import accept_admission, open_adm
 from p2pmed.medical.oversight.facility.ledgers import share_ledger
 from p2pmed.medical.oversight.facility.rules import REQUESTS, FacilityAdmit, FacilityAsk, may_move
 from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
+from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
     is_waiting,
     named_clinic,
@@ -26,6 +27,7 @@ from p2pmed.medical.oversight.facility.waiting import (
     waiting_at,
 )
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.mesh.colleagues import is_dropped
 from p2pmed.mesh.membership import device_names, member
 from p2pmed.sentences import say
@@ -48,6 +50,9 @@ class Facilities:
         self._upkeep = Upkeep(node, "facility.", "mesh.", "device.succeed")
         self._settling = asyncio.Lock()
         self._has_colleagues = False
+        self._staff = ClinicStaff(node)
+        self._staff_changed = asyncio.Event()
+        node.sessions.at_change.append(lambda name: self._staff_changed.set())
 
     @act(ANYBODY, words=clinic_lines)
     async def show(self) -> ClinicComputers:
@@ -143,6 +148,8 @@ class Facilities:
         async with self._settling:
             await node.catch_up()
             await accept_admission(node)
+            await self._staff.read()
+            await self._staff.send()
             self._has_colleagues = len(self._holders()) > 1
             if not self._has_colleagues or await node.consent.pharmacy_keys.unnamed():
                 return
@@ -159,7 +166,8 @@ class Facilities:
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Wake the background task if these new transactions may give it work."""
-        self._upkeep.heard(entries)
+        # Each visit here writes a note about the shelf, which gives this task nothing to do.
+        self._upkeep.heard(e for e in entries if e.kind != NOTE or e.author != self._node.key)
         if self._has_colleagues and any(e.kind in BUSINESS or e.kind in CLINICAL for e in entries):
             self._upkeep.stir()
 
@@ -173,6 +181,15 @@ class Facilities:
             try:
                 await self.settle()
             except P2pmedError:  # locked, or a full disk: the next news is another chance
+                self._upkeep.stir()
+
+    async def keep_staff(self) -> None:
+        """Background task: tell colleagues at once of a change to the staff here."""
+        while await self._staff_changed.wait():
+            self._staff_changed.clear()
+            try:
+                await self.settle()
+            except P2pmedError:  # locked, or a full disk
                 self._upkeep.stir()
 
     def _holders(self) -> list[bytes]:

@@ -29,8 +29,8 @@ from p2pmed.medical.record.facilities import (
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import Audience, Policy
 from p2pmed.mesh.colleagues import (
+    has_admission,
     is_dropped,
-    is_pooled,
 )
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import (
@@ -153,11 +153,7 @@ class Facility:
 
     def is_pooled(self) -> bool:
         """Whether this device joined its clinic by an admission, or admitted one that did."""
-        me = member(state := self._node.state(), self._node.key)
-        line = (member(state, each) for each in with_predecessors(state, self._node.key))
-        return any(
-            me and each and is_pooled(state, me.place, box_id(each.box_key)) for each in line
-        )
+        return has_admission(self._node.state(), self._node.key)
 
     def may_manage(self) -> bool:
         """Whether this device may renew the facility's key, and so admit others."""

@@ -1,0 +1,165 @@
+"""Keep the names, roles and removals of staff alike on a clinic's laptops, by encrypted notes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import ConfigError, DecodeError, StorageError
+from p2pmed.functions.finding import own_place
+from p2pmed.functions.local import LocalTable
+from p2pmed.functions.roles import StaffRole
+from p2pmed.medical.oversight.facility.staff_list import StaffList
+from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
+from p2pmed.medical.record.facility_notes import NOTE
+from p2pmed.mesh.colleagues import JOINED, has_admission
+from p2pmed.mesh.successors import acts_as
+from p2pmed.node.access.accounts import Account
+from p2pmed.node.access.security_log import Event
+from p2pmed.node.access.staff_roles import FILE, keep_roles, must_keep_one, roles_at
+from p2pmed.node.home.staff_files import DEFAULT_NAME, ENVELOPE
+from p2pmed.values import replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Wire
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+TOPIC: Final = "staff"
+ACCOUNTS_IN_A_NOTE: Final = 64
+PADDED_TO: Final = 1024
+ACCOUNTS: Final = LocalTable(b"clinic staff.", erased="never")
+"""By person's key: the ``Account``."""
+READ: Final = LocalTable(b"clinic staff read.", erased="never")
+SENT: Final = LocalTable(b"clinic staff sent.", erased="never")
+"""One row: a digest of the readers to whom the list was sent, while nothing has changed here."""
+
+
+class _Note(Wire):
+    accounts: tuple[Account, ...]
+
+
+class ClinicStaff:
+    """Applies colleagues' decisions about staff on this laptop, and sends its own."""
+
+    def __init__(self, node: Records) -> None:
+        self._node, self._desk, self._sessions = node, node.desk, node.sessions
+        node.sessions.before_work.append(self.read)
+        node.sessions.clinic_accounts = self.accounts
+
+    def accounts(self) -> list[Account]:
+        """All accounts that the clinic's laptops have or had."""
+        return [codec.decode(raw, Account) for _, raw in ACCOUNTS.rows(self._desk.disk)]
+
+    async def read(self) -> None:
+        """Apply the notes that have come. Raises ``Locked``."""
+        # A full disk or a damaged file of roles must not keep the staff out, or keys unshared.
+        with suppress(StorageError):
+            if self._is_shared():
+                await self._read_notes()
+
+    async def _read_notes(self) -> None:
+        await self._node.catch_up()
+        self._update(())
+        for batch in new_notes(self._node, TOPIC, READ):
+            for text in (text for entry, text in batch if self._is_trusted(entry.author)):
+                with suppress(DecodeError):  # a damaged note takes nothing from the others
+                    self._update(codec.decode(text, _Note).accounts)
+            await self._desk.give_way()
+
+    async def send(self) -> None:
+        """Send the whole list, if it has changed here or has new readers."""
+        desk, accounts = self._desk, self.accounts()
+        if not (accounts and desk.knows(NOTE, 1)):
+            return
+        place = own_place(desk)
+        joins = tuple(row.id for _, row in JOINED.scan(desk.state()) if row.place == place)
+        readers = digest("name", b"".join((*desk.readers_at(place), *joins)))
+        if SENT.get(desk.disk) == readers:
+            return
+        starts = range(0, len(accounts), ACCOUNTS_IN_A_NOTE)
+        texts = [codec.encode(_Note((*accounts[at : at + ACCOUNTS_IN_A_NOTE],))) for at in starts]
+        # A reader trusts the note only once it knows of the admissions.
+        if drafts := note_drafts(desk, TOPIC, texts, PADDED_TO):
+            await self._node.submit_drafts([replace(each, refs=joins[:32]) for each in drafts])
+        if accounts == self.accounts():
+            SENT.put(desk.disk, b"", readers)
+
+    def _is_shared(self) -> bool:
+        """Whether a colleague or a replacement could ever read this laptop's list."""
+        desk = self._desk
+        is_replaceable = desk.scope.is_village and desk.scope.has_county
+        return self._sessions.home is not None and (is_replaceable or self._is_pooled(desk.key))
+
+    def _is_trusted(self, author: bytes) -> bool:
+        """A device that only shares the place must not give anybody a role here."""
+        me = self._node.key
+        return acts_as(self._node.state(), me, author) or all(map(self._is_pooled, (me, author)))
+
+    def _is_pooled(self, device: bytes) -> bool:
+        return has_admission(self._node.state(), device)
+
+    def _update(self, received: Iterable[Account]) -> None:
+        """Record what was decided here, merge ``received``, and apply the result."""
+        staff, disk = StaffList(self.accounts()), self._desk.disk
+        stored = dict(staff.accounts)
+        local = self._note_local(staff)
+        if staff.accounts != stored:
+            SENT.put(disk, b"", None)
+        staff.merge(received)
+        for each in local:
+            staff.accounts[each.person] = self._apply(each, staff.accounts[each.person])
+        for person, account in staff.accounts.items():
+            if account != stored.get(person):
+                ACCOUNTS.put(disk, person, codec.encode(account))
+
+    def _note_local(self, staff: StaffList) -> list[Account]:
+        home, now = self._sessions.folder, self._desk.now_ms()
+        roles, files = roles_at(home), self._sessions.staff()
+        named = (each for each in files if not each.anonymous and each.name != ENVELOPE)
+        local = [
+            Account(e.person, e.name, roles.get(e.name, ()), now, is_removed=False) for e in named
+        ]
+        for each in local:
+            # Deleting a damaged file of roles is no decision to give everybody every right.
+            if each.person not in staff.accounts or (home / FILE).exists():
+                staff.note_present(each)
+        former = self._sessions.former_names().items()
+        ended = {key: name for key, name in former if name not in ("", DEFAULT_NAME, ENVELOPE)}
+        staff.note_ended(ended, (each.name for each in local))
+        return local
+
+    def _apply(self, local: Account, decided: Account) -> Account:
+        """Make a local account what the clinic has decided; return what is to be recorded."""
+        sessions, name, roles = self._sessions, local.name, decided.roles
+        if not decided.is_removed and roles == local.roles:
+            return decided
+        # Else a mistake, or a thief, at one laptop could lock everybody out of the others.
+        if self._is_last_administrator(local):
+            roles = _with_administrator(decided)
+        elif decided.is_removed:
+            sessions.people.end_key_files(name)
+            sessions.expel(local.person)
+            sessions.endings.note(local.person)
+            keep_roles(sessions.folder, name, ())
+            return decided
+        if roles != local.roles:
+            keep_roles(sessions.folder, name, roles)
+            sessions.changed(Event.ROLES_CHANGED, name, ", ".join(roles) or "all", by="")
+        return replace(decided, roles=roles)
+
+    def _is_last_administrator(self, local: Account) -> bool:
+        try:
+            must_keep_one(self._sessions.folder, local.name)
+        except ConfigError:
+            return not local.roles or StaffRole.ADMINISTRATOR in local.roles
+        return False
+
+
+def _with_administrator(account: Account) -> tuple[StaffRole, ...]:
+    if account.is_removed:
+        return (StaffRole.ADMINISTRATOR,)
+    kept = {*account.roles, StaffRole.ADMINISTRATOR} if account.roles else ()
+    return tuple(each for each in StaffRole if each in kept)
