@@ -85,7 +85,9 @@ class Facilities:
                 hint="switch one of its computers on, in this network",
             )
         is_asked = is_waiting(desk, desk.key) or open_admission(desk) is not None
-        is_there = place == own_place(desk) and bool(self._holders())
+        # One that got the key by `patient facility` shares no staff yet, so it may still ask.
+        is_admitted = bool(self._holders()) and self._node.consent.facility.is_pooled()
+        is_there = place == own_place(desk) and is_admitted
         if not is_there and not (is_asked and named_clinic(desk, desk.key) == place):
             self._must_be_free_for(place)
             await self._write(FacilityAsk(place))

@@ -103,3 +103,14 @@ async def test_a_replacement_knows_the_staff(laptops, clinic, opened_at):
     await add(spare)
     await laptops.sync(west, spare, county)
     assert roles_at(spare) == {"Aye": ["nurse"]}
+
+
+async def test_colleagues_of_an_earlier_release_share_staff_once_admitted(laptops, clinic):
+    east, west = clinic
+    await laptops.sync(east, west)
+    await east.consent.facility.publish()
+    person = await add(east)
+    await laptops.sync(east, west)
+    assert person not in west.sessions.names()
+    await laptops.admit(east, west)
+    assert west.sessions.names()[person] == "Aye"
