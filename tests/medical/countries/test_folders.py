@@ -162,7 +162,8 @@ async def test_a_brand_carries_its_form_and_no_other_is_assumed(cun):
         ("泰诺林", "1", ""),
         ("扶他林 25mg", "1", ""),
         ("泰诺林", "5毫升", "45 ml"),
-        ("再林", "1", ""),
+        ("再林", "1", "9 pieces"),  # nothing says that it has several forms
+        ("再林", "5", ""),
     ):
         checked = await cun.medicines.check(patient, name, dose, times=3, days=3)
         assert checked.quantity.split() == much.split()

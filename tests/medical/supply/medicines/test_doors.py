@@ -348,6 +348,7 @@ WRITERS = {
     "supply/medicines/booking.py": "the gate",
     "supply/medicines/regimens.py": "asks whether a medicine is delicate, and writes no record",
     "supply/stockbook/service.py": "stock.move; stock.count has no patient",
+    "supply/stockbook/counts.py": "settles what a count has called used, without patients",
 }
 """Files that can write that a patient got something."""
 BODIES = {
