@@ -178,7 +178,7 @@ def hospital(dice):
         order = _hospital_order(taken, course, length, since) | {"status": status}
         name = f"{status} {course} {taken} by {length}, {since} days ago"
         yield name, [ADULT, ("add", order), ("chart",), ("check", clashes[taken])]
-    first = _hospital_order("Warfarin 3 mg", "continuous", "nothing", 30) | {"id": "first"}
+    first = _hospital_order("Warfarin 3 mg", "continuous", "boundsDuration", 17) | {"id": "first"}
     for intent, since in product(("order", "proposal"), (2, -14)):
         second = _hospital_order("Apixaban 5 mg", "continuous", "boundsPeriod", since)
         second |= {"intent": intent, "authoredOn": str(ago(2))}
