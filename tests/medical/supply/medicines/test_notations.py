@@ -52,6 +52,7 @@ def test_words_that_may_change_the_numbers_give_no_amount(words):
         ({"dose": 1, "frequency": "Mondays", "every": 7}, 2),
         ({"dose": 1, "times": 2, "unit": "each"}, 20),
         ({"medicine": f"{TABLET} 1-0-1"}, 20),
+        ({"medicine": "Paracetamol 500 mg 4-4-4"}, 120),
         ({"medicine": f"{TABLET} 1-0-1 on Mondays"}, 0),
         ({"dose": 1, "times": 1, "route": "po weekly"}, 0),
         ({"dose": 1, "times": 1, "route": "NG tube"}, 10),
