@@ -58,7 +58,7 @@ GROUPS: Final = {
     "setup": Group(
         "networks, laptops, staff, the county and the province",
         "start practice invite network init enrol kits laptops pair staff security pages service "
-        "mesh county store province",
+        "facility mesh county store province",
     ),
     "operate": Group(
         "run, check, back up and update a node",
