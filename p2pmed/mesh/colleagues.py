@@ -99,6 +99,7 @@ def note_joined(view: View, device: bytes, row: Joined, *, was_last: bool) -> No
 
 def settle_places(view: View) -> None:
     """Give each device that joined a clinic that place, or its own again if it was dropped."""
+    _drop_unjoined(view)
     for device in _joiners(view):
         known = member(view, device)
         assert known is not None  # only members join
@@ -115,6 +116,25 @@ def settle_places(view: View) -> None:
                 MOVES.delete(view, device)
             else:
                 MOVES.put(view, Move(enrolled, place), device)
+
+
+def _drop_unjoined(view: View) -> None:
+    """Drop those that are to leave although their join was refused: they may hold a key.
+
+    That happens when the ledger orders a decision before their admitter's last entries.
+    """
+    for key, decision in sorted(_DECISIONS.scan(view), key=lambda pair: pair[1].hlc):
+        device, lost = key[:32], member(view, key[32:])
+        if lost is None or _has_joined(view, device):
+            continue
+        if not decision.stays:
+            _DROPPED.put(view, Joined(decision.hlc, decision.id, key[32:], lost.place), device)
+        elif is_dropped(view, device):
+            _DROPPED.delete(view, device)
+
+
+def _has_joined(view: Readable, device: bytes) -> bool:
+    return any(JOINED.scan(view, device))
 
 
 def is_at(view: Readable, place: str | None, stored: str | None) -> bool:
@@ -261,10 +281,18 @@ def _keep(act: Act[FacilityKeep], view: View) -> None:
     named ones; never may that device, an invitation, or one that is to stay. The newest counts.
     """
     body, entry = act.body, act.entry
-    for device in (*body.leaving, *body.staying):
+    leaving = (each for each in body.leaving if _may_drop(act, view, each))
+    for device in (*leaving, *body.staying):
         row = _Decision(entry.envelope.hlc, entry.id, device in body.staying)
         put_newest(_DECISIONS, view, row, device, body.lost)
     settle_places(view)
+
+
+def _may_drop(act: Act[FacilityKeep], view: Readable, device: bytes) -> bool:
+    """A device that has not joined, such as a founder, goes only if the author could revoke it."""
+    if (who := member(view, device)) is None or _has_joined(view, device):
+        return True
+    return may_revoke(standing(act.entry.author, act.member), standing(device, who))
 
 
 def _revoke_and_drop(act: Act[Any], view: View) -> None:

@@ -29,7 +29,7 @@ from p2pmed.mesh.colleagues import (
     admitted_by,
     is_dropped,
 )
-from p2pmed.mesh.membership import ORDERLY, member
+from p2pmed.mesh.membership import ORDERLY, is_distrusted, member
 from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spends
 from p2pmed.mesh.restore_gaps import GAP
 from p2pmed.mesh.successors import succession
@@ -260,8 +260,12 @@ class Itself:
         """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
         body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
         held = await self.holds(device)
-        decision = self._decision(device, keep) if keep else []
+        is_theft = reason not in ORDERLY and not is_distrusted(self._node.state(), device)
+        # Naming those that leave holds also if the ledger orders this before their admissions.
+        is_decided = keep or (is_theft and held.admitted and device != self._node.key)
+        decision = self._decision(device, keep) if is_decided else []
         receipt = (await self._node.submit_drafts([*decision, Draft(body=body)]))[-1]
+        await self._node.catch_up()
         dropped = tuple(e for e in held.admitted if is_dropped(self._node.state(), e.device))
         is_orderly = reason in ORDERLY and self._node.desk.knows(GAP, 1)
         return Revoked(

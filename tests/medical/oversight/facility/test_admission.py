@@ -218,3 +218,17 @@ async def test_a_replacement_may_have_any_name_once_it_names_the_clinic(laptops,
     await laptops.sync(west, spare, county)
     assert (await spare.visits.record(patient, diagnoses=["Cough"])).receipt.verdict.applied
     assert (await west.facility.show()).waiting == ()
+
+
+@pytest.mark.parametrize("way", ["one place"])
+async def test_a_laptop_that_is_to_leave_loses_a_key_that_came_without_a_join(laptops, opened_at):
+    """The ledger may order the decision between a new key and the admission that goes with it."""
+    stolen, nurse, friend = [await laptops.open(each) for each in "SNF"]
+    county = await opened_at("Shan", "county", "shan")
+    await laptops.admit(stolen, nurse, friend, county)
+    await stolen.submit_drafts([stolen.consent.facility.key_with(friend.key)])
+    await laptops.sync(stolen, nurse, friend, county)
+    await county.submit(FacilityKeep(stolen.key, (nurse.key,), (friend.key,)))
+    await county.service("itself").revoke(stolen.key, keep=(nurse.key,))
+    await laptops.sync(county, nurse)
+    assert await names(nurse) == ["N"]
