@@ -170,11 +170,13 @@ def test_a_second_computer(tmp_path: Path) -> None:
         CLINIC
         + RUNS
         + PATIENT
-        + commands.replace("p2pmed patient", f"{meet}p2pmed patient")
-        + "until_says 'Na Li' p2pmed patient list --home clinic-desk\n",
+        + commands.replace("p2pmed facility", f"{meet}p2pmed facility")
+        + "until_says 'Na Li' p2pmed patient list --home clinic-desk\n"
+        + "p2pmed facility show --home clinic-a\n",
         tmp_path,
     )
-    must_show("operate/computers.md", "patient facility", shown)
+    must_show("operate/computers.md", "facility admit", shown)
+    must_show("operate/one-clinic.md", "facility show", shown)
 
 
 @pytest.mark.lengthy

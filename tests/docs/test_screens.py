@@ -17,7 +17,7 @@ from tests.node.test_damage import CONFIG, home, spoil  # noqa: F401 (a fixture)
 from tests.node.test_province import land  # noqa: F401 (a fixture)
 
 READERS = ("start", "clinic", "pharmacy", "insurance", "public-health", "operate")
-NO_TASK = {"concepts", "privacy", "pages", "safety-checks", "findings", "troubleshooting"}
+NO_TASK = {"concepts", "privacy", "pages", "safety-checks", "findings", "troubleshooting", "ways"}
 """Pages that explain, or are looked up in."""
 TASKS = [
     f"{folder}/{page.name}"

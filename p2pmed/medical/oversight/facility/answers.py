@@ -40,7 +40,7 @@ class ClinicComputers(Value, kw_only=True):
 
 def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
     """Say which computers are the clinic, and what remains to be done."""
-    names = joined(", ", (each["name"] for each in answer["devices"]))
+    names = joined("; ", sorted(each["name"] for each in answer["devices"]))
     lines = [say("The computers of {0}: {1}", answer["place"], names)]
     if clinic := answer["waits_for"]:
         lines.append(

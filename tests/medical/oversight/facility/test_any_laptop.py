@@ -36,6 +36,7 @@ OWN_FIELDS = {
     "by": "which laptop wrote it",
     "document": "a summary's FHIR names the laptop that made it",
     "number": "each laptop numbers its own receipts and prescriptions",
+    "series": "and has its own series of receipts",
     "behind": "these laptops sync without a link, so they count as cut off",
     "names": "the random ids by which receipts may name a visit",
 }
