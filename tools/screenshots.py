@@ -55,6 +55,7 @@ SCREENS = {
     "today": "/today",
     "register": "/register",
     "card": "/p/{}/who",
+    "check-in": "/p/{}/arrive",
     "visit": "/p/{}/visit",
     "end": "/p/{}/end",
     "coding": "/to-be-coded",

@@ -96,6 +96,8 @@ ALLOWED = {
     "care/monitoring/advice": ("results", "recent danger signs; its values are the chart's"),
     "care/pathways/comparing": ("allergies medicines", "which step of a plan was done"),
     "care/visits/charges": ("results", "the tests of one visit, to charge them"),
+    "care/visits/check_in": ("results", "the measurements and tests of one check-in"),
+    "care/visits/clashes": ("allergies medicines", "who wrote them when; the chart judges them"),
     "pages/now": ("problems results", "words the records that the chart holds"),
     "pages/story": ("medicines problems results", "the timeline"),
 }
