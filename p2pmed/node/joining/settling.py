@@ -285,6 +285,8 @@ class Settler:
             with suppress(LocalProtocolError, DiskFull):
                 if (await (await self._node.submit(due[1])).final()).verdict.applied:
                     granted = due
+                    if isinstance(due[1], MeshJoin):  # a later leave may be a person's, and stands
+                        self._note_offer(OFFERED)
                 elif self._due() == due or isinstance(due[1], MeshJoin):
                     await asyncio.sleep(AGAIN_S)
             self._changes.announce()  # what failed is tried again

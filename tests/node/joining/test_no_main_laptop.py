@@ -5,8 +5,10 @@ from contextlib import AsyncExitStack
 
 from p2pmed.mesh import elections
 from p2pmed.mesh.seats import nodes_of
-from p2pmed.node.joining.settling import Settler
+from p2pmed.node.core.membership.reconfiguration import SEAT_OFFER
+from p2pmed.node.joining.settling import WITHDRAWN, Settler
 from p2pmed.testing import until
+from p2pmed.world import Space
 from tests.node.joining.test_machines import Network, Store
 from tests.node.joining.test_villages import invite, joined, meet, quick, visit  # noqa: F401
 
@@ -45,7 +47,8 @@ async def test_offers_beyond_the_seats_start_no_election_and_come_again(tmp_path
                 return nodes_of(first.inner.core.home.epoch)
 
             def members():
-                return elections.members(first.state(), first.inner.core.home.epoch)
+                home = first.inner.core.home
+                return elections.members(home.chain.state, home.epoch)
 
             await until(lambda: len(members()) == 4, "the offers", seconds=90)
             await asyncio.sleep(2)  # ballots follow a block by a second
@@ -58,10 +61,20 @@ async def test_offers_beyond_the_seats_start_no_election_and_come_again(tmp_path
         await stores[0].add("n")
         await net.seated()
         await until(lambda: len(members()) < 4, "the withdrawals", seconds=90)
+
+        def is_withdrawing(node):
+            is_noted = node.desk.disk.get(Space.LOCAL, SEAT_OFFER) == WITHDRAWN
+            return is_noted and node.key in members()
+
+        await until(lambda: len({e.status().height for e in net.nodes.values()}) == 1, "one height")
+        await until(lambda: not any(map(is_withdrawing, net.nodes.values())), "the last of them")
         gone = []
         for _ in range(2):  # the second free seat needs a device that had withdrawn
             [second] = [e for e in net.nodes.values() if e.key in seated() and e is not first]
             gone.append(second.key)
+            await until(lambda e=second: e.inner.core.home.seat is not None, "its own seat")
+            # Else it would take this leave for a withdrawal of its own, and offer itself again.
+            assert second.desk.disk.get(Space.LOCAL, SEAT_OFFER) != WITHDRAWN
             await second.mesh.leave()
             await until(lambda: len(set(seated()) - set(gone)) == 2, "another", seconds=90)
         assert len(seated()) == 2
