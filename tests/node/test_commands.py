@@ -239,7 +239,7 @@ def test_a_follower_halts_at_a_certified_block_that_it_finds_invalid() -> None:
     simulation.found(seat, [])
     assert simulation.run_until(lambda: follower.height == seat.height > 0, 30_000)
     before = follower.height
-    follower.home.chain.check = lambda block: Check.INVALID
+    follower.home.chain.check = lambda block, is_final=False: Check.INVALID
     simulation.submit(seat, Draft(body=BODY))
     simulation.run_for(5_000)
     assert seat.height > follower.height == before
