@@ -873,12 +873,7 @@ class Medicines:
     @act(STOCK, does="Save")
     async def book(self) -> GivenBooked:
         """Enter in the stock book now what patients got today; else that is done at night."""
-        await self.loose.refresh()
-        await self.loose.catch_up()
-        await self.loose.note_undeducted()
-        booked = await self.loose.book() + await self._node.desk.held_back.release()
-        await upkeep.settle(self._node)
-        return GivenBooked(booked)
+        return GivenBooked(await upkeep.book_all(self._node))
 
     async def keep(self) -> None:
         """Background task: enter medicines given on earlier days in the stock book."""

@@ -90,6 +90,16 @@ async def book_earlier_days(node: MedicinesContext) -> None:
     await settle(node)
 
 
+async def book_all(node: MedicinesContext) -> int:
+    """Write all loose goods and packs that wait, today's too; returns how many."""
+    await read_notes(node)
+    await node.medicines.loose.catch_up()
+    await note_undeducted(node)
+    booked = await node.medicines.loose.book() + await node.desk.held_back.release()
+    await settle(node)
+    return booked
+
+
 def keeps_stock(desk: Desk) -> bool:
     """Whether this place keeps a stock book, of loose goods or of packs."""
     if first_days(desk, stockbook.own_place(desk), shelved=True):
