@@ -40,7 +40,8 @@ def run_under(launcher: list[str], path: Path) -> tuple[int, list[bytes]]:
     numbers = ["1", str(COMMITS), "10", str(SEED)]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(p for p in sys.path if p)}
     done = subprocess.run(
-        [*launcher, sys.executable, commit_script.__file__, str(path), *numbers],
+        # Without -B, a write that ends early may leave half a .pyc for every later process.
+        [*launcher, sys.executable, "-B", commit_script.__file__, str(path), *numbers],
         capture_output=True,
         env=environment,
         check=False,
