@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import Any
 
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -30,3 +31,9 @@ def products_in(
             continue
         parts = [part_of(each)] if isinstance(each, Wish) else parts_of_one(each, number)
         yield from agreeing(read_part(part, row_of) for part in parts)
+
+
+def how_asked(*, is_of_visit: bool, is_of_today: bool) -> dict[str, Any]:
+    """The fields of ``Order`` that say whether more of a medicine may count as its refill."""
+    is_typed = is_on_page()
+    return {"may_refill": not (is_typed or is_of_visit), "could_repeat": is_typed and is_of_today}

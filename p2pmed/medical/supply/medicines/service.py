@@ -86,7 +86,7 @@ from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lo
 from p2pmed.medical.supply.medicines.booking import Taken as Shelved
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, check_of, for_others, is_delicate
-from p2pmed.medical.supply.medicines.incoming import agreeing, products_in
+from p2pmed.medical.supply.medicines.incoming import agreeing, how_asked, products_in
 from p2pmed.medical.supply.medicines.infusions import (
     running_with,
     with_infusions,
@@ -605,7 +605,7 @@ class Medicines:
         await read_ahead(self._node.desk)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
         await hold_shelf()  # only now: reading the record may have waited for a flush
-        asked = _how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))
+        asked = how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))
         for ordered, read in zip(products, with_infusions(products), strict=True):
             rest = self._running(known[0], ordered.added_to)
             one, order = self._planned(running_with(read, rest))
@@ -989,9 +989,3 @@ class Medicines:
     ) -> Receipt:
         """Confirm a part of the starter set for this place; a clinician does that."""
         return await starter_set.confirm(self._node, part, by)
-
-
-def _how_asked(*, is_of_visit: bool, is_of_today: bool) -> dict[str, Any]:
-    """The fields of ``Order`` that say whether more of a medicine may count as its refill."""
-    is_typed = is_on_page()
-    return {"may_refill": not (is_typed or is_of_visit), "could_repeat": is_typed and is_of_today}
