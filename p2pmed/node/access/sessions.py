@@ -28,11 +28,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Locked, NotFound, P2pmedError
+from p2pmed.functions.staff_list import Account
 from p2pmed.identity import chosen_secrets
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
-from p2pmed.node.access.accounts import Account
+from p2pmed.node.access.accounts import LocalAccounts
 from p2pmed.node.access.endings import Endings
 from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.access.people import EnrolledPeople
@@ -128,6 +129,7 @@ class Sessions:
         """Given the key of a person who leaves while others stay."""
         self.closed = False
         """The node has ended, and nobody can unlock it."""
+        self.accounts = LocalAccounts(self)
         self.endings = Endings(node)
         """What keeps removed staff and revoked tokens ended after a restore."""
         self.guesses = Guesses()

@@ -6,19 +6,14 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, DecodeError, StorageError
+from p2pmed.errors import DecodeError, StorageError
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
-from p2pmed.functions.roles import StaffRole
-from p2pmed.medical.oversight.facility.staff_list import StaffList
+from p2pmed.functions.staff_list import Account, StaffList
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.mesh.colleagues import JOINED, has_admission
 from p2pmed.mesh.successors import acts_as
-from p2pmed.node.access.accounts import Account
-from p2pmed.node.access.security_log import Event
-from p2pmed.node.access.staff_roles import FILE, keep_roles, must_keep_one, roles_at
-from p2pmed.node.home.staff_files import DEFAULT_NAME, ENVELOPE
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -105,61 +100,13 @@ class ClinicStaff:
         """Record what was decided here, merge ``received``, and apply the result."""
         staff, disk = StaffList(self.accounts()), self._desk.disk
         stored = dict(staff.accounts)
-        local = self._note_local(staff)
+        local = self._sessions.accounts.note_in(staff, self._desk.now_ms())
         if staff.accounts != stored:
             SENT.put(disk, b"", None)
         staff.merge(received)
         for each in local:
-            staff.accounts[each.person] = self._apply(each, staff.accounts[each.person])
+            decided = staff.accounts[each.person]
+            staff.accounts[each.person] = self._sessions.accounts.apply(each, decided)
         for person, account in staff.accounts.items():
             if account != stored.get(person):
                 ACCOUNTS.put(disk, person, codec.encode(account))
-
-    def _note_local(self, staff: StaffList) -> list[Account]:
-        home, now = self._sessions.folder, self._desk.now_ms()
-        roles, files = roles_at(home), self._sessions.staff()
-        named = (each for each in files if not each.anonymous and each.name != ENVELOPE)
-        local = [
-            Account(e.person, e.name, roles.get(e.name, ()), now, is_removed=False) for e in named
-        ]
-        for each in local:
-            # Deleting a damaged file of roles is no decision to give everybody every right.
-            if each.person not in staff.accounts or (home / FILE).exists():
-                staff.note_present(each)
-        former = self._sessions.former_names().items()
-        ended = {key: name for key, name in former if name not in ("", DEFAULT_NAME, ENVELOPE)}
-        staff.note_ended(ended, (each.name for each in local))
-        return local
-
-    def _apply(self, local: Account, decided: Account) -> Account:
-        """Make a local account what the clinic has decided; return what is to be recorded."""
-        sessions, name, roles = self._sessions, local.name, decided.roles
-        if not decided.is_removed and roles == local.roles:
-            return decided
-        # Else a mistake, or a thief, at one laptop could lock everybody out of the others.
-        if self._is_last_administrator(local):
-            roles = _with_administrator(decided)
-        elif decided.is_removed:
-            sessions.people.end_key_files(name)
-            sessions.expel(local.person)
-            sessions.endings.note(local.person)
-            keep_roles(sessions.folder, name, ())
-            return decided
-        if roles != local.roles:
-            keep_roles(sessions.folder, name, roles)
-            sessions.changed(Event.ROLES_CHANGED, name, ", ".join(roles) or "all", by="")
-        return replace(decided, roles=roles)
-
-    def _is_last_administrator(self, local: Account) -> bool:
-        try:
-            must_keep_one(self._sessions.folder, local.name)
-        except ConfigError:
-            return not local.roles or StaffRole.ADMINISTRATOR in local.roles
-        return False
-
-
-def _with_administrator(account: Account) -> tuple[StaffRole, ...]:
-    if account.is_removed:
-        return (StaffRole.ADMINISTRATOR,)
-    kept = {*account.roles, StaffRole.ADMINISTRATOR} if account.roles else ()
-    return tuple(each for each in StaffRole if each in kept)

@@ -9,8 +9,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from p2pmed.node.access.accounts import Account
+from p2pmed.functions.roles import StaffRole
 from p2pmed.values import replace
+from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
+
+
+class Account(Wire):
+    """One person's key on one laptop."""
+
+    person: Bytes32
+    name: Text
+    roles: tuple[StaffRole, ...]
+    """Empty means all, as on the laptop itself."""
+    changed: TimeMs
+    is_removed: bool
 
 
 class StaffList:
