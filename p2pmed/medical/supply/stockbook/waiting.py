@@ -186,12 +186,17 @@ def unbooked_moves(desk: Desk, item: str = "") -> Iterator[WaitingMove]:
         for part in (each for each in row.parts if not is_written_off(state, row, each)):
             yield WaitingMove(row.day, (row.source, row.item, part.lot), part.quantity, number)
     entries = repeated_bookings(desk, desk.days.this_day() - RECENT_DAYS, item)
-    for _, back in returns(desk):
-        entries |= to_undo(state, back, back.entries)
+    entries |= _returned_entries(desk)
     for entry in entries.values():
         for move in (e for e in entry.moves if e.source.kind in SHELVES and item in ("", e.item)):
             goods = move.source, move.item, move.lot
             yield WaitingMove(entry.day, goods, -move.quantity, number_of(move))
+
+
+def _returned_entries(desk: Desk) -> dict[bytes, BookRow]:
+    """A return of version 0.6 has no time, and counts once it is booked, as it did there."""
+    timed = (back for _, back in returns(desk) if back.at_ms)
+    return {key: row for e in timed for key, row in to_undo(desk.state(), e, e.entries).items()}
 
 
 def to_undo(state: Readable, back: Return, entries: Iterable[bytes]) -> dict[bytes, BookRow]:

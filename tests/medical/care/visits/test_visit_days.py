@@ -79,6 +79,9 @@ class Event:
     record: bytes = b""
     stands: bool = True
     paid: int = 0
+    step: int = 0
+    handed: list[tuple[Order, int]] = field(default_factory=list)
+    """Each order, with the step in which it left the shelf."""
 
     @property
     def bill(self):
@@ -92,13 +95,27 @@ class Model:
     shelf: Counter = field(default_factory=Counter)
     events: list[Event] = field(default_factory=list)
     day: int = 0
+    step: int = 0
+    counted: Counter = field(default_factory=Counter)
+    """The step of each medicine's last count."""
 
     def of(self, who):
         return [each for each in self.events if each.who == who and each.stands]
 
     def change(self, event, orders):
-        self.shelf.update(amounts(event.orders))
-        self.shelf.subtract(amounts(orders))
+        """A count has all that left the shelf before it, however that is corrected later."""
+        event.step = event.step or self.step
+        new, kept, gone = [*orders], [], []
+        for order, step in event.handed:
+            (kept if order in new else gone).append((order, step))
+            if order in new:
+                new.remove(order)
+        steps = {order.medicine: step for order, step in gone}
+        usual = self.step if event.day == self.day else event.step
+        added = [(each, steps.get(each.medicine, usual)) for each in new]
+        self.shelf.update(amounts(e for e, step in gone if step > self.counted[e.medicine]))
+        self.shelf.subtract(amounts(e for e, step in added if step > self.counted[e.medicine]))
+        event.handed = kept + added
         event.orders = orders
 
     def is_held(self, who, order):
@@ -262,7 +279,7 @@ class Days:
             form = {"act": "count-all", f"shown {line}": shown, line: str(there)}
             await desk.send("/stock/count", [*form.items()])
             assert "while you counted" not in words(desk.page)
-        self.model.shelf[name] = there
+        self.model.shelf[name], self.model.counted[name] = there, self.model.step
 
     async def midnight(self, _):
         self.ahead_s += 86_400 - (datetime.fromtimestamp(time.time()).hour - 7) * 3_600
@@ -300,6 +317,7 @@ class Days:
         await self.admit(dice)
         for step in dice.choices([*STEPS], [*STEPS.values()], k=steps):
             self.ahead_s += 300
+            self.model.step += 1
             print(seed, step)
             await getattr(self, step)(dice)
             await self.compare()

@@ -12,7 +12,7 @@ from p2pmed.medical.record.access.guard import guarding
 from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.stockbook import End, Kept, StockItem, Unit, balance, own_place
 from p2pmed.medical.supply.stockbook.table import stock_table
-from p2pmed.medical.supply.stockbook.waiting import Return
+from p2pmed.medical.supply.stockbook.waiting import BACK, Return
 
 NAME, CODE = "Zinc 20 mg tablet", "zinc-20-mg-tablet"
 
@@ -92,6 +92,21 @@ async def test_a_count_on_the_other_computer_has_a_return_already(opened_at, mee
     await other.medicines.book_earlier_days()
     await meet(one, other)
     assert (booked(one), amounts(other)) == (88, {88})
+
+
+async def test_a_return_of_an_earlier_release_counts_once_it_is_booked(opened_at):
+    node = await opened_at("Mu")
+    await node.medicines.adopt()
+    await node.stock.receive(NAME, "100", lot="A")
+    patient = (await node.patients.receive(family="Li", age="40")).patient
+    given = await node.medicines.give(patient, NAME, "1", times=1, days=8)
+    await node.medicines.book()
+    await node.medicines.undo(given.receipt.id)
+    [(number, raw)] = BACK.rows(node.desk.disk)
+    BACK.put(node.desk.disk, number, raw[:4])
+    assert amounts(node) == {92}
+    await node.medicines.book_earlier_days()
+    assert amounts(node) == {100}
 
 
 def test_a_return_of_an_earlier_release_has_its_day_alone():
