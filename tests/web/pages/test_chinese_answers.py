@@ -20,9 +20,9 @@ TRIES = 12
 TYPED = (
     r"/day/|inboxformat = detail|store_mb|p2pmed [a-zA-Z ]+|--(?:json|patient|choose|home)"
     r"|--(?:add|remove|seats|faulty)"
-    r"|Gammu|Windows|openIMIS|IPS|MB"
+    r"|Gammu|Windows|openIMIS|IPS|MB|[A-Z2-7]{4}(?:-[A-Z2-7]{4}){3}"
 )
-"""An address, settings and commands that are typed so outside the pages, and names of programs."""
+"""An address, settings, commands and short ids that are typed so, and names of programs."""
 
 
 def having(texts="", numbers="", ticks="", **others):
@@ -49,6 +49,7 @@ FIELDS = {
     "payments.check": {"state": one_of(*payments.STATES), "account": one_of(*payments.ACCOUNTS)},
     "rebates.answer": {"why": one_of(*rebates.WHY)},
     "rebates.claim": {"why": one_of(*rebates.WHY)},
+    "staff.list": {"elsewhere": several(having("name", roles=several(one_of("nurse"))))},
     "trials.show": {
         "state": one_of(*trials.STATES),
         "holders": several(one_of(["字", False])),
