@@ -164,14 +164,15 @@ class Registration:
         notes.
         """
         check_names("register()", details, [*Details.__annotations__, "another_person", "patient"])
-        if demographics is None:
+        who: Any = demographics  # a bare None is refused below, like any other wrong type
+        if demographics is None and details:
             is_behind = details.get("clock_behind", False)
-            demographics = self.typed(None, details, clock_behind=is_behind)
+            who = self.typed(None, details, clock_behind=is_behind)
         elif both := details.keys() & Typed.__optional_keys__:
             raise TypeError(f"register takes demographics or {min(both)!r}, not both")
         sure: Any = {name: e for name, e in details.items() if name not in Typed.__optional_keys__}
-        resource = await new_person(self._node, demographics, sure)
-        pseudonym = getattr(demographics, "patient", None) or self.new_pseudonym()
+        resource = await new_person(self._node, who, sure)
+        pseudonym = getattr(who, "patient", None) or self.new_pseudonym()
         notes: list[bytes] = []
         if close_secrets:
             resource, notes = await self.secrets_apart(resource, pseudonym)
