@@ -197,14 +197,15 @@ def _pressure(about: About, pressures: Sequence[Reading]) -> bytes:
 
 
 def _value(reading: Reading) -> dict[str, Any]:
-    unit = usual().measurement(reading.name)
     if reading.bound:
+        unit = usual().measurement(reading.name)
         return {"valueQuantity": measured(reading.bound) | {"unit": unit.shown}}
     if reading.word:
         return {"valueString": reading.word}
     if reading.value is None:
         absent = Coding("error", TERMINOLOGY + "data-absent-reason")
         return {"dataAbsentReason": {**concept(absent), "text": reading.text}}
+    unit = usual().measurement(reading.name)
     quantity = measured(Quantity(value=reading.value, unit=unit.unit))
     if reading.is_impossible:
         quantity["extension"] = [{"url": IMPOSSIBLE, "valueBoolean": True}]
