@@ -190,7 +190,7 @@ class WrongLoop(LocalProtocolError):
 def wrong_loop() -> LocalProtocolError:
     """The error for a call of a node from another thread or event loop."""
     return WrongLoop(
-        "the node was called from another thread or event loop than its own",
+        "p2pmed was called from another thread or event loop than its own",
         hint="call it on the loop that opened it, as from an `async def` route; "
         "or use `p2pmed.NodeThread`",
     )

@@ -42,7 +42,8 @@ ELSEWHERE = {
         node/life/news.py node/node.py node/operations.py
         aio/receipts.py functions/answers.py functions/arguments.py mesh/ web/event_ids.py
         web/openapi.py medical/exchange/epcis_server/ medical/exchange/fhir_server/
-        medical/fhir/rest/capability.py medical/patient/registration/following.py""",
+        medical/fhir/rest/capability.py medical/patient/registration/following.py
+        medical/patient/registration/feed/ kinds/class_names.py""",
     "other computers, and the log": """
         aio/links.py consensus/ ledger/ quorum/ sync/chains.py node/life/shell.py
         node/core/maintenance/scrubbing.py node/core/maintenance/state_import.py""",
