@@ -72,7 +72,10 @@ async def _asked(site: Site, request: web.Request) -> web.StreamResponse:
     if not request.path.endswith("/arrive"):
         return await show_new_visit(site, request, person)
     _must_be_known(site, person)
-    return await _check_in_form(site, request, person, {})
+    # What a visit's draft closes stays closed here; its measurements are left to that visit.
+    draft = site.drafts.resume(request, person.patient)
+    kept = {name: each for name, each in draft.items() if name == "pregnant"}
+    return await _check_in_form(site, request, person, kept)
 
 
 async def _check_in_form(
