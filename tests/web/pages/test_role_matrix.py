@@ -76,6 +76,7 @@ def pages(monkeypatch: pytest.MonkeyPatch) -> Pages:
     return found
 
 
+@pytest.mark.timeout(300)  # thousands of requests, beside other tests
 async def test_every_role_meets_the_same_check_everywhere(pages: Pages, clinic: Any) -> None:
     node, site, wrong = clinic.node, pages.site, []
     await _sign_in(clinic)
