@@ -29,6 +29,8 @@ class Uniting:
         source, target = (each and open_ledger(chains, each) for each in (its, clinics))
         if node.ledger is None and target:
             await node.follow(target)
+        if source and chains.epoch(source) is None:
+            return False
         if not (source and target) or source == target or not self._is_alone_in(source, newcomer):
             return True
         return self._are_one_village(source, target) or await self._merge(source, target)

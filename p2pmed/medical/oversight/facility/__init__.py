@@ -20,6 +20,6 @@ FUNCTION: Final = Function(
     needs=("medicines", "mesh", "scheme", "search"),
     kinds=("p2pmed.medical.oversight.facility.rules",),
     local=("p2pmed.medical.oversight.facility.sharing", "p2pmed.medical.oversight.facility.staff"),
-    tasks=("keep", "keep_staff"),
+    tasks=("keep", "keep_due"),
     hears=("heard",),
 )

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
 MEETING_S: Final = 10
 """How long a new laptop waits to hear of the clinic that it names."""
+RETRY_S: Final = 5.0
 PAUSE_S: Final = 0.3
 """Shorter than other upkeep's pause, since somebody waits at the new laptop."""
 
@@ -51,8 +52,9 @@ class Facilities:
         self._settling = asyncio.Lock()
         self._has_colleagues = False
         self._staff = ClinicStaff(node)
-        self._staff_changed = asyncio.Event()
-        node.sessions.at_change.append(lambda name: self._staff_changed.set())
+        self._due = asyncio.Event()
+        self._retry: asyncio.TimerHandle | None = None
+        node.sessions.at_change.append(lambda name: self._due.set())
 
     @act(ANYBODY, words=clinic_lines)
     async def show(self) -> ClinicComputers:
@@ -165,6 +167,13 @@ class Facilities:
             await node.medicines.loose.tell_new_readers()
             if not await share_ledger(node):
                 self._upkeep.stir()
+                self._retry_soon()
+
+    def _retry_soon(self) -> None:
+        """Another ledger's blocks may arrive without a transaction that wakes the task."""
+        if self._retry is not None:
+            self._retry.cancel()
+        self._retry = asyncio.get_running_loop().call_later(RETRY_S, self._due.set)
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Wake the background task if these new transactions may give it work."""
@@ -185,10 +194,10 @@ class Facilities:
             except P2pmedError:  # locked, or a full disk: the next news is another chance
                 self._upkeep.stir()
 
-    async def keep_staff(self) -> None:
-        """Background task: tell colleagues at once of a change to the staff here."""
-        while await self._staff_changed.wait():
-            self._staff_changed.clear()
+    async def keep_due(self) -> None:
+        """Background task: send a change of staff at once, and go on with a merge that waits."""
+        while await self._due.wait():
+            self._due.clear()
             try:
                 await self.settle()
             except P2pmedError:  # locked, or a full disk
