@@ -31,7 +31,7 @@ class Uniting:
             await node.follow(target)
         if source and chains.epoch(source) is None:
             return False
-        if not (source and target) or source == target or not self._is_alone_in(source, newcomer):
+        if not all((source, target)) or source == target or not self._is_alone_in(source, newcomer):
             return True
         return self._are_one_village(source, target) or await self._merge(source, target)
 
