@@ -40,7 +40,7 @@ class LocalAccounts:
         return local
 
     def apply(self, local: Account, decided: Account) -> Account:
-        """Make a local account what the clinic has decided; return what is to be recorded."""
+        """Apply a colleague's removal or change of roles here; return the resulting account."""
         sessions, name, roles = self._sessions, local.name, decided.roles
         if not decided.is_removed and roles == local.roles:
             return decided

@@ -32,7 +32,7 @@ async def service_request(
     if not (row.closed or has_run_out):
         letter = await referrals.letter(entry.id)
         return found.patient, request_members(found.patient, row, entry, letter)
-    # Its letter opens no more, but both parties must learn that it has ended.
+    # Its letter no longer opens, but both parties must learn that it has ended.
     if entry.is_blank or {row.place, row.to}.isdisjoint(places_of(desk.state(), own_place(desk))):
         return b"", {}
     members = request_members(found.patient, row, entry, None)

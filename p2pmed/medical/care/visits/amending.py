@@ -191,7 +191,7 @@ class VisitCorrection:
         return {record for record, _ in (*others, *self._stops, *given)}
 
     def _tested_again(self) -> set[str]:
-        """The products whose skin test is entered anew, which replaces the earlier result."""
+        """The products whose skin test is entered again, which replaces the earlier result."""
         node, changes = self._node, self._changes()
         orders = (*assigned(node, changes.orders).orders, *assigned(node, changes.left_out).orders)
         return {each.product for each in tested_products(node, orders)}
@@ -409,7 +409,7 @@ class VisitCorrection:
         stored, said = self._stored, self._stored.opened.said
         has_formula = any(e.get("resourceType") == FORMULA for _, e in stored.parts[OTHER])
         left = [r for r, e in stored.parts[OTHER] if not (has_formula and is_handed_out(e))]
-        left = [*filter(self._untouched.__contains__, left)]  # a skin test may be entered anew
+        left = [*filter(self._untouched.__contains__, left)]  # a skin test may be entered again
         left += (each.id for each in other_orders(stored.opened, stored.whole))
         for entry in (said[record][0].shown() for record in left):
             yield say("It is not changed. Check that it is still right: {0}", entry)

@@ -69,7 +69,7 @@ def _without_own_pack(own: Described, text: str, heading: str) -> PriceBasis:
 
 
 def is_no_medicine(line: Described) -> bool:
-    """Whether a description has no substance, strength or form, as that of gloves has not."""
+    """Whether a description has no substance, strength or form; gloves are an example."""
     return not (line.substances or line.has_strength or line.form)
 
 
