@@ -10,7 +10,8 @@ import random
 import re
 
 import pytest
-from one_clinic import WAYS, place_of
+from county_laptops import COUNTY_WAYS, county_laptops_of
+from one_clinic import WAYS, laptops_of, place_of
 
 from p2pmed.errors import P2pmedError
 from p2pmed.medical import ClinicVisit, Measurements, MedicationOrder
@@ -44,6 +45,13 @@ _SIGNED_CODE = r"^(?:P2P\w+:|RECEIPT).*"
 _ID = r"[0-9a-f-]{8,}(?<!\d{4}-\d\d-\d\d)"
 _TIME = r"T\d\d:[\d:.+Z-]+|\b\d\d:\d\d\b"
 _OF_ONE_RUN = re.compile(f"{_SIGNED_CODE}|{_TIME}|{_ID}")
+
+
+@pytest.fixture
+async def laptops(way, opened_at, meet, care_authority, tmp_path):
+    making = county_laptops_of if way in COUNTY_WAYS else laptops_of
+    async with making(way, opened_at, meet, care_authority, tmp_path) as made:
+        yield made
 
 
 class Week:
@@ -199,11 +207,15 @@ async def judged(laptops, opened_at, ask, seed):
     return sorted({line for each in found[1:] for line in differences(found[0], each)})
 
 
+@pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     ("way", "seed"),
     [
         ("invited", 1),
-        *(pytest.param(e, 2 + at, marks=pytest.mark.lengthy) for at, e in enumerate(WAYS)),
+        *(
+            pytest.param(e, 2 + at, marks=pytest.mark.lengthy)
+            for at, e in enumerate(WAYS + COUNTY_WAYS)
+        ),
     ],
 )
 async def test_any_laptop_gives_the_lone_laptops_answers(laptops, opened_at, ask, seed):
