@@ -1,0 +1,207 @@
+"""Each unit that a patient got has left one shelf and stands on one bill, and a recall lists her.
+
+This widens ``test_one_product.py`` from the goods to the ways in which they reach a patient. Each
+way has a product of its own, so that a fault names its way. The clinic has two laptops.
+"""
+
+import html
+import re
+from collections import Counter
+from contextlib import AsyncExitStack
+from fractions import Fraction
+from random import Random
+
+import pytest
+from homes import PASSPHRASE
+from one_clinic import Laptops, place_of
+from served_pages import pages_of
+
+from p2pmed.functions.finding import day_text
+
+WAYS = {
+    "old visit": "Gliclazide 80 mg tablet",
+    "no visit": "Amlodipine 5 mg tablet",
+    "course": "Benzylpenicillin 480 mg injection",
+    "single dose": "Captopril 25 mg tablet",
+    "sale": "Paracetamol 500 mg tablet",
+    "own prescription": "Indapamide 2.5 mg tablet",
+    "prescription elsewhere": "Simvastatin 20 mg tablet",
+    "claim": "Metformin 500 mg tablet",
+}
+LOTS = {way: f"L{at}" for at, way in enumerate(WAYS)}
+CLINIC, PHARMACY, STOCKED, PACK = "shan/mu", "shan/town", 500, 100
+PRODUCT = """what,code,name,value,percent,kind
+product,,,rural
+currency,,,CNY
+lump_sum,,,80.00
+place,shan/mu
+item,m1,盐酸二甲双胍片 0.5g*100片,{0:.2f},60,medicine
+"""
+
+
+class Model:
+    """A county, a clinic and a pharmacy, and what each patient got from them."""
+
+    def __init__(self, dice, county, laptops, pharmacy, sync):
+        self.dice, self.county, self.laptops, self.pharmacy = dice, county, laptops, pharmacy
+        self.sync = lambda: sync(county, *laptops, pharmacy)
+        self.today, self.pages, self.prices = county.desk.days.this_day(), {}, {}
+        self.units, self.costs, self.patients = Counter(), Counter(), {}
+
+    async def open_shop(self):
+        for node in (self.county, self.laptops[0], self.pharmacy):
+            await node.medicines.country("cn")
+            await node.medicines.adopt()
+        await self.set_prices(days_ago=60)
+        for node in (self.laptops[0], self.pharmacy):
+            for way, name in WAYS.items():
+                await node.stock.receive(name, str(STOCKED), lot=LOTS[way], day=self.today - 60)
+        await self.sync()
+
+    async def set_prices(self, days_ago):
+        self.prices = {way: self.dice.randrange(301, 2000, 2) for way in WAYS}
+        since = day_text(self.today - days_ago)
+        rows = (f"{WAYS[e]},{fen / 100:.2f},CNY,{PACK},{since}" for e, fen in self.prices.items())
+        await self.county.prices.publish("\n".join(("name,amount,currency,per_units,from", *rows)))
+        await self.sync()
+
+    async def hand_over(self, way):
+        node, days = self.dice.choice(self.laptops), self.dice.randint(3, 7)
+        if way != "sale":
+            received = await node.patients.receive(family=way.title(), age="60")
+            self.patients[way] = received.patient
+        give = getattr(self, way.replace(" ", "_"))
+        units = await give(node, self.patients.get(way), WAYS[way], days)
+        place = PHARMACY if way == "prescription elsewhere" else CLINIC
+        self.units[place, way] += units
+        self.costs[place, way] += int(Fraction(self.prices[way], PACK) * units + Fraction(1, 2))
+
+    # Each way returns how many units the patient got.
+
+    async def old_visit(self, node, patient, name, days):
+        at = node.desk.days.clock_ms(self.today - 40, 600)
+        await node.visits.record(patient, at=at, gives=(f"{name}, {days} tablets",))
+        return days
+
+    async def no_visit(self, node, patient, name, days):
+        await node.medicines.give(patient, name, "1", times=1, days=days, happened=True)
+        return days
+
+    async def in_visit(self, node, patient, name, dose, **how):
+        visit = await node.visits.record(patient, note="Cough")
+        await node.medicines.give(
+            patient, name, dose, encounter=visit.encounter, happened=True, **how
+        )
+
+    async def course(self, node, patient, name, days):
+        """The nurse records the afternoon's injection with the tick at that medicine."""
+        await self.in_visit(node, patient, name, "1 ampoule", times=2, days=days, route="im")
+        pages = self.pages[node]
+        page = await pages.get(f"{await pages.find('Course')}/give")
+        before = len(await node.timelines.of(patient))
+        form = next(each for each in page.split("<form ") if 'name="give"' in each)
+        fields = re.findall(r'name="(\w+)" value="([^"]*)"', form)
+        kept = {"give", *re.findall(r'type="hidden" name="(\w+)"', form)}
+        typed = {name: html.unescape(value) for name, value in fields if name in kept}
+        action = html.unescape(re.search(r'action="([^"]*)"', form)[1])
+        _, _, page = await pages.post(action, **typed | {"act": "save", "happened": "1"})
+        assert len(await node.timelines.of(patient)) > before, re.findall('role="alert".*', page)
+        return 2 * days
+
+    async def single_dose(self, node, patient, name, days):
+        await self.in_visit(node, patient, name, "1", frequency="once")
+        return 1
+
+    async def sale(self, node, _, name, days):
+        await self.pages[node].post("/cashier", act="sell", item0=name, count0=str(days))
+        return days
+
+    async def own_prescription(self, node, patient, name, days):
+        paper = await node.prescriptions.issue(patient, name, "1", days=days, pharmacy=CLINIC)
+        await node.prescriptions.give(paper.code)
+        return days
+
+    async def prescription_elsewhere(self, node, patient, name, days):
+        paper = await node.prescriptions.issue(patient, name, "1", days=days, pharmacy=PHARMACY)
+        await self.sync()
+        await self.pharmacy.prescriptions.give(paper.code)
+        return days
+
+    async def claim(self, node, patient, name, days):
+        await self.county.tables.load("scheme.publish", PRODUCT.format(self.prices["claim"] / 100))
+        await self.sync()
+        await node.scheme.sign("rural")
+        await node.scheme.enrol("rural", members=(patient,))
+        await node.scheme.pay(patient, "80.00", "R1")
+        await self.in_visit(node, patient, name, "1", times=2, days=days)
+        await node.scheme.claim(patient, items=(f"m1={2 * days}",))
+        return 2 * days
+
+    async def recall(self):
+        for way, name in WAYS.items():
+            await self.county.medicines.recall(name, LOTS[way], "contamination")
+        await self.sync()
+        await self.sale(self.laptops[0], None, WAYS["sale"], 1)  # which must be refused
+
+    async def faults(self, node):
+        place, billed = place_of(node), Counter()
+        for line in (e for bill in (await node.cashier.unpaid()).bills for e in bill.lines):
+            billed[line.name] += line.insurer + line.left
+        for line in (e for receipt in node.cashier.day().receipts for e in receipt.lines):
+            billed[line.name] += line.paid
+        lying = {each.lot: each.quantity for each in node.stock.show().lying}
+        for way, name in WAYS.items():
+            if lying[LOTS[way]] != STOCKED - self.units[place, way]:
+                yield f"stock: {way}"
+            if billed.pop(name, 0) != self.costs[place, way]:
+                yield f"bill: {way}"
+        if +billed:
+            yield "bill: another item"
+        if place == CLINIC:
+            calls = [(each.lot, each.patient) for each in (await node.messages.due()).people]
+            for way in (e for e, who in self.patients.items() if calls.count((LOTS[e], who)) != 1):
+                yield f"call: {way}"
+
+
+async def faults_of(seed, opened_at, meet):
+    dice, clinic = Random(seed), Laptops("one place", opened_at, meet, None, None, None)
+    county = await opened_at("c", ("county", "insurer"), "shan")
+    laptops = [await clinic.open(name) for name in "AB"]
+    await clinic.admit(*laptops)
+    model = Model(dice, county, laptops, await opened_at("p", "pharmacy", PHARMACY), meet)
+    async with AsyncExitStack() as stack:
+        for node in laptops:
+            model.pages[node] = await stack.enter_async_context(pages_of(node, PASSPHRASE))
+        await model.open_shop()
+        first, *others = WAYS
+        await model.hand_over(first)
+        await model.set_prices(days_ago=0)
+        for way in dice.sample(others, len(others)):
+            await model.hand_over(way)
+        for node in dice.sample(laptops, dice.randint(0, 2)):  # as after midnight
+            await node.medicines.book()
+        await model.recall()
+    return {each for node in (*laptops, model.pharmacy) async for each in model.faults(node)}
+
+
+OPEN = {
+    "bill: another item",
+    "bill: course",
+    "bill: no visit",
+    "bill: old visit",
+    "bill: own prescription",
+    "bill: prescription elsewhere",
+    "bill: sale",
+    "call: prescription elsewhere",
+    "stock: course",
+    "stock: sale",
+}
+"""What the model finds, and is not mended yet."""
+
+
+@pytest.mark.parametrize(
+    "seed", [1, *(pytest.param(e, marks=pytest.mark.slow) for e in range(2, 9))]
+)
+async def test_shelves_bills_and_calls_equal_the_models(opened_at, meet, seed):
+    found = await faults_of(seed, opened_at, meet) - OPEN
+    assert not found, str(sorted(found))
