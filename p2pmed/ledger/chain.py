@@ -16,6 +16,7 @@ it and are never decided themselves. On a decided seal stands the first block of
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 
 from p2pmed.consensus.interface import Block, Check, Content, Header, header_digest
 from p2pmed.consensus.proofs import TAIL_MAX
@@ -41,7 +42,7 @@ from p2pmed.ledger.logs import Lane, Logs
 from p2pmed.ledger.ordering import leads_to
 from p2pmed.ledger.overlay import Waits
 from p2pmed.ledger.picking import Picker
-from p2pmed.ledger.replaying import EXECUTIONS_MAX, Replay
+from p2pmed.ledger.replaying import EXECUTIONS_MAX, FAILURES_KEPT_SINCE, Replay
 from p2pmed.ledger.state import Effects, Readable, StateMachine, Verdict, Weight, ordinary
 from p2pmed.ledger.stored import STATE_SUM, STORED_BYTES_MAX, DurableState, StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -67,6 +68,12 @@ class Decided(Value):
     verdicts: list[Verdict]
     next_epoch: Epoch | None = None
     """Who decides from the next height on, if this block is a seal."""
+
+
+def _count_kept(entries: list[Entry], replay: Replay, fits: bool) -> int:
+    """How many of a new block's entries stay in it."""
+    alike = replay.count_alike([each.id for each in entries]) if replay.refused else len(entries)
+    return alike if fits else min(alike, max(1, len(entries) // 2))
 
 
 class Chain:
@@ -124,7 +131,7 @@ class Chain:
         self.unexplained = 0
         """The height of the last such block that was too large to search (``replaying.py``)."""
         self.has_failed: Callable[[bytes], bool] = lambda entry: False
-        """Whether a transaction is known to be ``malformed``; an audit has the stored verdicts."""
+        """Whether an error has refused a transaction: in its own ledger, or before an audit."""
         self.omitted_by = b""
         """That block's proposer, if it only left calls unrun; else empty."""
         self.disagreed = 0
@@ -326,7 +333,8 @@ class Chain:
         lost = view - (parent_header.view if parent_header else 0)
         omits = self.disagreed == below.height + 1 and self._may_omit(lost, epoch)
         while True:
-            built = self._built = self._executor.run(
+            run = partial(
+                self._executor.run,
                 below,
                 epoch,
                 view=view,
@@ -336,16 +344,34 @@ class Chain:
                 entries=entries,
                 tail=sealed,
                 present=None if agreed is None else min(agreed, clock),
-                effects=Effects(omits=omits),
             )
+            built, replay = self._keeping_failures(run, omits)
+            self._built = built
             bare = codec.encode(built.body)
             data = attach_effects(bare, built.effects or {})
             fits = len(data) <= BLOCK_CONTENT_BYTES_MAX
-            if fits or len(entries) == 1:  # without its effects, followers run the code themselves
+            count = _count_kept(entries, replay, fits)
+            if count == len(entries):  # without its effects, followers run the code themselves
                 return Content(hash=content_hash(built.body.summary), data=data if fits else bare)
-            entries = entries[: len(entries) // 2]
+            entries = entries[:count]
             last = {each.lane: Tip(*each.lane, each.seq, each.id) for each in entries}
             tips = [last[lane] for lane in sorted(last)]
+
+    def _keeping_failures(
+        self, run: Callable[..., Executed], omits: bool
+    ) -> tuple[Executed, Replay]:
+        """Execute a new block, refusing what another ledger has refused for an error."""
+        built = run(effects=Effects(omits=omits), replay=(replay := Replay()))
+        if failed := self._failed_elsewhere(built, replay):
+            built = run(effects=Effects(omits=omits), replay=(replay := Replay(failed)))
+        return built, replay
+
+    def _failed_elsewhere(self, done: Executed, replay: Replay) -> frozenset[bytes]:
+        machine = self._machine_under(self.rules) if replay.ran else None
+        if machine is None or machine.edition < FAILURES_KEPT_SINCE:
+            return frozenset()
+        ran = (each.id for each in done.entries if each.id in replay.ran)
+        return frozenset(filter(self.has_failed, ran))
 
     def is_timely(self, block: Block) -> bool:
         """Whether this node's clock bears out the time of a block that it found valid."""
@@ -440,8 +466,9 @@ class Chain:
         if isinstance(done, Check) or done.body == body:
             return done
         if not is_final and self.genesis.engine == "bft":  # a proposer's word proves no error
-            return done
-        tries = max(2, EXECUTIONS_MAX // max(1, len(done.entries), len(first.ran)))
+            failed = self._failed_elsewhere(done, first)
+            return execute(Replay(failed)) if failed else done
+        tries = max(3, EXECUTIONS_MAX // max(1, len(done.entries), len(first.ran)))
         for number, failed in enumerate(first.candidates(self.has_failed)):
             if number == tries:
                 self.unexplained = done.header.height

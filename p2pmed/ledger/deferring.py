@@ -24,6 +24,8 @@ Rules:
   nothing that is not here, until a sixtieth of the time gone by has made up for it. So who refers
   to what never was holds up his own log, and those that build on it, a minute in an hour.
 * What can never be ordered is not waited for: an entry above the fork of its log.
+* An application's entry waits up to ``VERDICT_MS`` for its own ledger's block, which may have
+  refused it for an error that is mended here (``replaying.py``).
 
 ``deadline`` says when a wait ends; ``expire`` ends it. Nothing is asked twice meanwhile but whether
 the one thing that lacks is here.
@@ -46,6 +48,9 @@ WAIT_MS: Final = 3_600_000
 
 AWAY_MS: Final = 30 * 86_400_000
 """A village without roads for a month."""
+
+VERDICT_MS: Final = 600_000
+"""Blocks follow their entries over the same line; a village without a quorum has none to send."""
 
 LOOK_MS: Final = 4_000
 """After which it is asked again whether to wait. Gossip tells within a second who holds more."""
@@ -89,6 +94,8 @@ class Patience:
     ) -> None:
         self._logs = logs
         self._halfway = halfway
+        self.lacks_verdict: Callable[[Entry], bool] = lambda entry: False
+        """Whether an entry's verdict in another ledger counts here, and is not known yet."""
         self._now = now
         self._heard = heard
         self._waits: dict[bytes, _Wait] = {}
@@ -120,6 +127,8 @@ class Patience:
             reached = self._reached(ref, below)
             if reached is not None:
                 return ref if self._waits_on(entry, ref, reached, self._now) else None
+        if self.lacks_verdict(entry) and entry.seq >= self._waited_below.get(entry.lane, 0):
+            return entry.id if self._waits_on(entry, entry.id, 0, self._now) else None
         return None
 
     def _reached(self, ref: bytes, below: Readable) -> int | None:
@@ -168,10 +177,24 @@ class Patience:
         more = self._is_more_coming()
         for wait in self._waits.values():
             if wait.until is not None and wait.until <= now:
-                wait.until = self._longer(wait, now, more=more)
+                is_verdict = wait.ref == wait.entry.id
+                wait.until = (
+                    self._for_verdict(wait, now)
+                    if is_verdict
+                    else self._longer(wait, now, more=more)
+                )
                 ended |= wait.until is None
             self.deadline = earliest(self.deadline, wait.until)
         return ended
+
+    def _for_verdict(self, wait: _Wait, now: Instant) -> Instant | None:
+        """As ``_longer``. After a wait in vain, the rest of that log does not wait again."""
+        if not self.lacks_verdict(wait.entry):
+            return None
+        if now - wait.since < VERDICT_MS:
+            return Instant(now + LOOK_MS)
+        self._waited_below[wait.entry.lane] = self._logs.next_seq(wait.entry.lane)
+        return None
 
     def _longer(self, wait: _Wait, now: Instant, *, more: bool) -> Instant | None:
         """Until when it goes on, if it does."""

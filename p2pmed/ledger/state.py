@@ -125,7 +125,7 @@ class BlockContext(Value, kw_only=True):
     imported: tuple[tuple[bytes, ...], ...] = ()
     """In a merge: the imported ledger, then any that it had imported; each like ``line``."""
     replay: Replay | None = None
-    """Internal: set while a block is checked that this node has not just built."""
+    """Internal: set while a block is built or checked."""
 
 
 class Readable(Protocol):

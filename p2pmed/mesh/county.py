@@ -23,13 +23,13 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.epochs import epoch_of
-from p2pmed.ledger.replaying import Replay
+from p2pmed.ledger.replaying import FAILURES_KEPT_SINCE, Replay
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import without_lost
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import PROPOSED_ENTRIES_MAX
 from p2pmed.mesh import postponing
-from p2pmed.mesh.failed_spends import with_failed_spends
+from p2pmed.mesh.failed_spends import failed_in
 from p2pmed.mesh.membership import is_revoked, revocations_of
 from p2pmed.mesh.merged_calls import MergedCalls
 from p2pmed.mesh.news import NEWS
@@ -396,12 +396,9 @@ class CountyMachine:
                 time_ms=block.time_ms,
                 provisional=False,
                 line=self.merged.line(ledger),
-                replay=with_failed_spends(
-                    replay, self._registry, ledger, block.entries, block.verdict_root
-                ),
+                replay=replay,
             )
-            for entry in entries:
-                verdict = self._spend(entry, layer, context, by)
+            for entry, verdict in self._verdicts(block, entries, layer, context, by):
                 if verdict is not None and not verdict.applied:
                     refused.append(Refused(id=entry.id, code=verdict.code, other=verdict.other))
                     if self._inner.edition >= REFUSALS_KEPT_SINCE:
@@ -415,6 +412,37 @@ class CountyMachine:
         self.merged.catch_up(layer, context, start)
         kept = tuple(refused[:REFUSED_PER_ANCHOR_MAX])
         return Anchor(ledger=ledger, start=start, height=done, head=head, refused=kept)
+
+    def _verdicts(
+        self,
+        block: VillageBlock,
+        entries: Sequence[Entry],
+        layer: Layer,
+        context: BlockContext,
+        by: bytes,
+    ) -> Iterator[tuple[Entry, Verdict | None]]:
+        """Execute a village block's ``entries`` one by one, but for those that an error refused."""
+        failed = failed_in(self._registry, context.ledger, block.entries, block.verdict_root)
+        for entry in entries:
+            if entry.id in failed and self.edition >= FAILURES_KEPT_SINCE:
+                yield entry, self._keep_refusal(entry, layer, by)
+            else:
+                yield entry, self._spend(entry, layer, context, by)
+
+    def _keep_refusal(self, entry: Entry, layer: Layer, by: bytes) -> Verdict | None:
+        """Refuse an entry that is still to be executed here; ``None`` if it has its verdict."""
+        waits = is_awaited(layer, entry.id) or self._was_unknown(entry, layer)
+        if not waits or outcome_of(layer, entry.id) is not None:
+            return None
+        if waits_for_witness(layer, entry.id):
+            take_witness(layer, entry, by=by, witnessed=False)
+        return postponing.give_up(layer, entry, by=by, reason=Rejection.MALFORMED)
+
+    def _was_unknown(self, entry: Entry, state: Readable) -> bool:
+        """Whether the county's rules lacked an entry's type when it was ordered here."""
+        epoch = epoch_of(state)
+        first = self._villages.first_verdict(epoch.ledger if epoch else b"", entry.id)
+        return first == Rejection.UNKNOWN_TYPE
 
     def _run_again(self, entry: Entry, view: View, context: BlockContext) -> None:
         witnessed = is_witnessed(entry, context.height, view, self._villages)
@@ -458,9 +486,7 @@ class CountyMachine:
         if kind is None or not kind.ordered:
             return None
         if is_spend(kind):
-            epoch = epoch_of(layer)
-            first = self._villages.first_verdict(epoch.ledger if epoch else b"", entry.id)
-            if first == Rejection.UNKNOWN_TYPE:
+            if self._was_unknown(entry, layer):
                 return None
         elif not waits_for_witness(layer, entry.id):
             return None

@@ -18,6 +18,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
+from p2pmed.ledger.replaying import Replay
 from p2pmed.ledger.state import Layer, View
 
 REFUSING_ERRORS: Final = (ArithmeticError, LookupError, TypeError, ValueError)
@@ -39,8 +40,9 @@ def failure_of(transaction: bytes) -> str:
 
 def execute_own(kind: Kind[Any], act: Act[Any], view: View) -> Checked:
     """Check and apply a transaction; if it is refused, its ``apply`` has written nothing."""
-    replay = act.context.replay
-    if replay is not None and act.entry.id in replay.failed:
+    replay = act.context.replay or Replay()
+    if act.entry.id in replay.failed:
+        replay.refused.add(act.entry.id)
         return Rejection.MALFORMED
     layer = Layer(view)
     try:
@@ -54,9 +56,9 @@ def execute_own(kind: Kind[Any], act: Act[Any], view: View) -> Checked:
             error.add_note(f"The rules of {kind.name} raised this. Mend them, and start again.")
             raise
         _note(kind, act.entry.id, error)
+        replay.refused.add(act.entry.id)
         return Rejection.MALFORMED
-    if replay is not None:
-        replay.ran[act.entry.id] = kind.name
+    replay.ran[act.entry.id] = kind.name
     _write(view, writes, layer.added)
     return refusal
 

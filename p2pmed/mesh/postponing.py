@@ -126,9 +126,11 @@ def release(
     return verdict
 
 
-def give_up(view: View, entry: Entry, *, by: bytes) -> Verdict:
-    """Refuse a waiting entry whose predecessor its own ledger did not have either."""
-    verdict = Verdict(code=Rejection.REFERENCE_MISSING.value)
+def give_up(
+    view: View, entry: Entry, *, by: bytes, reason: Rejection = Rejection.REFERENCE_MISSING
+) -> Verdict:
+    """Refuse a waiting entry as its own ledger did, usually for a missing predecessor."""
+    verdict = Verdict(code=reason.value)
     _POSTPONED.delete(view, entry.id)
     outcomes.keep_outcome(view, entry, verdict)
     outcomes.forget_awaited(view, entry)

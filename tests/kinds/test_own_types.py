@@ -8,6 +8,8 @@ import pytest
 import p2pmed
 from p2pmed import Draft, MeshPolicy
 from p2pmed.kinds import Kind, KindOptions, Table, Wire, transaction
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.ledger.replaying import Replay
 from p2pmed.node.audit import audit_home
 from p2pmed.testing import Simulation, local_network
 
@@ -35,7 +37,10 @@ BUGS = {
 def van(bugs, **options):
     """A type that meets the ``bugs`` at 0 km, after a write. Emptying the list mends it."""
 
-    @transaction("van.refuel", Refuelled, **options)
+    def check(act, view):
+        return Rejection.ROLE_MISSING if act.body.km < 0 else None
+
+    @transaction("van.refuel", Refuelled, check, **options)
     def refuel(act, view):
         FUEL.add(view, act.body, act.entry.id)
         for bug in () if act.body.km else bugs:
@@ -66,9 +71,18 @@ async def test_an_error_refuses_the_transaction_and_discards_its_writes(ordered)
 
 
 @pytest.mark.parametrize("engine", ["raft", "bft"])
-@pytest.mark.parametrize("trips", [(5, 0, 7, 0), (0,) * 30, (0, 1, 2) * 30])
-def test_a_laptop_that_catches_up_with_mended_code_keeps_the_verdicts(engine, trips):
-    """The last backlog is too mixed to search, so that laptop takes a snapshot."""
+@pytest.mark.parametrize(
+    ("trips", "is_mixed"), [((5, 0, 7, 0), True), ((0, 0, 1) * 8, False), ((0, 1, 2) * 30, True)]
+)
+def test_a_laptop_that_catches_up_with_mended_code_keeps_the_verdicts(
+    engine, trips, is_mixed, monkeypatch
+):
+    """An older proposer mixes refusals with other entries, and the laptop searches for them.
+
+    The last backlog is too mixed for that, so it takes a snapshot.
+    """
+    if is_mixed:
+        monkeypatch.setattr(Replay, "count_alike", lambda self, ids: len(ids))
     bugs = [BUGS["ZeroDivisionError"]]
     world = Simulation(seed=3, extra_kinds=van(bugs))
     nodes = [world.add_node(f"n{n}", policy=MeshPolicy(auto=True, size=20)) for n in range(4)]
@@ -121,26 +135,49 @@ assert not [each for each in sys.modules if each.startswith("p2pmed.medical")]
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-@pytest.mark.parametrize("trips", [(0,), (5, 0, 7, 0), (5, 7)])
-def test_a_county_with_mended_code_keeps_its_villages_refusal(trips):
+@pytest.mark.parametrize(
+    ("options", "engine", "seats"),
+    [({}, "raft", 2), ({"ordered": False}, "bft", 4), ({"everywhere": True}, "raft", 2)],
+)
+def test_a_county_with_mended_code_keeps_its_villages_refusal(options, engine, seats):
     """Or it would count the transaction twice, once that is submitted again."""
     bugs, alone = [BUGS["ZeroDivisionError"]], MeshPolicy(follow=False)
-    world = Simulation(seed=3, extra_kinds=van(bugs))
+    world = Simulation(seed=3, extra_kinds=van(bugs, **options))
     village = world.add_node("mu", policy=alone)
-    county = world.add_node("county", roles=("county",), place="county", policy=alone)
-    world.cut([village], [county])
+    seat = MeshPolicy(auto=True, size=20, roles=("county",), follow=False)
+    county = [
+        world.add_node(f"c{n}", roles=("county",), place="county", policy=seat)
+        for n in range(seats)
+    ]
+    world.cut([village], county)
     world.run_for(3_000)
-    for node in (village, county):
-        world.found(node, [node], name=node.name)
+    world.found(village, [village], name="mu")
+    world.found(county[0], county, name="county", engine=engine)
     world.run_for(5_000)
-    world.submit(village, *(Draft(body=Refuelled(km)) for km in trips))
+    world.submit(village, *(Draft(body=Refuelled(km)) for km in (5, 0, 0, -1, 7, 0) * 3))
     world.run_for(10_000)
     bugs.clear()
     world.submit(village, Draft(body=Refuelled(0)))
     world.mend()
-    world.run_for(90_000)
-    for node in (village, county):
-        assert driven(node.home.chain.state) == sorted([0, *filter(None, trips)])
+    world.run_for(60_000)
+    assert not world.oracle.violations
+    for node in (village, *county):
+        assert driven(node.home.chain.state) == [0, 5, 5, 5, 7, 7, 7]
+
+
+def test_a_village_without_a_quorum_holds_up_its_county_only_once(monkeypatch):
+    monkeypatch.setattr("p2pmed.ledger.deferring.VERDICT_MS", 20_000)
+    world = Simulation(seed=3, extra_kinds=van([], ordered=False))
+    village = [world.add_node(name, policy=MeshPolicy(auto=True, size=20)) for name in "ab"]
+    county = world.add_node("c", roles=("county",), place="county", policy=MeshPolicy(follow=False))
+    world.run_for(3_000)
+    world.found(village[0], village, engine="raft")
+    world.found(county, [county], name="county")
+    world.run_for(10_000)
+    world.crash(village[1])
+    world.submit(village[0], *(Draft(body=Refuelled(km)) for km in (1, 2, 3)))
+    world.run_for(35_000)
+    assert driven(county.home.chain.state) == [1, 2, 3]
 
 
 def test_a_mistake_in_a_declaration_is_told_at_once():

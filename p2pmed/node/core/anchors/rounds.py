@@ -43,12 +43,14 @@ from p2pmed.mesh.county import (
     Refused,
     anchored_height,
     closed_into,
+    is_closed,
     is_ordered_here,
 )
 from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.machine import MedicalMachine, kind_under
 from p2pmed.mesh.merging import IMPORT
 from p2pmed.mesh.outcomes import RESUME, is_spend, outcome_of, waits_for_witness
+from p2pmed.mesh.own_types import is_own_type
 from p2pmed.mesh.postponing import is_postponed
 from p2pmed.mesh.reclaiming import RECLAIM
 from p2pmed.node.core import events
@@ -367,6 +369,20 @@ class Anchoring(Component):
         if self._chains.founding(ledger) is None:
             return self._owed.lacks()
         return self.villages.lacks(ledger, entry)
+
+    def lacks_verdict(self, entry: Entry) -> bool:
+        """Whether a county would execute an application's entry before its village's block came."""
+        if not self._writes or (home := self._home()) is None:
+            return False
+        kind = self.registry.find(entry.kind, entry.envelope.kind_version)
+        if kind is None or is_spend(kind) or not is_own_type(kind):  # a spend waits for its anchor
+            return False
+        ledger = entry.envelope.ledger
+        if ledger in (b"", *self._chains.relatives(home.ledger)) or is_closed(
+            home.chain.state, ledger
+        ):
+            return False
+        return self.villages.height_of(ledger, entry) is None
 
     def left(self, turn: Turn, claims: Iterable[tuple[LaneKey, int]]) -> None:
         """A peer is gone, and with it what it said to hold of these logs beyond what is here."""

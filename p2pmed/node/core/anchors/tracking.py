@@ -36,6 +36,7 @@ from p2pmed.ledger.stored import StoredBlock, newest_time_ms
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor
+from p2pmed.mesh.failed_spends import failed_in
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.outcomes import RESUME, keeps_outcomes
 from p2pmed.mesh.rule_changes import MeshRules
@@ -99,6 +100,8 @@ class VillageBlocks:
         self._chains = chains
         self._editions: dict[bytes, tuple[int, list[tuple[int, bytes]]]] = {}
         """By ledger: the answer of ``editions``, and the epoch in which it was found."""
+        self._failed = (b"", 0), frozenset[bytes]()
+        """The block that ``has_failed`` read last, by ledger and height, and its answer."""
 
     def blocks(self, ledger: bytes, start: int, height: int) -> Iterator[_Block]:
         """Blocks ``start < h <= height`` in order; stops where a body is not here."""
@@ -165,6 +168,18 @@ class VillageBlocks:
         """Why a decided block of the home ledger refused an entry; empty if none did."""
         raw = self._disk.get(Space.VERDICT, home + entry_id)
         return "" if raw is None else str(cbor.decode(raw)[0])
+
+    def has_failed(self, rules: Registry, entry_id: bytes) -> bool:
+        """Whether the ledger that an entry was written for refused it for an error in its rules."""
+        entry = self.find(entry_id)
+        if entry is None or not (height := self.height_of(ledger := entry.envelope.ledger, entry)):
+            return False
+        if self._failed[0] != (ledger, height) and (block := self._block(ledger, height)):
+            self._failed = (
+                (ledger, height),
+                failed_in(rules, ledger, block.entries, block.verdict_root),
+            )
+        return entry_id in self._failed[1]
 
     def epoch_at(self, ledger: bytes, height: int) -> Epoch:
         """The seats that certified a block which is here."""

@@ -10,6 +10,7 @@ bodies are not here yet waits; an invalid one, or a fork, halts the ledger and i
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.consensus.interface import (
@@ -164,6 +165,8 @@ class LocalLedger:
             waits=anchoring.ended_logs,
             weight=anchoring.registry.weight,
         )
+        self.chain.patience.lacks_verdict = anchoring.lacks_verdict
+        self.chain.has_failed = partial(anchoring.villages.has_failed, anchoring.registry)
         self.chain.state.is_replaced = is_placing(world.disk)
         self.proven = ProvenBlocks(self.chain, carried_height(world.disk, self.ledger), end)
         self._registry = anchoring.registry
