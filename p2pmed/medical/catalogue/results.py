@@ -34,6 +34,10 @@ AS_TYPED: Final = "http://hl7.org/fhir/StructureDefinition/originalText"
 WHOLE_NAME: Final = {"url": "urn:p2pmed:whole-name", "valueBoolean": True}
 """Marks the name of a pending test that would otherwise be read as a name with a result."""
 VALUE_MAX: Final = 10**9
+FAR_UNDER: Final = Decimal("0.5")
+FAR_OVER: Final = Decimal("1.25")
+"""A range only tells a number's unit, and a baby's haemoglobin or creatinine may lie outside it.
+Beyond so many times its ends a result is asked about; model-made."""
 UNIT_MATTERS: Final = frozenset({"creatinine"})
 """The medicine checks compare these, and one number is plausible in several of their units."""
 _COLON: Final = re.compile(r"(?<!\d)[:：]|[:：](?!\d)|(?<![<>])=")
@@ -150,6 +154,21 @@ class Result(Discreet, kw_only=True):
         units = (each.partition("=") for each in self.row.units)
         values = {name: self.value * Decimal(by) for name, _, by in units if by}
         return {name: each for name, each in values.items() if _is_plausible(self.row, each)}
+
+    def is_far_out(self, limits: tuple[Decimal, Decimal] | None = None) -> bool:
+        """Whether its number is beyond ``limits``, or else far beyond its row's range.
+
+        A number without a unit is only if it is so in each of the row's units.
+        """
+        given = self.given or number_in_words(self.said)
+        if self.row is None or given is None or given.comparator:
+            return False
+        if (limits := limits or _widened(self.row)) is None:
+            return False
+        units = [given.unit] if given.unit else [e.partition("=")[0] for e in self.row.units]
+        factors = filter(None, map(_factors(self.row).get, map(_unit, units)))
+        fits = [limits[0] <= given.value * Decimal(by) <= limits[1] for by in factors]
+        return bool(fits) and not any(fits)
 
     def counts_as(self, language: str = "en") -> str:
         """Such as ``Haemoglobin: 9.5 g/dL``; empty while it waits."""
@@ -423,12 +442,21 @@ def _with_number(test: Result, given: GivenNumber) -> Result:
     is_usual = 0 <= given.value < VALUE_MAX and given.comparator in ("", "<", "<=", ">=", ">")
     if row is None or not (row.units and is_usual):
         return test
-    factors = {_unit(name): by or "1" for name, _, by in (e.partition("=") for e in row.units)}
+    factors = _factors(row)
     may_be_bare = row.range or set(factors.values()) == {"1"}
     if unit in factors or (not unit and may_be_bare and _is_plausible(row, given.value)):
         value = Decimal(f"{(given.value * Decimal(factors.get(unit, 1))).normalize():f}")
         return replace(test, value=value, comparator=given.comparator, is_bare=not unit)
     return test
+
+
+def _factors(row: Row) -> dict[str, str]:
+    return {_unit(name): by or "1" for name, _, by in (e.partition("=") for e in row.units)}
+
+
+def _widened(row: Row) -> tuple[Decimal, Decimal] | None:
+    least, _, most = row.range.partition("-")
+    return (Decimal(least) * FAR_UNDER, Decimal(most) * FAR_OVER) if most else None
 
 
 def _is_plausible(row: Row, value: Decimal) -> bool:

@@ -38,7 +38,7 @@ from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.reading import own_codes, status_of, time_of
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
-from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT, measured_codes
+from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT, is_impossible, measured_codes
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
 from p2pmed.values import Discreet, replace
 
@@ -287,6 +287,8 @@ def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
         return None, choice_text(part, "value") or absent
     value = usual().measurement(name).convert(number.value, number.unit)
     least, _, _, most = usual().limits(name, None, has_unit=True)
+    if is_impossible(part):  # its unit may have been assumed, so another one can be suggested
+        return None, shown(number.value)
     if number.comparator or value is None or not least <= value <= most:
         return None, number.text
     return value, shown(rounded(name, value))

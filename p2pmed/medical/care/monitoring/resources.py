@@ -12,7 +12,7 @@ import msgspec
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.care.visits.entered import PRESSURES, TYPED_MAX, Given
+from p2pmed.medical.care.visits.entered import PRESSURES, TYPED_MAX, Given, Unitless
 from p2pmed.medical.care.visits.numbers import (
     Before,
     Question,
@@ -113,7 +113,10 @@ def rounded(name: str, value: Decimal) -> Decimal:
 
 
 def value_of(name: str, given: object) -> Decimal | str | None:
-    """Convert a program's ``Quantity`` to the measurement's own unit; a bound stays a text."""
+    """Convert a program's number or ``Quantity`` to a value; a bound stays a text."""
+    if isinstance(given, int | float | Decimal) and not isinstance(given, bool):
+        number = Unitless(str(given))  # the shortest digits that give a float
+        return number if number.is_finite() and abs(number) < TYPED_MAX else None
     if not isinstance(given, Quantity):
         return None
     row = usual().measurement(name)

@@ -26,7 +26,7 @@ from p2pmed.medical.care.visits.danger import (
     signs_in,
     signs_of,
 )
-from p2pmed.medical.care.visits.findings import Findings, findings_of
+from p2pmed.medical.care.visits.findings import Findings, doubts_of_tests, findings_of
 from p2pmed.medical.care.visits.follow_up import (
     is_urgent,
     needs_of,
@@ -139,6 +139,7 @@ class VisitDraft(Discreet, kw_only=True):
         """Prompts that ask the user to confirm measurements and dates that look mistyped."""
         period = self.said.period
         doubts = doubt_of_period(period, self.now.about.at) if period else ()
+        doubts += (*doubts_of_tests(self.said),)
         return (*(each.question for each in self.readings if each.question), *doubts)
 
 

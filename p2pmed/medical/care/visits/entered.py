@@ -32,6 +32,10 @@ _MEANS: Final = re.compile(r"(\d{2,3}(?:\.\d+)?) ?/() ?(\d{2,3}(?:\.\d+)?)(?i: ?
 """158.67/112.33, in the groups of ``_PAIR``."""
 
 
+class Unitless(Decimal):
+    """A program's number from a home meter, which is asked about as a typed one is."""
+
+
 class Entered(Discreet, kw_only=True):
     """One measurement as it was entered."""
 
@@ -80,7 +84,11 @@ def entered_in(given: Given, *, sure: bool, bare: Collection[str] = ()) -> dict[
         name: _parsed(name, each.strip(), is_alone=is_alone)
         if isinstance(each, str)
         else Entered(
-            name=name, text=text_for(name, each), value=each, has_unit=True, is_bare=name in bare
+            name=name,
+            text=text_for(name, each),
+            value=Decimal(each),
+            has_unit=not isinstance(each, Unitless),
+            is_bare=name in bare,
         )
         for name, each in filled.items()
     }

@@ -5,12 +5,14 @@ Rule: a name is split only if it stands alone. A code, a certainty or a number i
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.medical.care.visits import resources as fhir
+from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, VisitDiagnosis
 from p2pmed.medical.catalogue import (
     Catalogue,
@@ -24,7 +26,7 @@ from p2pmed.medical.catalogue import (
 from p2pmed.medical.catalogue.diagnoses import diagnosis_with
 from p2pmed.medical.catalogue.results import GivenNumber
 from p2pmed.medical.record.typed_fields import Quantity
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_as
 from p2pmed.values import Discreet, replace
 
 
@@ -97,6 +99,25 @@ def read_test(catalogue: Catalogue, given: LabTest) -> Result:
     if result or given.literal:
         return result_of(catalogue, given.name, str(result))
     return typed_result(catalogue, given.name)
+
+
+def doubts_of_tests(said: Findings) -> Iterator[Question]:
+    """Ask about each result that looks like a slip. It is saved, and counts, as it was given."""
+    for test in (*said.tests, *said.closed):
+        if test.row and test.is_far_out(_limits_as_measurement(test)):
+            # A question also goes to a health worker's phone, so it names no confidential test.
+            is_secret = test.row.secret or test in said.closed
+            what = say_as("typed", test.said if is_secret else test.line)
+            text = say("{0}? {1}", what, say("That is unusual: measure again"))
+            yield Question(name="tests", typed=test.said, text=text, recorded=False)
+
+
+def _limits_as_measurement(test: Result) -> tuple[Decimal, Decimal] | None:
+    for each in usual().measurements:
+        if each.code in test.codes and test.row and test.row.units[:1] == (each.unit,):
+            least, _, _, most = usual().limits(each.name, None, has_unit=True)
+            return least, most
+    return None
 
 
 def doubtful_lines(catalogue: Catalogue, visit: ClinicVisit) -> list[str]:

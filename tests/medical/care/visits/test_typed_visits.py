@@ -233,3 +233,29 @@ async def test_a_bound_stays_a_quantity_and_a_typed_record_names_the_impossible(
     )
     marked = sorted(path for each in typed for path, text in each.remarks if text == "impossible")
     assert marked == ["component.valueQuantity", "valueQuantity"]
+
+
+async def test_a_result_that_is_far_out_is_kept_and_questioned(mu):
+    patient = await person(mu)
+    slips = ["Hb: 130 g/dL", "Potassium: 42", "Sodium: 14 mmol/L", "Blood sugar: 180 mmol/L"]
+    true = ["Hb: 22 g/dL", "Hb: 130", "Creatinine: 0.2 mg/dL", "Blood sugar: 900 mg/dL"]
+    for line in (*slips, *true, "Hb: <0.1 g/dL", "Hb: 70 %", "Ferritin: 99999"):
+        found = await mu.visits.check(patient, ClinicVisit(tests=[LabTest(line)]))
+        assert [line in each.text for each in found.questions] == [True] * (line in slips), line
+    tests = (LabTest("Haemoglobin", Quantity(value=45, unit="g/dL"), restricted=True),)
+    saved = await mu.visits.save(patient, ClinicVisit(tests=tests))
+    assert [each.text for each in saved.questions] == ["45 g/dL? That is unusual: measure again"]
+    assert (await mu.visits.read(saved.receipt.id)).visit.tests == tests
+
+
+@pytest.mark.parametrize(
+    ("name", "number"), [("pulse", 320), ("sugar", 126), ("sugar", 50.5), ("pulse", 72)]
+)
+async def test_a_bare_number_from_home_stays_a_value_and_alarms_as_its_text_does(mu, name, number):
+    told = []
+    for given in (str(number), number):
+        saved = await mu.monitoring.record(patient := await person(mu), **{name: given})
+        told.append([(each.urgency, each.question.partition("?")[2]) for each in saved.alarms])
+    records = (await mu.charts.open(patient)).records
+    assert [each.value for _, members in records for each in readings_of(members)] == [number]
+    assert told[0] == told[1]
