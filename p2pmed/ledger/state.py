@@ -250,6 +250,9 @@ class Layer:
         It reads all rows first, so a rule may write while it iterates; ``scan_from`` is lazy.
         """
         bottom, layers = layers_of(self)
+        if not layers:  # all is final, as mostly between two writes
+            yield from [*bottom.scan(prefix)]
+            return
         rows = dict(bottom.scan(prefix))
         for layer in layers:
             for key in layer._keys(prefix):

@@ -214,8 +214,12 @@ def hints_at(text: str, codes: Iterable[str] = ()) -> Category | None:
 
 def is_delicate(words: str, members: Mapping[str, Any]) -> bool:
     """Whether a record stays off sheets: by its label, or as a medicine that tells an illness."""
-    is_medicine = str(members.get("resourceType")).startswith("Medication")
-    return bool(labelled_category(labels_in(members)) or (is_medicine and hints_at(words)))
+    return bool(labelled_category(labels_in(members)) or (is_medicine(members) and hints_at(words)))
+
+
+def is_medicine(members: Mapping[str, Any]) -> bool:
+    """Whether a FHIR resource is a medicine, or its order, supply or intake."""
+    return str(members.get("resourceType")).startswith("Medication")
 
 
 def codes_in(concept: object) -> tuple[str, ...]:

@@ -234,7 +234,8 @@ class Follower(Stream[Followed[T]]):
             is_early = entry.kind == "access.grant" and self._must_wait(name)
             if entry.kind.startswith(MAY_OPEN):
                 work = await self._opened_by(name, entry.envelope.subject)
-            undone = filter(None, map(node.find, undone_by(entry, node.body(entry))))
+            body = None if entry.kind == "record.add" else node.body(entry)  # it undoes nothing
+            undone = filter(None, map(node.find, undone_by(entry, body)))
             work.records.extend(each for each in (entry, *undone) if self._may_be_wanted(each.kind))
             if entry.kind in RECORDS:
                 self._owners.recent.append(entry.envelope.subject)
@@ -282,13 +283,18 @@ class Follower(Stream[Followed[T]]):
             item = await self._opened(entry, work)
             is_due = self._count(entry, item, work)
             work.records.popleft()
-            if item and is_due and isinstance(typed := item.typed, self._wanted):
+            if item and is_due and (typed := self._typed(item)) is not None:
                 closed = max(0, self._closed - len(self._postponed)) + len(self._waiting)
                 return Followed(typed=typed, item=item, cursor=self._cursor(entry), closed=closed)
         if work.name == self._patient:
             self._swept, self._patient = self._patient, b""
         self._work = None
         return None
+
+    def _typed(self, item: TimelineItem) -> T | None:
+        """A record as the wanted class. Most are of another type, and are not parsed."""
+        typed = item.typed if item.kind == self._resource else None
+        return typed if isinstance(typed, self._wanted) else None
 
     def _count(self, entry: Entry, item: TimelineItem | None, work: _Work) -> bool:
         """Count a record as closed, or as no longer so; whether the reader gets it now."""

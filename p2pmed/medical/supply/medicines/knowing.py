@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Protocol
 from p2pmed.aio.threads import by_count
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.repeats import remembering
+from p2pmed.medical.fhir.secrecy import is_medicine
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.patient.chart.service import weighted_count
 from p2pmed.medical.supply.medicines.checks import AN_ENTRY
@@ -49,7 +51,10 @@ async def known_about(
     """By all that opens here, and by those records alone that tell no secret."""
     opened = await open_for_checks(node, patient, opened)
     key = day, tuple(extra), node.desk.reads_records()
-    return await node.charts.derive(opened, "known", key, partial(_known, node, opened, day, extra))
+    with remembering():  # the chart and the checks read the same orders and diagnoses
+        return await node.charts.derive(
+            opened, "known", key, partial(_known, node, opened, day, extra)
+        )
 
 
 async def has_restricted(node: _KnowingContext, patient: bytes, opened: Opened | None) -> bool:
@@ -82,8 +87,10 @@ async def _known(
     restricted = await node.timelines.closed_among(e for e in opened.items if e.id in used)
 
     def stays_off(record: bytes) -> bool:
-        words, members = said[record]
-        return record in restricted or is_delicate(words.what, members)
+        members = said.members[record]
+        # Only a medicine's words can tell a secret, and wording a record is slow.
+        words = said[record][0].what if is_medicine(members) else ""
+        return record in restricted or is_delicate(words, members)
 
     told = [raw for raw in extra if not is_delicate(raw.decode(), parse(raw, "record"))]
     secrets = [each async for each in node.desk.paced(used - {b""}, 50) if stays_off(each)]

@@ -1,6 +1,7 @@
 """Each kind of change comes by ``changes``, and ``follow`` brings earlier records once."""
 
 import asyncio
+import json
 from contextlib import aclosing, suppress
 
 import pytest
@@ -272,3 +273,31 @@ async def test_a_timeout_ends_neither_feed_and_no_audit_names_the_patient(mu, ho
     for feed in feeds:
         await feed.aclose()
         assert await anext(feed, None) is None
+
+
+async def test_an_appointment_comes_with_each_new_status(opened_at, meet):
+    county = await opened_at("county", "hospital", "shan/county")
+    mu = await opened_at("mu", "clinic", "shan/mu")
+    for node in (county, mu):
+        await node.found_mesh(name="alone")
+    await meet(county, mu)
+    day = county.desk.days.this_day() + 7
+    await county.appointments.offer(mu.key, "Eye clinic", day, at=(480, 510, 540), weeks=1)
+    await meet(county, mu)
+    table, patient, slots = Table(mu), await adult(mu), mu.appointments.free().times
+
+    async def statuses():
+        await meet(county, mu)
+        await table.update()
+        booked = (each for each in table.last[patient].records if each.kind == "Appointment")
+        return [json.loads(each.resource)["status"] for each in booked]
+
+    assert await statuses() == []
+    first, _, third = [await mu.appointments.book(patient, each.slot) for each in slots]
+    assert await statuses() == ["booked"] * 3
+    await mu.appointments.cancel(first.receipt.id, "recovered")
+    assert await statuses() == ["cancelled", "booked", "booked"]
+    await county.appointments.withdraw(slots[1].slot, "surgeon-ill")
+    assert await statuses() == ["cancelled", "cancelled", "booked"]
+    await county.appointments.arrive(third.code)
+    assert await statuses() == ["cancelled", "cancelled", "arrived"]

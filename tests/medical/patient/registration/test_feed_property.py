@@ -215,7 +215,13 @@ class Story:
         await self.judge()
         await east.consent.grant(self.patients[0], self.world.county.node.box_key)
 
-    async def play(self, rounds):
+    async def play_briefly(self):
+        await self.begin()
+        for step in (self.cancel, self.close, self.link, self.erase):
+            await step(self.devices[0].node, self.patients[2])
+        await self.judge()
+
+    async def play(self, rounds=2):
         often = [self.visit, self.amend, self.grant] * 3
         steps = [
             *(self.register, self.visit_elsewhere, self.retract, self.put_right, self.prescribe),
@@ -291,7 +297,7 @@ async def rows_of(device, patient, items):
     return rows
 
 
-def check(seed, rounds, monkeypatch):
+def check(seed, story, monkeypatch):
     async def play(move_wall):
         async with local_network() as network:
             world = World(dice := Random(seed), network, monkeypatch, move_wall)
@@ -302,15 +308,19 @@ def check(seed, rounds, monkeypatch):
             ]
             try:
                 await world.begin()
-                await Story(world, dice).play(rounds)
+                await story(Story(world, dice))
             finally:
                 await world.close()
 
     skipping_time.run(play, seed)
 
 
+def test_a_table_equals_the_timelines_after_a_short_story(monkeypatch):
+    check(1, Story.play_briefly, monkeypatch)
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_a_table_equals_the_timelines(seed, monkeypatch):
-    check(seed, 2, monkeypatch)
+    check(seed, Story.play, monkeypatch)
