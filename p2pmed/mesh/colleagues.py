@@ -149,6 +149,22 @@ def places_of(view: Readable, place: str) -> list[str]:
     return [place, *(name.decode() for name, _ in _FORMER.scan(view, _name(place)))]
 
 
+def present_place(view: Readable, place: str) -> str:
+    """The clinic that the last laptop of ``place`` has joined; else ``place`` itself."""
+    clinics = [row.place for _, row in MOVES.scan(view) if is_at(view, row.place, place)]
+    if not clinics or any(row.place == place and not row.revoked for _, row in MEMBERS.scan(view)):
+        return place
+    return clinics[0]
+
+
+def place_when(view: Readable, device: bytes, hlc: int) -> str:
+    """The place at which a device worked when it wrote an entry with this timestamp."""
+    if (known := member(view, device)) is None:
+        return ""
+    earlier = [row for _, row in JOINED.scan(view, device) if row.hlc < hlc]
+    return known.place if earlier else as_enrolled(view, device, known).place
+
+
 def is_pooled(view: Readable, place: str, box: bytes) -> bool:
     """Whether the device with this key id shares its rights with the clinic, by an admission."""
     return _POOLED.get(view, _name(place), box) is not None

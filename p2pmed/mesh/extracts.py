@@ -25,6 +25,7 @@ from p2pmed.ledger.lane import is_accounts_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
 from p2pmed.limits import ENTRY_BYTES_MAX
+from p2pmed.mesh.colleagues import present_place
 from p2pmed.mesh.membership import incarnations, member
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, Wire
@@ -83,20 +84,32 @@ def _key(place: str, log: LaneKey, number: int) -> bytes:
 
 def address(view: View, by: Entry, places: Iterable[str], what: Addressed | None = None) -> None:
     """Number ``by``, or an entry that it brings along, for these places and those they lie in."""
-    parts = (place.split("/") for place in places if place)
-    around = ("/".join(each[:end]) for each in parts for end in range(1, len(each) + 1))
-    _number(view, by, map(_name, around), what or Addressed(by.id))
+    both = (each for place in places if place for each in (place, present_place(view, place)))
+    names = (name for place in both for name in _names_around(place))
+    _number(view, by.lane, names, what or Addressed(by.id))
+
+
+def readdress(view: View, former: str, place: str) -> None:
+    """Number a laptop's entries again for the clinic that it joins: it may lack the last ones."""
+    names = [name for name in _names_around(place) if name not in _names_around(former)]
+    for log, _, row in list(addressed(view, former, {})):
+        _number(view, log, names, row)
+
+
+def _names_around(place: str) -> list[bytes]:
+    parts = place.split("/")
+    return [_name("/".join(parts[:end])) for end in range(1, len(parts) + 1)]
 
 
 def address_all(view: View, by: Entry, note: bytes) -> None:
     """Number ``by`` for every place to which its author has addressed anything."""
     keys = [key for key, _ in _COUNTS.scan(view) if key[_PLACE_BYTES:].startswith(by.author)]
-    _number(view, by, (key[:_PLACE_BYTES] for key in keys), Addressed(by.id, note))
+    _number(view, by.lane, (key[:_PLACE_BYTES] for key in keys), Addressed(by.id, note))
 
 
-def _number(view: View, by: Entry, names: Iterable[bytes], what: Addressed) -> None:
-    log = by.lane.to_bytes()
-    for name in dict.fromkeys(names) if is_accounts_log(by.lane) else ():
+def _number(view: View, lane: LaneKey, names: Iterable[bytes], what: Addressed) -> None:
+    log = lane.to_bytes()
+    for name in dict.fromkeys(names) if is_accounts_log(lane) else ():
         count = (_COUNTS.get(view, name, log) or _Count()).count
         _ADDRESSED.put(view, what, name, log, count.to_bytes(8, "big"))
         _COUNTS.put(view, _Count(count + 1), name, log)

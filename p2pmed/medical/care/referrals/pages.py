@@ -15,6 +15,7 @@ from markupsafe import escape
 
 from p2pmed.errors import Invalid, InvalidTransaction, P2pmedError
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import is_own_place
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
@@ -406,7 +407,7 @@ async def _one(
         sender=place_named(node, _place_of(node, found.row.author)),
         receiver=place_named(node, found.row.to),
         is_ours=_is_ours(node, found),
-        is_to_us=found.row.to == _own_place(node),
+        is_to_us=is_own_place(node.desk, found.row.to),
         lacks_number=found.row.to == _own_place(node) and node.intake.lacks_number(found.patient),
         other_place=found.row.to if _is_ours(node, found) else _place_of(node, found.row.author),
         lines=tuple(lines),

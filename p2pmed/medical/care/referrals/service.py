@@ -26,7 +26,7 @@ from p2pmed.errors import (
 from p2pmed.functions.asked import Day
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_text, find_one, own_place
+from p2pmed.functions.finding import day_text, find_one, is_own_place, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import reached
@@ -635,7 +635,7 @@ class Referrals:
         self._island.must_treat()
         entry, body = self._sent(referral)
         patient, desk = entry.envelope.subject, self._node.desk
-        if own_place(desk) != body.to and not is_of_this_place(desk, entry.author):
+        if not is_own_place(desk, body.to) and not is_of_this_place(desk, entry.author):
             raise Denied("only the sending and the receiving facility can close a referral")
         reached(say("the end of the access that was lent"), say("close the referral again"))
         for grant in await self._came_along(referral, entry, body):

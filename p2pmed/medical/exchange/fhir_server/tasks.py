@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.functions.finding import own_place
+from p2pmed.functions.finding import is_own_place
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.exchange.resources.index_table import Row
 from p2pmed.medical.exchange.resources.referrals import ANSWERED, ENDS, answer_task, note_progress
@@ -26,7 +26,7 @@ UNDER_WAY: Final = ("received", "accepted", "ready", "in-progress")
 def check_task(node: Node, row: Row, raw: bytes) -> None:
     """Raise ``RestError`` unless this facility may change a Task as ``raw`` says."""
     referral = node.referrals.by_id(row.record) if row.type == "Task" else None
-    if referral is None or referral.row.to != own_place(node.desk):
+    if referral is None or not is_own_place(node.desk, referral.row.to):
         raise RestError(403, f"{row.type}: only the receiver of a referral changes its Task")
     if parse(raw, "Task").get("status") not in (*UNDER_WAY, "on-hold", "requested", *ENDS):
         raise RestError(

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
-from p2pmed.functions.finding import own_place
+from p2pmed.functions.finding import is_own_place, own_place
 from p2pmed.medical.care.referrals import SENT
 from p2pmed.medical.care.referrals.rules import ORDERS_MAX, Letter
 from p2pmed.medical.care.referrals.service_request import PRIORITIES, request_members
@@ -72,7 +72,7 @@ def note_progress(node: Records, referral: Referral, status: str) -> None:
 def has_ended_here(node: Records, patient: bytes) -> bool:
     """Whether the patient was referred to this place, and no such referral is open."""
     rows = [row for _, row in REFERRALS.scan(node.state(), patient)]
-    came = any(row.to == own_place(node.desk) for row in rows)
+    came = any(is_own_place(node.desk, row.to) for row in rows)
     return came and not node.opener.lent_records.received(patient)
 
 

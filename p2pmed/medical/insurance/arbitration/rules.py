@@ -27,6 +27,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme import Order, claim_head, note_dispute, order
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import ARBITER_SCOPES, is_registered, qualifications, qualified
 from p2pmed.mesh.successors import acts_as
@@ -220,7 +221,7 @@ def side_of(view: Readable, matter: Matter, device: bytes, known: Member | None)
     found = None
     if matter.insurer and acts_as(view, device, matter.insurer):
         found = Side.INSURER
-    elif known and known.place == matter.provider and not CARERS.isdisjoint(known.roles):
+    elif known and _is_provider(view, matter, known):
         found = Side.PROVIDER
     return found if found in (matter.claimant, matter.respondent) else None
 
@@ -230,7 +231,12 @@ def is_partial(view: Readable, matter: Matter, device: bytes) -> bool:
     known, head = member(view, device), claim_head(view, matter.claim) if matter.claim else None
     if known is None or (head is not None and acts_as(view, device, head.insurer)):
         return True
-    return known.place == matter.provider and not CARERS.isdisjoint(known.roles)
+    return _is_provider(view, matter, known)
+
+
+def _is_provider(view: Readable, matter: Matter, who: Member) -> bool:
+    is_there = who.place == matter.provider or is_at(view, who.place, matter.provider)
+    return is_there and not CARERS.isdisjoint(who.roles)
 
 
 def unfit(view: Readable, matter: Matter, person: bytes, at_ms: int) -> RefusalReason | None:

@@ -61,6 +61,7 @@ from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sea
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Sealed, seal_body
 from p2pmed.medical.record.telling import tell_key
+from p2pmed.mesh.colleagues import is_at, present_place
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.qualifications import is_registered, qualified
 from p2pmed.sentences import say
@@ -581,7 +582,7 @@ class Arbitration:
         if side is Side.INSURER:
             return [self._box(matter.insurer)]
         own = [self._node.consent.own_key()] if side is matter.claimant else []
-        return [*own, *self._desk.readers_at(matter.provider)]
+        return [*own, *self._desk.readers_at(present_place(self._desk.state(), matter.provider))]
 
     def _persons(self, arbiters: Iterable[bytes]) -> Iterator[bytes]:
         offers = (rules.ARBITERS.get(self._desk.state(), each) for each in arbiters)
@@ -636,7 +637,7 @@ def unfinished(desk: Desk) -> list[str]:
     count = sum(
         not rules.steps(state, key, Step.CLOSE, Step.WITHDRAW)
         for key, row in rules.DISPUTES.scan(state)
-        if row.matter.provider == place
+        if is_at(state, place, row.matter.provider)
         or stands_for(desk, row.matter.office)
         or stands_for(desk, row.matter.insurer)
     )

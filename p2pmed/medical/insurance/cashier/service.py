@@ -17,7 +17,7 @@ from p2pmed.functions.calendars import EPOCH, month_days, month_of
 from p2pmed.functions.columns import money
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, day_text, find_row, own_place
+from p2pmed.functions.finding import built, day_text, find_row, is_own_place, own_place
 from p2pmed.functions.function import Says, act, counts_as, is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
@@ -389,7 +389,7 @@ class Cashier:
         If the record has changed since the claim, only the share is taken, and ``to_do`` says so.
         """
         judged = self._judged(claim)
-        if judged.provider != own_place(self._desk):
+        if not is_own_place(self._desk, judged.provider):
             raise Invalid("this claim is of another facility")
         given, bill = _signed_amount(amount, judged.currency), await self.bill_of_claim(claim)
         differs = bill.to_do[:1] if bill and bill.claim_differs else ()

@@ -97,7 +97,7 @@ def statement_findings(books: Books, bank: str, file: Statement, quarter: int) -
             yield say("{0}: the bank says {1}, the postings give {2}", bank, *amounts)
 
 
-def provider_findings(books: Books, dues: Iterable[Due], party: str, quarter: int) -> Iterator[str]:
+def provider_findings(books: Books, dues: Iterable[Due], quarter: int) -> Iterator[str]:
     """Where a provider's postings differ from its own claims. It changes ``books``."""
     end, own = first_day(quarter + 1), Counter[bytes]()
     sealed = [e for e in books.postings(quarter) if e.event in (Event.SETTLED, Event.REVERSED)]
@@ -109,7 +109,7 @@ def provider_findings(books: Books, dues: Iterable[Due], party: str, quarter: in
         if each.day < end:
             amount = money(-each.on(Account.OWED), books.currency)
             yield say("a claim of {0}, settled on {1}, is not booked", amount, day_text(each.day))
-    for tag, day in {each.about: each.day for each in sealed}.items():
+    for (party, tag), day in {(each.party, each.about): each.day for each in sealed}.items():
         booked = books.dues[party][tag][1]
         if booked != own[tag]:
             amounts = money(booked, books.currency), money(own[tag], books.currency)

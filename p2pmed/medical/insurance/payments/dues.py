@@ -16,6 +16,7 @@ from p2pmed.medical.insurance.claims import CLAIMS, policy_row, product_row
 from p2pmed.medical.insurance.payments.bookkeeping import Due, Received
 from p2pmed.medical.insurance.payments.rules import books_for, books_of
 from p2pmed.medical.offices import stands_for
+from p2pmed.mesh.colleagues import place_when, places_of
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
@@ -70,12 +71,12 @@ class Dues:
         self, insurer: bytes, key_of: Callable[[str], bytes], booked: Container[bytes]
     ) -> Found:
         """``key_of`` gives the key of a provider's tags; ``booked`` are sources to leave out."""
-        place, books = own_place(self._desk), self._books()
+        places, books = places_of(self._desk.state(), own_place(self._desk)), self._books()
         is_own = insurer == books_of(self._desk.state(), self._desk.key)
         claims, new, dues = dict[bytes, bytes](), dict[tuple[bytes, bytes], set[bytes]](), []
         parties, insurers, closed = dict[bytes, str](), dict[bytes, bytes](), 0
         async for by, party, family, claim, decision in self._desk.paced(self._book.decisions()):
-            if books(by) == insurer and (is_own or party == place):
+            if books(by) == insurer and (is_own or party in places):
                 claims[_tag(key_of(party), claim)] = claim
                 if decision not in self._free and _tag(key_of(party), decision) not in booked:
                     new.setdefault((family, claim), set()).add(decision)
@@ -142,10 +143,13 @@ class Dues:
             if entry and desk.news_ms() is not None and not desk.receipt(entry.id).final_place:
                 continue
             day = day_at(desk.days, entry.envelope.wall if entry else row.time)
+            # Under its new place, the claim of a laptop that has moved would be booked again.
+            sent = desk.find(claim)
+            hlc = sent.envelope.hlc if sent else row.time << 16
             due = Due(
                 source=row.adjudicated,
                 claim=claim,
-                party=author.place or row.author.hex()[:12],
+                party=place_when(state, row.author, hlc) or row.author.hex()[:12],
                 currency=product.terms.currency,
                 day=max(0, min(day, desk.days.this_day())),
                 amount=row.allowed,

@@ -136,12 +136,15 @@ class Journal:
         """In the order of the journal, each with its quarter."""
         self.closed = 0
         """How many of the reader's parts do not open."""
-        self.tag_key = b""
-        """For a provider, once it has read a part."""
+        self._tag_keys: dict[str, bytes] = {}
         self._key_of, self._entries, self.last = key_of, 0, b""
         self._names = [insurer]
         """What the parts may be bound to: a village may not know that a predecessor began."""
         self._own, self._hashes, self._extracts = own, set[bytes](), list[bytes]()
+
+    def tag_key(self, party: str) -> bytes:
+        """A provider's key for the tags of one of its places; empty until it has read a part."""
+        return self._tag_keys.get(party, b"")
 
     def _begin_again(self) -> None:
         self.postings, self.closed, self._entries, self.last = [], 0, 0, b""
@@ -182,7 +185,7 @@ class Journal:
         key = self._key_of(part)
         if key is None:
             return
-        self.tag_key = key[sealing.KEY_BYTES :] or self.tag_key
+        self._tag_keys[part.to] = key[sealing.KEY_BYTES :] or self.tag_key(part.to)
         key = key[: sealing.KEY_BYTES]
         tried = (decrypt(key, part.sealed, name, Postings) for name in self._names if key)
         opened = next(filter(None, tried), None)

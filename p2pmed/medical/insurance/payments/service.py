@@ -78,6 +78,8 @@ from p2pmed.medical.insurance.payments.statement_tables import STATEMENT, read_s
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, summary_of, too_long
 from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.record.access.parties import pharmacy_keys_at
+from p2pmed.medical.record.facilities import shared_wrap_entries
+from p2pmed.mesh.colleagues import places_of, present_place
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say, say_check
@@ -368,7 +370,8 @@ class Payments:
         async with self._writing:
             funds, state = await self._to_write(), self._desk.state()
             name = funds.currency(currency)
-            if not because and all(row.place != provider for _, row in MEMBERS.scan(state)):
+            place = present_place(state, provider)
+            if not because and all(row.place != place for _, row in MEMBERS.scan(state)):
                 raise NotFound(say("no device is known at {0}", provider))
             if not _signed(amount, name):
                 raise Invalid(say("{0}: {1} is no amount", "amount", repr(amount)))
@@ -655,9 +658,9 @@ class Payments:
     async def _check_own(
         self, insurer: bytes, last: int, seal: answers.Seal, *, has_file: bool
     ) -> answers.CheckedSeal:
-        journal, place = copy(await self._journal(insurer)), own_place(self._desk)
+        journal = copy(await self._journal(insurer))
         journal.postings = list(journal.postings)  # another request may read on meanwhile
-        found = await self._dues.of(insurer, lambda party: journal.tag_key, ())
+        found = await self._dues.of(insurer, journal.tag_key, ())
         dues = found.dues
         aside = partial(self._desk.by_size, (len(journal.postings) + len(dues)) * POSTING_BYTES)
         every: dict[str, Books] = await aside(journal.books)
@@ -672,22 +675,26 @@ class Payments:
         for currency in sorted({*every, *(due.currency for due in dues)}):
             books = every.get(currency) or Books(currency)
             own = (due for due in dues if due.currency == currency)
-            findings += await aside(list, auditing.provider_findings(books, own, place, last))
+            findings += await aside(list, auditing.provider_findings(books, own, last))
         shown = partial(showing.checked, whole=False, bank=False)
         return await aside(shown, seal, journal, last, findings)
 
     async def _journal(self, insurer: bytes) -> Journal:
         """All postings for the insurer; for anybody else those of the own facility."""
-        desk, secrets, place = self._desk, self._desk.secrets(), own_place(self._desk)
+        desk, secrets = self._desk, self._desk.secrets()
+        places = places_of(desk.state(), own_place(desk))
         is_own = insurer == self.own_books
         root = root_key(desk.state(), insurer, secrets) if is_own else b""
 
         def key_of(part: JournalPart) -> bytes | None:
             if is_own:
                 return root and part_key(quarter_key(root, part.quarter), part)
-            return unwrap_key(part.readers, desk.secrets()) if place == part.to != "" else None
+            return (
+                unwrap_key(part.readers, desk.secrets()) if part.to and part.to in places else None
+            )
 
-        name = insurer, (*sorted(secrets), root and quarter_key(root, 0))
+        shared = (*shared_wrap_entries(desk.state(), places[0]), *map(str.encode, places))
+        name = insurer, (*sorted(secrets), *shared, root and quarter_key(root, 0))
         if name not in self._journals:
             self._journals[name] = Journal(insurer, key_of, own=not is_own)
         return await self._caught_up(self._journals[name])
@@ -708,7 +715,7 @@ class Payments:
         sealed = last_sealed(desk.state(), insurer)
         funds = _Funds(journal, root, sealed, desk.days.this_day())
         booked = await desk.by_size(funds.size, funds.post, list(journal.postings))
-        key_of = cache(partial(tag_key, root)) if root else lambda party: journal.tag_key
+        key_of = cache(partial(tag_key, root)) if root else journal.tag_key
         found = await self._dues.of(insurer, key_of, booked)
         async for due in desk.paced(found.dues):
             funds.of(due.currency).due(due)
@@ -761,8 +768,12 @@ class Payments:
         assert own is not None  # it is an insurer
         root = funds.root
         new = [each for keeper in funds.keepers.values() for each in keeper.new]
-        parties = dict.fromkeys(each.party for _, each in new)
-        readers = {at: desk.readers_at(at) + pharmacy_keys_at(desk, at) for at in parties if at}
+        parties = {
+            party: present_place(state, party) for party in {e.party for _, e in new} if party
+        }
+        readers = {
+            party: desk.readers_at(at) + pharmacy_keys_at(desk, at) for party, at in parties.items()
+        }
         parts = parts_of(new, root, self.own_books, readers.__getitem__, desk.entropy)
         first = () if after else wrap_key(root, [own.box_key])
         entries = await desk.by_size(len(new) * POSTING_BYTES, entries_of, parts, after, first)

@@ -42,6 +42,7 @@ from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.shredding import is_erased
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.wire.compressed import PLAIN_BYTES_MAX
 
@@ -302,17 +303,17 @@ class Book:
 
     def to_do(self) -> list[tuple[bytes, bytes]]:
         """Family and id of this insurer's or this place's claims that wait for the insurer."""
-        state, place = self._desk.state(), own_place(self._desk)
+        state, places = self._desk.state(), places_of(self._desk.state(), own_place(self._desk))
         heads = sorted(rules.OPEN.scan(state), key=lambda each: each[1].hlc)
         insurers = with_predecessors(state, self._desk.key)
-        own = (e for e in heads if e[1].insurer in insurers or e[1].provider == place)
+        own = (e for e in heads if e[1].insurer in insurers or e[1].provider in places)
         found = dict.fromkeys((row.family, claim) for claim, row in own)
         for claim, (because, row) in rules.last_orders(state).items():
             head = rules.claim_head(state, claim)
             assert head is not None  # an order without one is left out
             if row.place is not None and (head.family, claim) in found:
                 del found[head.family, claim]
-            elif (head.insurer in insurers or place == head.provider) and not views.is_carried_out(
+            elif (head.insurer in insurers or head.provider in places) and not views.is_carried_out(
                 self._desk, because, head.insurer
             ):
                 found[head.family, claim] = None

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.finding import day_text, own_place
+from p2pmed.functions.finding import day_text, is_own_place, own_place
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.visits import ChargedVisit, charged_visits, charges_of, day_of_care
 from p2pmed.medical.catalogue.waiting import waiting_in
@@ -60,6 +60,7 @@ from p2pmed.medical.supply.drugs.dispensed import HANDED, KIND, PACK_SYSTEM
 from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.colleagues import place_when, places_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
@@ -103,13 +104,19 @@ class Claiming:
             raise NotFound(say("No policy of this person is known here."))
         return await self.open(patient)
 
-    def _counter(self, day: int) -> bytes:
-        return f"counter {day} {own_place(self._desk)}".encode()
+    def _counter(self, day: int, record: bytes) -> bytes:
+        """Name a day without a visit by where ``record`` was written, also after an admission."""
+        state = self._desk.state()
+        entry = self._desk.find(first_version(state, record))
+        place = place_when(state, entry.author, entry.envelope.hlc) if entry else ""
+        return _counter_name(
+            day, place if is_own_place(self._desk, place) else own_place(self._desk)
+        )
 
     def _first(self, visit: ChargedVisit) -> bytes:
         """What a visit's name is made of; it stays the same when its records are amended."""
         if visit.at_counter:
-            return self._counter(visit.first_day)
+            return self._counter(visit.first_day, visit.record)
         return first_version(self._desk.state(), visit.record)
 
     def _claims(self, families: Sequence[tuple[Family, MemberKeys]]) -> dict[bytes, bytes]:
@@ -220,7 +227,7 @@ class Claiming:
             if members.get("resourceType") == "Encounter":
                 firsts[record] = first_version(state, record)
             elif (day := day_of_care(members)) is not None:
-                firsts[day] = self._counter(day)
+                firsts.setdefault(day, self._counter(day, record))
         claimed = [
             key
             for key, first in firsts.items()
@@ -312,8 +319,13 @@ class Claiming:
 
     def counter_names(self, patient: bytes, day: int) -> list[bytes]:
         """The insurers' pseudonyms for a day without a visit, unless that day is claimed."""
-        families, first = self._families(patient), self._counter(day)
-        return [] if self._is_claimed(families, first) else [e.visit(first) for _, e in families]
+        families, places = (
+            self._families(patient),
+            places_of(self._desk.state(), own_place(self._desk)),
+        )
+        names = (_counter_name(day, place) for place in places)
+        unclaimed = (name for name in names if not self._is_claimed(families, name))
+        return [keys.visit(name) for name in unclaimed for _, keys in families]
 
     def is_claimed(self, patient: bytes, record: bytes) -> bool:
         """Whether a visit already has an insurance claim that prevents another one.
@@ -339,7 +351,7 @@ class Claiming:
         for patient in (each for each in dict.fromkeys(lately) if only in (None, each)):
             await give_way()
             claims = (family.open | family.settled() for family, _ in self._families(patient))
-            if any(use.place == own_place(desk) for some in claims for use in some.values()):
+            if any(is_own_place(desk, use.place) for some in claims for use in some.values()):
                 with suppress(Denied), reads_to("select"):
                     found |= self.changed(patient, await self.open(patient))
         return found
@@ -361,12 +373,11 @@ class Claiming:
 
     def _standing(self, patient: bytes, visits: set[bytes]) -> set[bytes]:
         """The claims from here for these visits that nobody has taken back."""
-        place = own_place(self._desk)
         return {
             claim
             for family, keys in self._insuring.families(patient)
             for claim, use in (family.open | family.settled()).items()
-            if use.place == place and use.visit in map(keys.visit, visits)
+            if is_own_place(self._desk, use.place) and use.visit in map(keys.visit, visits)
             if claim not in family.orders or family.orders[claim][1].place is None
         }
 
@@ -510,9 +521,8 @@ class Claiming:
         self, families: Sequence[tuple[Family, MemberKeys]], first: bytes = b""
     ) -> None:
         """Raises ``ConfigError`` while the insurer has yet to reverse a claim taken back here."""
-        place = own_place(self._desk)
         if any(
-            claim in family.orders and family.orders[claim][1].place == place
+            claim in family.orders and is_own_place(self._desk, family.orders[claim][1].place)
             for family, keys in families
             for claim, use in family.settled().items()
             if use.counts and use.member == keys.name
@@ -562,6 +572,10 @@ def item_code(product: Product, name: str) -> str:
         hint = say("did you mean {0}?", ", ".join(near)) if near else ""
         raise NotFound(say("the product has no item {0}", repr(name[:60])), hint=hint)
     return item.code
+
+
+def _counter_name(day: int, place: str) -> bytes:
+    return f"counter {day} {place}".encode()
 
 
 def _asked(product: Product, code: str, place: Place, day: int) -> int:

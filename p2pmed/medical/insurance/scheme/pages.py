@@ -16,7 +16,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import money
-from p2pmed.functions.finding import calendar_day, day_text, own_place
+from p2pmed.functions.finding import calendar_day, day_text, is_own_place, own_place
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.insurance.scheme import words
 from p2pmed.medical.insurance.scheme.answers import Sent
@@ -337,7 +337,7 @@ async def _claim(site: Site, request: web.Request, typed: Form) -> dict[str, Any
     assert isinstance(claim, Judged)  # one was named
     is_insurer = stands_for(node.desk, claim.insurer)
     others = (key for _, key in node.scheme.book.to_do() if key != claim.claim)
-    is_own = claim.provider == own_place(node.desk)
+    is_own = is_own_place(node.desk, claim.provider)
     return {
         "claim": claim,
         "insurer": node.desk.describe(claim.insurer).name or "?",

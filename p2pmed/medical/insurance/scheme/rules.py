@@ -24,6 +24,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme.judged import Order
 from p2pmed.medical.insurance.scheme.pricing import Bill, Use
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Addressed, Extract, address, extract_kind
 from p2pmed.mesh.successors import acts_as, continued, with_successors
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Labelled, Text, Wire
@@ -373,7 +374,9 @@ def last_orders(state: Readable, family: bytes = b"") -> dict[bytes, tuple[bytes
     found, rows = {}, ORDERS.scan(state, family)
     for key, row in sorted(rows, key=lambda e: (e[1].place is None, e[1].hlc, e[0])):
         claim, head = key[-64:-32], claim_head(state, key[-64:-32])
-        if head and head.family == family + key[:-64] and row.place in (None, head.provider):
+        if head is None or head.family != family + key[:-64]:
+            continue
+        if row.place in (None, head.provider) or is_at(state, row.place, head.provider):
             found[claim] = key[-32:], row
     return found
 

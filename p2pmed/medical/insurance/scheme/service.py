@@ -15,7 +15,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Receipt
-from p2pmed.functions.finding import built, day_text, own_place
+from p2pmed.functions.finding import built, day_text, is_own_place, own_place
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.partly_saved import reached
@@ -559,7 +559,7 @@ class Scheme:
     async def withdraw(self, claim: ClaimId) -> Written:
         """Take back a claim of this facility. If it is settled, the insurer reverses it."""
         head, found = rules.claim_head(self._desk.state(), claim), self.book.claim(claim)
-        if head is None or head.provider != own_place(self._desk):
+        if head is None or not is_own_place(self._desk, head.provider):
             raise Invalid(say("only the facility that made a claim takes it back"))
         if found and found.status in (Status.WITHDRAWN, Status.REVERSED):
             raise Conflict("this claim was taken back before")
@@ -794,7 +794,7 @@ class Scheme:
             changed = filter(None, map(self.book.claim, await self.drafts.all_changed()))
             return self._claims(sorted(changed, key=lambda each: (each.first_day, each.claim)))
         shown = self._shown(claim)
-        is_own = shown.provider == own_place(self._desk)
+        is_own = is_own_place(self._desk, shown.provider)
         differing = await self.drafts.all_changed(self.book.patient_of(claim)) if is_own else ()
         is_undone = is_own and claim in self.drafts.all_undone()
         return ReviewedClaim(**asdict(shown), is_undone=is_undone, is_changed=claim in differing)

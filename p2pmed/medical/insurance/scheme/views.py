@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from typing import Final
 
@@ -13,6 +14,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.insurance.scheme.rules import HEADS, SETTLED
 from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, all_versions, record_row
+from p2pmed.mesh.colleagues import is_at, places_of
 from p2pmed.mesh.successors import acts_as, with_predecessors
 
 PAGE: Final = 500
@@ -72,7 +74,7 @@ def retracted(desk: Desk, place: str) -> dict[bytes, set[bytes]]:
     state, found = desk.state(), dict[bytes, set[bytes]]()
     for (record,) in desk.views.query(RETRACTED, "SELECT DISTINCT target FROM scheme_retracted"):
         row = record_row(state, record)
-        if row and row.retracted and row.place == place and not row.superseded_by:
+        if row and row.retracted and is_at(state, place, row.place) and not row.superseded_by:
             versions = all_versions(state, record)  # one of two that were made apart may stay
             rows = (record_row(state, each) for each in versions if each != record)
             if all(each is None or each.retracted or each.superseded_by for each in rows):
@@ -116,11 +118,11 @@ def decisions(desk: Desk, place: str) -> Iterator[tuple[bytes, str, bytes, bytes
     desk.views.query(DECIDED, "SELECT 1")  # a query brings only its own view up to date
     sql = """SELECT author, insurer, provider, family, claim, decided.key, hlc
              FROM scheme_sent AS sent CROSS JOIN scheme_decided AS decided ON claim = sent.key
-             WHERE (instr(?1, insurer) OR provider = ?2)
+             WHERE (instr(?1, insurer) OR provider IN (SELECT value FROM json_each(?2)))
              AND hlc >= ?3 AND (hlc > ?3 OR decided.key > ?4)
              ORDER BY hlc, decided.key LIMIT ?5"""
-    hlc, key = 0, b""
-    while rows := desk.views.query(SENT, sql, (_own_keys(desk), place, hlc, key, PAGE)):
+    hlc, key, places = 0, b"", _places(desk, place)
+    while rows := desk.views.query(SENT, sql, (_own_keys(desk), places, hlc, key, PAGE)):
         state = desk.state()
         yield from [(*row[1:5], row[5][-32:]) for row in rows if acts_as(state, *row[:2])]
         key, hlc = rows[-1][5:]
@@ -131,18 +133,25 @@ def _own_keys(desk: Desk) -> bytes:
     return b"".join(with_predecessors(desk.state(), desk.key))
 
 
+def _places(desk: Desk, place: str) -> str:
+    """A facility's place and its laptops' former ones, for SQL's ``json_each``."""
+    return json.dumps(places_of(desk.state(), place))
+
+
 def newest(desk: Desk, place: str, most: int) -> list[tuple[bytes, bytes]]:
     """Family and id of the last claims to this device or from ``place``."""
-    sql = """SELECT family, key FROM scheme_sent WHERE instr(?, insurer) OR provider = ?
+    sql = """SELECT family, key FROM scheme_sent
+             WHERE instr(?, insurer) OR provider IN (SELECT value FROM json_each(?))
              ORDER BY hlc DESC LIMIT ?"""
-    rows = desk.views.query(SENT, sql, (_own_keys(desk), place, most))
+    rows = desk.views.query(SENT, sql, (_own_keys(desk), _places(desk, place), most))
     return [(family, key) for family, key in rows]
 
 
 def sent_since(desk: Desk, place: str, hlc: int) -> list[bytes]:
     """List the ids of the insurance claims that a facility has submitted since a timestamp."""
     sql = "SELECT key FROM scheme_sent WHERE hlc >= ? AND provider = ?"
-    return [key for (key,) in desk.views.query(SENT, sql, (hlc, place))]
+    places = places_of(desk.state(), place)
+    return [key for each in places for (key,) in desk.views.query(SENT, sql, (hlc, each))]
 
 
 def is_carried_out(desk: Desk, order: bytes, insurer: bytes) -> bool:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.insurance.scheme import SchemeReport
 from p2pmed.medical.oversight.closure import is_last_at_place, loose_goods
 from p2pmed.medical.oversight.facility.rules import (
     Admission,
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
 
 EVIDENCE: Final = "joined a clinic"
+FOR_EVER: Final = 10**6
+"""The last day that a transaction can name."""
 
 
 def open_admission(desk: NodeDesk) -> Admission | None:
@@ -67,6 +70,8 @@ async def accept_admission(node: FacilitiesContext) -> None:
     pairs = list(_stock_moves(desk, former, admission.place)) if was_last else []
     join = Draft(body=FacilityJoin(admission.id, was_last), refs=(admission.id,))
     sent, received = ([Draft(body=pair[side]) for pair in pairs] for side in (0, 1))
+    if was_last and any(former in each.places for each in node.scheme.book.products()):
+        sent.append(Draft(body=SchemeReport(former, FOR_EVER)))  # so no claim waits for that place
     await node.submit_drafts([*sent, join, *received])
     await node.catch_up()
 

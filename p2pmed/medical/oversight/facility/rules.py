@@ -18,6 +18,7 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
 from p2pmed.mesh.colleagues import ADMIT, JOIN, SINCE, Joined, admitted_by, note_joined
+from p2pmed.mesh.extracts import readdress
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import named_elsewhere
@@ -180,6 +181,8 @@ def _join(act: Act[FacilityJoin], view: View) -> None:
     assert row is not None  # it was checked
     joined = Joined(entry.envelope.hlc, entry.id, row.admitter, row.place)
     note_joined(view, entry.author, joined, was_last=act.body.was_last)
+    if act.body.was_last:
+        readdress(view, act.member.place, row.place)
 
 
 KINDS: Final[tuple[Kind[Any], ...]] = (_ask, _admit, _join)

@@ -229,18 +229,10 @@ class Facilities:
         await self._node.catch_up()
 
     def _must_be_free_for(self, place: str) -> None:
-        if place == own_place(self._desk):
-            return
-        if len(self._holders()) > 1:
+        if place != own_place(self._desk) and len(self._holders()) > 1:
             raise Conflict(
                 "this computer is one of a clinic already",
                 hint="a whole clinic moves by `p2pmed closure run`",
-            )
-        # Its contract, its limits and the money that it is owed all name its place.
-        if any(self._node.scheme.book.newest(1)):
-            raise Conflict(
-                "an insurer knows this computer as a clinic of its own",
-                hint="let the other computer join this one instead",
             )
 
     def _must_be_admissible(self, device: bytes) -> None:

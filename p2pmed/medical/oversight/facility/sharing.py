@@ -6,14 +6,17 @@ It is repeatable background work: how far each log was searched is stored with w
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.errors import DecodeError
 from p2pmed.functions.local import LocalTable
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.medical.insurance.scheme import Kept
 from p2pmed.medical.oversight.reports import Wrap
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.colleague_keys import WRAPS_AT_ONCE, seal_secrets
@@ -22,6 +25,7 @@ from p2pmed.medical.record.facilities import WRAPS, facility_keys
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.policy import Audience
 from p2pmed.medical.record.vault.face import ephemeral_of
+from p2pmed.mesh.extracts import Extract
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -30,7 +34,10 @@ SEARCHED: Final = LocalTable(b"facility searched.", erased="never")
 """By whether clinical entries were included (1) and log: the next seq to search (8)."""
 ENTRIES_AT_ONCE: Final = 512
 BUSINESS: Final = frozenset(
-    {"cashier.receipt", "payments.post", "payments.share", "scheme.member", "scheme.policy"}
+    {
+        *("cashier.receipt", "scheme.member", "scheme.policy"),
+        *("payments.post", "payments.share", "payments.extract"),
+    }
 )
 """Types that every laptop of a facility would have got, had it been there."""
 CLINICAL: Final = frozenset(
@@ -84,13 +91,21 @@ class WrapSharing:
                 yield Draft(body=body, refs=lookups.facility_refs(node))
 
     def _unshared(self, entry: Entry) -> list[Wrapped]:
-        wraps = list(_wraps_in(self._node.body(entry)))
+        wraps = list(_wraps_in(self._body(entry)))
         if any(each.grantee in self._shared for each in wraps):
             return []
         if entry.kind == "consult.request" and entry.author != self._node.key:
             return []  # it was put to one specialist
         own = [each for each in wraps if each.grantee in self._own]
         return [] if own and self._has_declined(entry.envelope.subject) else own
+
+    def _body(self, entry: Entry) -> object:
+        """A transaction's body; of an extract, that of the insurer's entry in it."""
+        body = self._node.body(entry)
+        if isinstance(body, Extract):
+            with suppress(DecodeError):
+                return self._node.body(open_entry(body.entry, network=self._node.network))
+        return body
 
     def _has_declined(self, patient: bytes) -> bool:
         """Whether a patient has ended all grants to the facility."""
@@ -102,6 +117,8 @@ class WrapSharing:
 def _wraps_in(value: object) -> Iterator[Wrapped]:
     if isinstance(value, Wrapped):
         yield value
+    elif isinstance(value, Kept):  # a claim's
+        yield Wrapped(value.grantee, value.wrapped)
     elif isinstance(value, Wrap):  # a report's
         yield Wrapped(value.reader, value.key)
     elif isinstance(value, msgspec.Struct):

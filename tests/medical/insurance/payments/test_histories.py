@@ -219,9 +219,7 @@ def test_an_auditor_and_a_provider_find_what_was_changed() -> None:
             if each.party == posting.party:
                 books.post(each, counts_in)
         dues = [each for each in clerk.dues if each.party == posting.party]
-        assert by_provider in " ".join(
-            auditing.provider_findings(books, dues, posting.party, quarter)
-        )
+        assert by_provider in " ".join(auditing.provider_findings(books, dues, quarter))
 
 
 def test_the_oldest_claim_is_paid_first() -> None:
