@@ -61,6 +61,7 @@ async def _staff(page: FormPage) -> web.StreamResponse:
         "staff.html",
         as_shown=as_shown,
         people=people,
+        elsewhere=everybody.elsewhere,
         others=everybody.others,
         has_envelope=len(people) < len(everybody.staff),
         done=None,
@@ -82,9 +83,9 @@ def _must_have_own_staff(page: FormPage) -> None:
 
 def _chosen_roles(staff: Staff, typed: Fields) -> tuple[StaffRole, ...]:
     """A person's roles with the form's changes: one that was taken away meanwhile stays away."""
-    held = (
-        each["roles"] or StaffRole for each in staff.list().staff if each["name"] == typed["name"]
-    )
+    everybody = staff.list()
+    people = (*everybody.staff, *everybody.elsewhere)
+    held = (each["roles"] or StaffRole for each in people if each["name"] == typed["name"])
     ticked = [each for each in StaffRole if typed[each]]
     chosen = merged_ticks(typed[SHOWN], ticked, [*next(held, ())])
     return tuple(each for each in StaffRole if each in chosen)

@@ -125,6 +125,8 @@ class Sessions:
         """Awaited before a sign-in returns; one may find that the person was removed elsewhere."""
         self.clinic_accounts: Callable[[], list[Account]] = list
         """Gives the accounts of all laptops of this clinic."""
+        self.change_accounts: Callable[[list[Account]], None] = lambda accounts: None
+        """Stores a decision about accounts of the clinic's other laptops, and sends it there."""
         self.at_sign_out: list[Callable[[bytes], None]] = []
         """Given the key of a person who leaves while others stay."""
         self.closed = False

@@ -6,7 +6,7 @@ records.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 
@@ -15,6 +15,7 @@ from p2pmed.functions.asked import People
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole
+from p2pmed.functions.staff_list import Account
 from p2pmed.identity.chosen_secrets import is_strict
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access import staff_words as words
@@ -24,7 +25,7 @@ from p2pmed.node.access.staff_roles import keep_roles, must_keep_one, require, r
 from p2pmed.node.admin.answer_types import SessionStatus
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.envelope import change_start, make_envelope
-from p2pmed.values import Value
+from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
     from p2pmed.node.access.tokens import Tokens
@@ -156,9 +157,16 @@ class Staff:
         )
 
     def _elsewhere(self) -> tuple[dict[str, Any], ...]:
-        here, accounts = self._node.desk.staff().values(), self._node.sessions.clinic_accounts()
-        found = {e.name: e.roles for e in accounts if not e.is_removed and e.name not in here}
-        return tuple({"name": name, "roles": [*map(str, found[name])]} for name in sorted(found))
+        people = sorted(self._accounts_elsewhere().items())
+        return tuple({"name": name, "roles": [*map(str, own[-1].roles)]} for name, own in people)
+
+    def _accounts_elsewhere(self) -> Mapping[str, Sequence[Account]]:
+        """By name, the accounts of those who sign in only at the clinic's other laptops."""
+        here, found = self._node.desk.staff().values(), dict[str, tuple[Account, ...]]()
+        for each in sorted(self._node.sessions.clinic_accounts(), key=lambda each: each.changed):
+            if not each.is_removed and each.name not in here:
+                found[each.name] = (*found.get(each.name, ()), each)
+        return found
 
     def _others(self) -> Iterator[tuple[str, str, str]]:
         sessions = self._node.sessions
@@ -202,7 +210,18 @@ class Staff:
     @act(ADMINISTRATOR, example="Aye --role nurse --role pharmacist", words=words.people)
     def role(self, name: Name, *, roles: Roles = ()) -> Everybody:
         """Say what a person may do at this device."""
-        self._node.sessions.must_be_open()
+        sessions = self._node.sessions
+        sessions.must_be_open()
+        if accounts := self._accounts_elsewhere().get(name):
+            chosen = tuple(each for each in StaffRole if each in roles)
+            sessions.change_accounts([replace(each, roles=chosen) for each in accounts])
+        else:
+            name = self._set_local_roles(name, roles)
+        sessions.changed(Event.ROLES_CHANGED, name, ", ".join(roles) or "all")
+        return self.list()
+
+    def _set_local_roles(self, name: str, roles: Roles) -> str:
+        """Return the person's name, of which ``name`` may be the key."""
         home = self._node.sessions.folder
         file, _ = files.file_of(home, name)
         if file.anonymous or file.name == files.ENVELOPE:
@@ -210,13 +229,12 @@ class Staff:
         if roles and StaffRole.ADMINISTRATOR not in roles:
             must_keep_one(home, file.name)
         keep_roles(home, file.name, roles)
-        self._node.sessions.changed(Event.ROLES_CHANGED, file.name, ", ".join(roles) or "all")
-        return self.list()
+        return file.name
 
     @act(ADMINISTRATOR, typed=False, words=words.safeguards)
     def safeguards(self, name: Name) -> Safeguards:
         """What ends with the keys of a person who is to be removed, or to get new ones."""
-        if self._has_only_key_files(name):
+        if self._keys_without_account(name):
             return Safeguards(())
         file, _ = files.file_of(self._node.sessions.folder, name)
         applications = self._node.applications
@@ -233,20 +251,25 @@ class Staff:
         self._node.sessions.people.set_given(person, is_given=True, only_on_pages=not is_binding)
         return Ended(hanging, person=person, tokens=tokens)
 
-    def _has_only_key_files(self, name: str) -> bool:
+    def _keys_without_account(self, name: str) -> Sequence[bytes]:
+        """The keys of a person who cannot sign in here: of key files, and of other laptops."""
         sessions = self._node.sessions
-        return all(e.name != name for e in sessions.staff()) and bool(sessions.people.keys_of(name))
+        if any(each.name == name for each in sessions.staff()):
+            return ()
+        accounts = self._accounts_elsewhere().get(name, ())
+        return (*sessions.people.keys_of(name), *(each.person for each in accounts))
 
     @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
     def remove(self, name: Name) -> Ended:
         """No longer let a person unlock this device; their key files and tokens end too."""
         sessions = self._node.sessions
-        if self._has_only_key_files(name):
+        if keys := self._keys_without_account(name):
             sessions.must_be_open()
-            person = sessions.people.keys_of(name)[0]
+            if accounts := self._accounts_elsewhere().get(name):
+                sessions.change_accounts([replace(each, is_removed=True) for each in accounts])
             sessions.people.end_key_files(name)
             sessions.changed(Event.STAFF_REMOVED, name)
-            return Ended((), person=person)
+            return Ended((), person=keys[0])
         hanging = self.safeguards(name).safeguards
         home = self._node.sessions.folder
         file, _ = files.file_of(home, name)

@@ -34,6 +34,10 @@ class ClinicComputers(Value, kw_only=True):
     """The computers that have named this clinic, and have no answer yet."""
     waits_for: str
     """The clinic that this computer has named and not joined yet; else empty."""
+    arriving: tuple[Device, ...]
+    """The computers that are admitted, and join as soon as they learn of it."""
+    refused_by: str
+    """The clinic that has refused this computer's request; else empty."""
     patients_to_come: int
     """Colleagues' patients whose keys have not reached this computer yet."""
 
@@ -54,6 +58,12 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
         say("{0} waits to be admitted: `p2pmed facility admit {1}`", each["name"], each["short_id"])
         for each in answer["waiting"]
     ]
+    lines += [
+        say("{0} is admitted. It joins as soon as somebody is signed in there.", each["name"])
+        for each in answer["arriving"]
+    ]
+    if clinic := answer["refused_by"]:
+        lines.append(say("{0} has not admitted this computer.", clinic))
     if count := answer["patients_to_come"]:
         lines.append(say("Patients still to come from the other computers: {0}", count))
     return lines

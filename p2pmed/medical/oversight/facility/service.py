@@ -21,14 +21,16 @@ from p2pmed.medical.oversight.facility.rules import REQUESTS, FacilityAdmit, Fac
 from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
+    arriving_at,
     is_waiting,
     named_clinic,
     outdated_devices,
+    refusing_clinic,
     waiting_at,
 )
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.facility_notes import NOTE
-from p2pmed.mesh.colleagues import is_dropped
+from p2pmed.mesh.colleagues import ADMIT, is_dropped
 from p2pmed.mesh.membership import device_names, member
 from p2pmed.sentences import say
 
@@ -68,6 +70,8 @@ class Facilities:
             devices=tuple(map(desk.describe, holders or [desk.key])),
             waiting=() if waits else self._applicants(),
             waits_for=named_clinic(desk, desk.key) if waits else "",
+            arriving=tuple(map(desk.describe, arriving_at(desk, own_place(desk)))),
+            refused_by="" if holders else refusing_clinic(desk),
             patients_to_come=await self._node.consent.own_place.count_awaited() if is_pooled else 0,
         )
 
@@ -224,7 +228,7 @@ class Facilities:
         )
 
     async def _write(self, body: FacilityAsk) -> None:
-        self._desk.must_know([body])
+        self._must_have_edition(body)
         await self._node.submit(body)
         await self._node.catch_up()
 
@@ -239,7 +243,7 @@ class Facilities:
         desk, state = self._desk, self._node.state()
         place = self._node.consent.facility.place
         me, who = member(state, desk.key), member(state, device)
-        desk.must_know([FacilityAdmit(device, b"")])
+        self._must_have_edition(FacilityAdmit(device, b""))
         if me is None or who is None or device == desk.key or named_clinic(desk, device) != place:
             raise Conflict(
                 "that computer has not named this clinic",
@@ -251,11 +255,19 @@ class Facilities:
             raise Invalid(
                 "a county or an authority keeps its place, and a pharmacy joins no clinic"
             )
-        if outdated := outdated_devices(desk):
+        self._must_be_updated()
+
+    def _must_have_edition(self, body: FacilityAsk | FacilityAdmit) -> None:
+        if not self._desk.knows(ADMIT, 1):
+            self._must_be_updated()  # it names the computers, where their versions are known
+        self._desk.must_know([body])
+
+    def _must_be_updated(self) -> None:
+        if outdated := outdated_devices(self._desk):
             raise Conflict(
                 say(
                     "this waits until these computers are updated: {0}",
-                    device_names(state, outdated),
+                    device_names(self._node.state(), outdated),
                 ),
                 hint="their version would not show the new computer's corrections",
                 code="older-rules",

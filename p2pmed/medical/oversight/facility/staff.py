@@ -43,10 +43,16 @@ class ClinicStaff:
         self._node, self._desk, self._sessions = node, node.desk, node.sessions
         node.sessions.before_work.append(self.read)
         node.sessions.clinic_accounts = self.accounts
+        node.sessions.change_accounts = self._change
 
     def accounts(self) -> list[Account]:
         """All accounts that the clinic's laptops have or had."""
         return [codec.decode(raw, Account) for _, raw in ACCOUNTS.rows(self._desk.disk)]
+
+    def _change(self, accounts: Iterable[Account]) -> None:
+        now = self._desk.now_ms()
+        self._update(replace(each, changed=max(now, each.changed + 1)) for each in accounts)
+        SENT.put(self._desk.disk, b"", None)
 
     async def read(self) -> None:
         """Apply the notes that have come. Raises ``Locked``."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARERS, Role
-from p2pmed.medical.oversight.facility.rules import REQUESTS, last_answer
+from p2pmed.medical.oversight.facility.rules import REQUESTS, last_answer, open_admissions
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys
 from p2pmed.mesh.colleagues import JOINED, is_dropped
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
@@ -47,6 +47,20 @@ def is_waiting(desk: NodeDesk, device: bytes) -> bool:
     if facility_keys(state, place):
         return not _was_given_key(desk, who)
     return _first_at(desk, place) != device
+
+
+def refusing_clinic(desk: NodeDesk) -> str:
+    """The clinic that has refused this device, until it asks again or withdraws; else empty."""
+    place = named_clinic(desk, desk.key)
+    answer = last_answer(desk.state(), desk.key, place)
+    return place if answer and not answer.key and not is_waiting(desk, desk.key) else ""
+
+
+def arriving_at(desk: NodeDesk, place: str) -> list[bytes]:
+    """The devices of other places that this one has admitted, and that have yet to join."""
+    admitted = open_admissions(desk.state(), desk.key, place)
+    willing = (each for each in admitted if named_clinic(desk, each) == place)
+    return [e for e in willing if desk.describe(e).place != place and not is_waiting(desk, e)]
 
 
 def _is_void(desk: NodeDesk, device: bytes, admitter: bytes) -> bool:

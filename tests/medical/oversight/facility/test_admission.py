@@ -74,6 +74,8 @@ async def test_both_laptops_say_who_waits_and_one_press_admits(laptops, way):
         assert "This computer waits to be admitted" in await newcomer.get("/today")
         assert short_id in await clinic.get("/today")
         await clinic.post("/acts/facility.admit", device=west.key.hex())
+        shown = await east.facility.show()
+        assert sorted(each.name for each in (*shown.devices, *shown.arriving)) == ["East", "West"]
         await laptops.sync(east, west)
         assert await names(west) == ["East", "West"]
         assert all(["admitted" not in await each.get("/today") for each in (clinic, newcomer)])
@@ -88,7 +90,12 @@ async def test_a_refused_laptop_stays_apart_and_may_ask_again(laptops):
     assert (await east.facility.refuse(west.key)).waiting == ()
     await laptops.sync(east, west)
     assert not west.opener.grants(patient)
-    assert (await west.facility.show()).waits_for == ""
+    shown = await west.facility.show()
+    assert (shown.waits_for, shown.refused_by) == ("", place_of(east))
+    async with pages_of(west) as pages:
+        assert "has not admitted this computer" in await pages.get("/today")
+        await pages.post("/acts/facility.withdraw", press="")
+        assert "admitted" not in await pages.get("/today")
     await laptops.admit(east, west)
     assert west.opener.grants(patient)
 

@@ -1,6 +1,7 @@
 """Names, roles and removals of staff reach every laptop of a clinic, and no stranger's do."""
 
 import pytest
+from served_pages import pages_of
 
 from p2pmed.errors import Locked
 from p2pmed.functions.roles import StaffRole
@@ -37,6 +38,20 @@ async def test_a_name_and_its_roles_reach_a_later_laptop(laptops, clinic):
     west.service("staff").role("Aye", roles=PRESCRIBER)
     await laptops.sync(east, west)
     assert roles_at(east) == roles_at(west) == {"Aye": ["prescriber"]}
+
+
+async def test_a_person_is_changed_and_removed_at_a_laptop_that_she_never_used(laptops, clinic):
+    east, west = clinic
+    await add(east, roles=NURSE)
+    await add(east, "Hla", NURSE)
+    await laptops.admit(east, west)
+    async with pages_of(west) as pages:
+        assert "Signs in only at other computers" in await pages.get("/staff")
+        await pages.post("/staff", act="role", name="Aye", prescriber="1")
+        await pages.post("/staff", act="remove", name="Hla", sure="1")
+    await laptops.sync(east, west)
+    assert roles_at(east) == {"Aye": ["prescriber"]}
+    assert west.service("staff").list().elsewhere == ({"name": "Aye", "roles": ["prescriber"]},)
 
 
 async def test_a_removed_person_cannot_sign_in_at_a_laptop_that_was_locked(laptops, clinic, meet):
