@@ -31,6 +31,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.restore_gaps",
     "p2pmed.mesh.successors",
     "p2pmed.mesh.colleagues",
+    "p2pmed.mesh.outdated",
     "p2pmed.mesh.kit_list",
     "p2pmed.mesh.places",
     "p2pmed.mesh.asks",

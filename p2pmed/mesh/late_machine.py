@@ -3,6 +3,7 @@
 ``entry.resume`` executes entries that this ledger ordered and could not execute then:
 
 - their type was unknown, and the rules have learnt it since;
+- they rested on such an entry, the admission of a laptop (``late_joins.py``);
 - they were written for a ledger that closed before it ordered them;
 - they were given up as lost, and have turned up (``ledger/tombstones.py``);
 - they reached a county before their predecessors (``postponing.py``), or they are joint
@@ -42,6 +43,7 @@ from p2pmed.mesh.county import (
     note_executed,
 )
 from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.mesh.late_joins import AS_A_STRANGER, follows_late_join
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.merging import IMPORT, MergeRefusal, MeshImport, awaited
@@ -242,7 +244,8 @@ class LateMachine:
         unknown = first == Rejection.UNKNOWN_TYPE or was_lost(state, entry)
         was_put_off = kind.in_turn and first == Rejection.CARRIED
         if not (outcomes.is_spend(kind) or was_put_off) or ledger in (b"", home):
-            return unknown
+            is_record = not kind.ordered and first in AS_A_STRANGER
+            return unknown or (is_record and follows_late_join(state, entry))
         height = self._history.height_of(ledger, entry)
         if height is None:
             return is_closed(state, ledger) and not self._may_be_imported(entry, state, home)

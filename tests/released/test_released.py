@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import random
 import re
 import shutil
 import subprocess
 import sys
 from contextlib import AsyncExitStack, asynccontextmanager
-from functools import cache, partial
-from pathlib import Path
+from functools import partial
 
 import pytest
 from frequent_checkpoints import checkpoint_pages
@@ -21,11 +19,10 @@ from p2pmed import Config, medical, open_node
 from p2pmed.testing.homes import PASSPHRASE, until
 from p2pmed.values import replace
 from tests.medical.record.test_typed_model import first
-from tests.released.releases import RELEASES, install
+from tests.released.processes import PROGRAMS, Member
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-PROGRAMS = Path(__file__).parent / "programs"
 WRITTEN_FOR = {
     "0.1.0": ["packs"],
     "0.2.0": ["stock"],
@@ -37,24 +34,6 @@ CORRECTED = {"tables": [("[0][1].summary.rows[1][5]", "31/03/2040", "2040-03-31"
 """By program, the old and new values that Upgrading announces."""
 _OF_ONE_RUN = re.compile(r"[0-9a-f]{8,}|\d{4}-\d\d-\d\dT[\d:.+Z-]+")
 """Ids and times."""
-
-
-@pytest.fixture(scope="module")
-def environment(tmp_path_factory):
-    """Gives the environment in which Python runs a release; without one, this version."""
-
-    @cache
-    def of(release=""):
-        site = tmp_path_factory.mktemp("site")
-        if release:
-            install(RELEASES[release], site)
-        secrets = {"P2PMED_PASSPHRASE": PASSPHRASE, "P2PMED_CHEAP_KEYSTORE": "1"}
-        found = {**os.environ, **secrets, "PYTHONPATH": str(site)}
-        where = [sys.executable, "-P", "-c", "import p2pmed; print(p2pmed.__file__)"]
-        assert (str(site) in subprocess.check_output(where, env=found, text=True)) == bool(release)
-        return found
-
-    return of
 
 
 def differences(old, new, path=""):
@@ -195,38 +174,6 @@ def test_a_folder_goes_on_without_a_class_that_it_never_called(environment, tmp_
         return json.loads(subprocess.check_output(command, env=environment(release)))
 
     assert run("0.4.0", "Li") == run("", "He", "less") == [True, "Li"]
-
-
-class Member:
-    """One process of ``member.py``."""
-
-    def __init__(self, folder, invitation):
-        self.words, self.port, self.process = (folder, invitation), 0, None
-
-    async def start(self, environment, others):
-        await self.stop()
-        peers = [f"127.0.0.1:{each.port}" for each in others if each.port and each is not self]
-        command = sys.executable, PROGRAMS / "member.py", *self.words, str(self.port), *peers
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "limit": 2**24}
-        self.process = await asyncio.create_subprocess_exec(*command, env=environment, **pipes)
-        self.port = await self.ask("")
-
-    async def ask(self, line):
-        self.process.stdin.write(f"{line}\n".encode() if line else b"")
-        return json.loads(await asyncio.wait_for(self.process.stdout.readline(), 120))
-
-    async def until(self, is_so):
-        async with asyncio.timeout(120):
-            while not is_so(*await self.ask("show")):
-                await asyncio.sleep(0.5)
-
-    async def stop(self):
-        if self.process and self.process.returncode is None:
-            self.process.stdin.close()
-            try:
-                await asyncio.wait_for(self.process.wait(), 30)
-            except TimeoutError:
-                self.process.kill()
 
 
 def without_passphrase(environment):

@@ -17,12 +17,12 @@ async def share_ledger(node: FacilitiesContext) -> bool:
     for key, joined in list(JOINED.scan(state)):
         answer = last_answer(state, key[:32], joined.place)
         if key[:32] in colleagues and answer is not None:
-            ledgers = _ledger_of(node, joined.id), _ledger_of(node, answer.id)
+            ledgers = ledger_of(node, joined.id), ledger_of(node, answer.id)
             is_done &= await node.mesh.uniting.step(key[:32], *ledgers)
     return is_done
 
 
-def _ledger_of(node: FacilitiesContext, name: bytes) -> bytes:
+def ledger_of(node: FacilitiesContext, name: bytes) -> bytes:
     """The ledger in which a transaction's author lived when it wrote it; empty if in none."""
     entry = node.find(name)
     return entry.envelope.ledger if entry else b""

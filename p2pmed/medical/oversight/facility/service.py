@@ -16,7 +16,7 @@ from p2pmed.identity.keys import short_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.oversight.facility.answers import Applicant, ClinicComputers, clinic_lines
 from p2pmed.medical.oversight.facility.joining import accept_admission, open_admission
-from p2pmed.medical.oversight.facility.ledgers import share_ledger
+from p2pmed.medical.oversight.facility.ledgers import ledger_of, share_ledger
 from p2pmed.medical.oversight.facility.rules import REQUESTS, FacilityAdmit, FacilityAsk, may_move
 from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
@@ -24,7 +24,6 @@ from p2pmed.medical.oversight.facility.waiting import (
     arriving_at,
     is_waiting,
     named_clinic,
-    outdated_devices,
     refusing_clinic,
     waiting_at,
 )
@@ -255,20 +254,23 @@ class Facilities:
             raise Invalid(
                 "a county or an authority keeps its place, and a pharmacy joins no clinic"
             )
-        self._must_be_updated()
+        # The county's list may be older than the update of these two.
+        request = REQUESTS.get(state, device)
+        updated = self._node.ledger, ledger_of(self._node, request.id) if request else b""
+        _must_wait_for(", ".join(self._node.mesh.awaited_updates.places(besides=updated)))
 
     def _must_have_edition(self, body: FacilityAsk | FacilityAdmit) -> None:
         if not self._desk.knows(ADMIT, 1):
-            self._must_be_updated()  # it names the computers, where their versions are known
+            _must_wait_for(
+                device_names(self._node.state(), self._node.mesh.awaited_updates.devices())
+            )
         self._desk.must_know([body])
 
-    def _must_be_updated(self) -> None:
-        if outdated := outdated_devices(self._desk):
-            raise Conflict(
-                say(
-                    "this waits until these computers are updated: {0}",
-                    device_names(self._node.state(), outdated),
-                ),
-                hint="their version would not show the new computer's corrections",
-                code="older-rules",
-            )
+
+def _must_wait_for(outdated: str) -> None:
+    if outdated:
+        raise Conflict(
+            say("this waits until these computers are updated: {0}", outdated),
+            hint="their version would not show the new computer's corrections",
+            code="older-rules",
+        )

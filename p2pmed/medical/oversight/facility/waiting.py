@@ -1,24 +1,21 @@
-"""Work out which devices wait to be admitted to a clinic, and what an admission waits for."""
+"""Work out which devices wait to be admitted to a clinic."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.roles import CARERS, Role
+from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.oversight.facility.rules import REQUESTS, last_answer, open_admissions
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys
 from p2pmed.mesh.colleagues import JOINED, is_dropped
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
-from p2pmed.mesh.programs import version_of
 from p2pmed.mesh.successors import is_or_succeeds
 
 if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
-
-_BEFORE_MOVES: Final = tuple(f"0.{minor}." for minor in range(8))
 
 
 def named_clinic(desk: NodeDesk, device: bytes) -> str:
@@ -98,23 +95,3 @@ def waiting_at(desk: NodeDesk, place: str) -> list[bytes]:
     enrolled = (device for device, row in MEMBERS.scan(state) if row.place == place)
     others = (each for each in dict.fromkeys((*asking, *enrolled)) if each != desk.key)
     return [e for e in others if named_clinic(desk, e) == place and is_waiting(desk, e)]
-
-
-def outdated_devices(desk: NodeDesk) -> list[bytes]:
-    """The county's and neighbours' devices whose program would not see a laptop's new place.
-
-    They would refuse its corrections of a colleague's entries, and go on showing the wrong ones.
-    """
-    state, found = desk.state(), []
-    for device, row in MEMBERS.scan(state):
-        reads_records = not row.revoked and {*CARERS, Role.COUNTY.value}.intersection(row.roles)
-        is_old = device != desk.key and version_of(state, device).startswith(_BEFORE_MOVES)
-        if reads_records and is_old and _is_followed(desk, device):
-            found.append(device)
-    return found
-
-
-def _is_followed(desk: NodeDesk, device: bytes) -> bool:
-    """Whether a device's logs still come here, so that its update would be noticed."""
-    logs = desk.logs.of_author(device)
-    return not desk.scope.limited or any(desk.scope.holds(log.key) for log in logs)

@@ -22,7 +22,9 @@ from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.tombstones import LOST_ROWS, was_lost
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
+from p2pmed.mesh.colleagues import JOIN
 from p2pmed.mesh.county import ANCHOR, anchored_height, closed_ledgers, is_closed
+from p2pmed.mesh.late_joins import AS_A_STRANGER, follows_late_join
 from p2pmed.mesh.late_machine import EntryResume
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.merging import IMPORT, admissions
@@ -57,6 +59,7 @@ NAMED_MAX: Final = 8 * REFS_MAX
 """Entries read in one turn."""
 
 _UNKNOWN: Final = cbor.encode([Rejection.UNKNOWN_TYPE.value, b""])
+_AS_A_STRANGER: Final = frozenset(cbor.encode([each.value, b""]) for each in AS_A_STRANGER)
 
 
 class _Waiting(Value):
@@ -134,6 +137,8 @@ class DeferredEntries(Component):
 
     def hear(self, turn: Turn, home: LocalLedger, final: events.Final) -> None:
         """Note what a durable block leaves waiting."""
+        if any(entry.kind == JOIN for entry, _ in final.resumed):
+            self._sought = None
         self._seek(home)
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
             if entry.kind in (RESUME, ANCHOR) and entry.author == self._me and verdict.applied:
@@ -261,13 +266,19 @@ class DeferredEntries(Component):
         # The scrub tells of a rotten row, and the search is made anew after its repair.
         with suppress(RottenRow):
             for name, verdict in rows_under(self._disk, Space.VERDICT, home.ledger):
-                if verdict == _UNKNOWN and (entry := self._logs.find(name)) is not None:
+                may_wait = verdict == _UNKNOWN or verdict in _AS_A_STRANGER
+                entry = self._logs.find(name) if may_wait else None
+                if entry and (verdict == _UNKNOWN or self._lacked_a_join(home, entry)):
                     self._note(home, entry)
             self._note_lost(home)
         for ledger in closed:
             for entry in self._written_for(home, ledger):
                 if self._is_late(home, entry):
                     self._note(home, entry)
+
+    def _lacked_a_join(self, home: LocalLedger, entry: Entry) -> bool:
+        kind = self._anchoring.registry.find(entry.kind, entry.envelope.kind_version)
+        return kind is not None and not kind.ordered and follows_late_join(home.chain.state, entry)
 
     def _written_for(self, home: LocalLedger, ledger: bytes) -> Iterator[Entry]:
         """Entries that name ``ledger`` and stand behind the last that it ordered of their logs."""

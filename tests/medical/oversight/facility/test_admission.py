@@ -12,7 +12,7 @@ from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityJoin
 from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.medical.record.policy import Audience
 from p2pmed.mesh.colleagues import FacilityKeep
-from p2pmed.mesh.programs import ProgramRuns
+from p2pmed.mesh.outdated import CountyOutdated, OutdatedMesh
 
 TABLETS = "Paracetamol 500 mg tablet"
 invited = pytest.mark.parametrize("way", ["invited"])
@@ -160,13 +160,13 @@ async def test_a_policy_that_keeps_a_category_back_holds_at_an_admission(laptops
 
 
 @invited
-async def test_a_move_waits_for_an_older_county(laptops, opened_at):
+async def test_a_move_waits_for_an_older_village(laptops, opened_at):
     east, west = await laptops.open("East"), await laptops.open("West")
     county = await opened_at("Shan", "county", "shan")
-    await county.submit(ProgramRuns("0.7.0"))
-    with pytest.raises(Conflict, match="until these computers are updated: Shan"):
+    await county.submit(CountyOutdated((OutdatedMesh(bytes(32), "shan/tam"),)))
+    with pytest.raises(Conflict, match="until these computers are updated: shan/tam"):
         await laptops.admit(east, west, county)
-    await county.submit(ProgramRuns("0.8.0"))
+    await county.submit(CountyOutdated(()))
     await laptops.admit(east, west, county)
     assert county.desk.describe(west.key).place == place_of(east)
 
