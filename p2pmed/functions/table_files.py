@@ -51,6 +51,12 @@ _USUAL_NAMES: Final = {
     "amount": "price|单价|零售价|prix",
 }
 """A preview proposes these names for a column."""
+_WIDER_NAMES: Final = {
+    "name": "medicines?|medications?|drugs?|product|药[品名物]",
+    "amount": r"(单价|零售单?价|售价|价格) ?(\((元|(元?/|每)[^\W\d]+)\))?"
+    r"|(unit|retail|selling) price|price (per |/ ?)[a-z]+",
+}
+"""And these, if no column has one of those."""
 
 
 class LeftOut(Value, kw_only=True):
@@ -137,8 +143,7 @@ def find_table(
     """
     choices, words = choices or Choices(), words or Vocabulary()
     usual = (_USUAL_NAMES if choices.is_shown else {}) | dict(other_names)
-    names = {e: (re.escape(folded(e)), re.escape(folded(words.heading(e)))) for e in columns}
-    declared = {e: Field(names=(*dict.fromkeys(own), usual.get(e, ""))) for e, own in names.items()}
+    declared = {e: _field(e, words, usual, is_shown=choices.is_shown) for e in columns}
     needs = tuple((name, *(e for of, e in instead if of == name)) for name in needed)
     kind = ",".join(columns).removesuffix(",per_units")  # layouts from before that column hold
     fields = Fields(kind=kind, fields=declared, needs=needs, lines_max=LINES_MAX)
@@ -171,6 +176,12 @@ def find_table(
     date, sheets = next(iter(decided.items()), ()), text.count(NEXT_SHEET[:-1])
     left_out = left_out_of(table, sheets=sheets, date=date)
     return Table(rows=cells_of(table), left_out=left_out, mapped=table)
+
+
+def _field(name: str, words: Vocabulary, usual: Mapping[str, str], *, is_shown: bool) -> Field:
+    own = dict.fromkeys(re.escape(folded(each)) for each in (name, words.heading(name)))
+    wider = _WIDER_NAMES.get(name, "") if is_shown else ""
+    return Field(names=(*own, usual.get(name, ""), wider))
 
 
 def cells_of(table: Mapped) -> tuple[Cells, ...]:

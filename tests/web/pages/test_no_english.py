@@ -304,8 +304,8 @@ async def test_a_busy_clinics_pages_are_all_chinese(clinic, monkeypatch, tmp_pat
         unseen.difference_update([each for each in unseen if each in page])
         for line in (*english_in(page[max(page.find("<body"), 0) :]), *technical_on(at, page)):
             left.setdefault(line, kind_of(at))
-        # Only a medicine whose form is unknown is counted in pieces.
-        for found in re.finditer(r"\d\s?件", "" if "没听过的药" in page else page):
+        # In a pharmacy, 件 is a carton.
+        for found in re.finditer(r"\d\s?件", page):
             left.setdefault(page[max(found.start() - 80, 0) : found.end()], kind_of(at))
         links.extend(urljoin(at, each) for each in Page(page).links)
 
@@ -393,7 +393,7 @@ async def test_a_file_is_translated_only_if_its_address_says_so(clinic):
         ("Sodium chloride 0.9% 500 ml infusion", "bottle", "瓶"),
         ("Salbutamol 100 mcg inhaler", "inhaler", "瓶"),
         ("Clotrimazole 1% cream", "tube", "支"),
-        ("Gloves", "piece", "件"),
+        ("Gloves", "piece", "个"),
     ],
 )
 def test_a_piece_is_shown_and_typed_as_its_container(medicine, english, chinese):

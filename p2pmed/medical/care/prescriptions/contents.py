@@ -15,6 +15,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import Countersignature
+from p2pmed.medical.care.prescriptions.short_steps import spelled_out
 from p2pmed.medical.record import telling
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of
@@ -27,8 +28,11 @@ from p2pmed.wire.codec import Text, Wire
 DOMAIN: Final = "prescription"
 KIND: Final = "p2pmed/prescription"
 CONTENT_BYTES_MAX: Final = 64 * 1024
+LINE_CHARS_MAX: Final = 200
+DIRECTIONS_CHARS_MAX: Final = 900
+"""A taper's steps and the prescriber's line. Releases before edition 11 read only one line."""
 
-Line = Annotated[str, msgspec.Meta(max_length=200)]
+Line = Annotated[str, msgspec.Meta(max_length=LINE_CHARS_MAX)]
 Lines = Annotated[tuple[Line, ...], msgspec.Meta(max_length=8)]
 
 
@@ -48,7 +52,7 @@ class Prescribed(Wire):
     """A day."""
     every: Annotated[int, msgspec.Meta(ge=1, le=366)]
     """Days from one such day to the next."""
-    directions: Line
+    directions: Annotated[str, msgspec.Meta(max_length=DIRECTIONS_CHARS_MAX)]
     fixed: bool
     """No other maker's either."""
     prescriber: Line
@@ -62,6 +66,11 @@ class Prescribed(Wire):
     """What was found, and why it is prescribed all the same."""
     agreed: Annotated[tuple[Countersignature, ...], msgspec.Meta(max_length=1)]
     """The second person's word for it, where it was grave."""
+
+    @property
+    def full_directions(self) -> str:
+        """The ``directions`` with each step of a long taper spelled out."""
+        return spelled_out(self.directions)
 
 
 class Handed(Wire):

@@ -91,12 +91,12 @@ def prescribed_order(
     if noted:
         return noted.order
     dose = said.dose, said.times, said.every
-    return old_records.read_label(said.medicine, said.unit, dose, said.directions, row)
+    return old_records.read_label(said.medicine, said.unit, dose, said.full_directions, row)
 
 
 def handed_as(said: Prescribed, medicine: str) -> Substitute:
     """What a pharmacy hands over, as ``substitute``. It goes by the label, which every one has."""
-    order = old_records.read_steps(said.medicine, said.unit, said.directions)
+    order = old_records.read_steps(said.medicine, said.unit, said.full_directions)
     order = order or prescribed_order(said, None)
     return substitute(said, medicine, order if not said.dose and begins_with(said, order) else None)
 
@@ -239,7 +239,7 @@ def _dosages(said: Prescribed, noted: NotedOrder | None) -> list[dict[str, Any]]
     order = prescribed_order(said, noted)
     dosages = dosages_json(order) if order.dose or noted else None
     if noted or not dosages:
-        return dosages or [{"text": said.directions}]
+        return dosages or [{"text": said.full_directions}]
     words = label_words(said, order)[1].replace("\u00a0", " ")
     dosages[-1]["text"] = listed(", ", (dosages[-1]["text"], words))
     return dosages
@@ -248,7 +248,7 @@ def _dosages(said: Prescribed, noted: NotedOrder | None) -> list[dict[str, Any]]
 def label_words(said: Prescribed, order: MedicineOrder) -> tuple[str, str]:
     """What a label's directions say of its order, as a sentence to translate; and the rest."""
     known = listed(", ", order.remarks()) if said.dose else order.directions()
-    return _apart(said.directions, known)
+    return _apart(said.full_directions, known)
 
 
 def _apart(directions: str, known: str) -> tuple[str, str]:

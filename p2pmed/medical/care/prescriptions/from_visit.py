@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.function import is_on_page
 from p2pmed.identity.persons import Signer
+from p2pmed.medical.care.prescriptions.contents import DIRECTIONS_CHARS_MAX, LINE_CHARS_MAX
 from p2pmed.medical.care.prescriptions.renewals import check_prescription, last_prescription
 from p2pmed.medical.care.prescriptions.writing import Wanted, directions_of, terms_of
 from p2pmed.medical.countries import country_of
@@ -28,8 +29,6 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.ordering_context import OrderingContext
     from p2pmed.medical.patient.chart.service import Opened
-
-DIRECTIONS_CHARS_MAX: Final = 200
 
 
 class VisitOrder:
@@ -55,6 +54,7 @@ class VisitOrder:
             raise Invalid(say(NO_UNIT) if lacks_unit else not_understood(words[0]))
         name, order = _name_and_order(ordered)
         _must_be_prescribable(ordered, order)
+        _must_fit_label(node, order)
         self._node, self._ordered = node, ordered
         terms = ordered.terms or PrescriptionTerms()
         self._wanted = Wanted(
@@ -129,5 +129,14 @@ def _must_be_prescribable(ordered: Ordered, order: MedicineOrder) -> None:
         raise Invalid(NOTHING_TO_PRESCRIBE)
     if order.dose and not (order.times or order.frequency or order.unread):
         raise Invalid("choose how many times a day")
-    if len(directions_of(order)) > DIRECTIONS_CHARS_MAX:
-        raise Invalid.of("directions", say("at most {0}", DIRECTIONS_CHARS_MAX))
+
+
+def _must_fit_label(node: OrderingContext, order: MedicineOrder) -> None:
+    # Until a mesh has the types of edition 11, a computer in it may read no longer label.
+    is_updated = node.desk.knows("facility.note", 1)
+    most = DIRECTIONS_CHARS_MAX if order.steps and is_updated else LINE_CHARS_MAX
+    if len(directions_of(order)) <= most:
+        return
+    if order.steps:
+        raise Invalid.of("steps", say("they do not fit on one label: prescribe them in two parts"))
+    raise Invalid.of("directions", say("at most {0}", most))

@@ -104,13 +104,17 @@ def substitute(said: Prescribed, medicine: str, order: MedicineOrder | None = No
 
 def after_doses(said: Prescribed, order: MedicineOrder | None) -> str:
     """A label's directions without the doses of ``order``, with which they begin."""
-    return said.directions[len(_schedule(order)) :].removeprefix(", ") if order else said.directions
+    return (
+        said.full_directions[len(_schedule(order)) :].removeprefix(", ")
+        if order
+        else said.full_directions
+    )
 
 
 def begins_with(said: Prescribed, order: MedicineOrder) -> bool:
     """Whether writing the doses of ``order`` gives the beginning of a label's directions."""
     has_doses = all(each.dose for each in order.phases)
-    directions = said.directions.replace("\u00a0", " ")
+    directions = said.full_directions.replace("\u00a0", " ")
     return has_doses and f"{directions}, ".startswith(f"{_schedule(order)}, ")
 
 

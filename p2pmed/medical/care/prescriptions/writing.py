@@ -7,7 +7,9 @@ from math import ceil
 from typing import Final
 
 from p2pmed.errors import ConfigError, Invalid
+from p2pmed.medical.care.prescriptions.contents import LINE_CHARS_MAX
 from p2pmed.medical.care.prescriptions.rows import Terms
+from p2pmed.medical.care.prescriptions.short_steps import shortened
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
@@ -85,7 +87,7 @@ def unit_doubts(order: MedicineOrder, chosen: Unit | None) -> list[str]:
 def dose_of(order: MedicineOrder) -> Fraction | None:
     """Units at one time; ``None`` for an order that a prescription's dose and times cannot say."""
     is_irregular = order.frequency in (None, Frequency.AS_NEEDED, Frequency.ONCE)
-    if not order.dose or order.evening or order.steps or is_irregular:
+    if not order.dose or order.varies or order.steps or is_irregular:
         return None
     product, units = order.product, order.product.units(order.dose)
     is_own = order.dose.unit.value == product.unit.value
@@ -95,7 +97,8 @@ def dose_of(order: MedicineOrder) -> Fraction | None:
 
 def directions_of(order: MedicineOrder) -> str:
     """With all of the order that the dose does not say, in words that every pharmacy can show."""
-    return str(listed(", ", order.remarks()) if dose_of(order) else order.directions())
+    words = str(listed(", ", order.remarks()) if dose_of(order) else order.directions())
+    return shortened(words) if order.steps and len(words) > LINE_CHARS_MAX else words
 
 
 def must_be_read(order: MedicineOrder) -> None:
@@ -135,7 +138,7 @@ def must_be_clear(order: MedicineOrder) -> None:
     product = order.product
     if not (order.schedule() or order.instruction or order.unread):
         raise _how()
-    for dose in filter(None, (*(each.dose for each in order.phases), order.evening)):
+    for dose in filter(None, (*(each.dose for each in order.phases), order.evening, *order.slots)):
         units = product.units(dose)
         if units is None and dose.unit in MICROGRAMS and not order.amount:
             hint = "write how many the patient takes, or the strength in the medicine's name"

@@ -309,8 +309,9 @@ def _row(ordered: Ordered, order: MedicineOrder) -> Row:
 
 
 def _doses(order: MedicineOrder) -> Row:
+    dose = quantities.spelled(order.dose.number) if order.dose else order.unread_dose
     return {
-        "dose": quantities.spelled(order.dose.number) if order.dose else order.unread_dose,
+        "dose": order.slots_text or dose,
         "unit": order.dose.unit.value if order.dose else "",
         "evening": quantities.spelled(order.evening.number) if order.evening else "",
     }

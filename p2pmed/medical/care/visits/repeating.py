@@ -12,9 +12,10 @@ from p2pmed.errors import Invalid
 from p2pmed.medical.care.prescriptions import is_own_request
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
+from p2pmed.medical.fhir.timing import figure, inner
 from p2pmed.medical.patient.chart import Chart, Item, orders_of
 from p2pmed.medical.patient.chart.medicines import dosages_of
-from p2pmed.medical.supply.medicines.dosage import figure, inner
+from p2pmed.medical.supply.medicines.dosage import is_unedited
 from p2pmed.medical.supply.medicines.fhir import booking_of, is_deducted, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -142,6 +143,7 @@ def words_only(chart: Chart, name: str, row_of: RowOf = _unlisted) -> str:
     stored = order_in(members, name, row_of)
     if stored.is_coded:
         is_same = _is_same_product(stored.order, read_order(entered_in(members, name), row_of))
+        is_same &= is_unedited(members, stored.order) or is_repeatable(members, stored)
     else:
         is_same = _is_ours(members) or is_repeatable(members, stored)
     return "" if is_same else dosage_text(dosages_of(members)) or "?"

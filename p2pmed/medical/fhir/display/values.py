@@ -16,6 +16,17 @@ from p2pmed.medical.fhir.display.elements import element_words
 from p2pmed.medical.fhir.display.names import name_text
 from p2pmed.medical.fhir.display.parts import listed, objects, plain, worded
 from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.timing import (
+    RATE,
+    coded_repeat,
+    figure,
+    inner,
+    is_as_needed,
+    is_once,
+    period_days,
+    rate_of,
+    repeat_in,
+)
 from p2pmed.medical.stored_english import read
 from p2pmed.sentences import Sentence, say, say_amount, say_as, say_check
 
@@ -34,7 +45,10 @@ PRINTED: Final = {
 """UCUM's codes that are not what people print, where a sender has no other words (UCUM, tables)."""
 _ANNOTATION: Final = re.compile(r"\{([^{}]*)\}")
 """What UCUM has in braces is words: ``{tablet}``."""
-_COUNTED: Final = re.compile(r"[\d¼-¾⅐-⅞]|\b(?:one|two|three|half|once|twice)\b", re.IGNORECASE)
+_WRITTEN_BY_US: Final = frozenset(
+    {*RATE, "when", "count", "duration", "durationUnit", "boundsDuration", "boundsPeriod"}
+)
+_QUARTERS: Final[Mapping[Any, str]] = {1: "¼", 2: "½", 3: "¾"}
 _KINDS: Final = {"instance": "entry", "status": "name"}
 """Parts that hold a suspected medicine's name, or a code."""
 UNKNOWN: Final = say("not known")
@@ -133,7 +147,7 @@ def undated(members: Mapping[str, Any], start: str) -> str:
 
 
 def dosage_text(dosage: Any) -> str:
-    """A Dosage, or a list of them in their order: its text, or what it is made of."""
+    """A Dosage, or a list of them in their order: its text, and what it codes."""
     if isinstance(dosage, list):
         steps = objects(dosage)
         if all("sequence" in each for each in steps):
@@ -142,11 +156,10 @@ def dosage_text(dosage: Any) -> str:
     if not isinstance(dosage, dict):
         return ""
     text = read(worded(dosage, "text"), "dosage")
-    parts = [text, *([] if _COUNTED.search(text) else _dosage(dosage))]  # "as directed" is no dose
+    parts = [text, *_beside(text, dosage)]
     parts += _dates(dosage, ", ".join(parts))
     said = text.casefold()
-    needed = dosage.get("asNeededBoolean") is True or "asNeededCodeableConcept" in dosage
-    if needed and not any(words in said for words in AS_NEEDED):
+    if is_as_needed(dosage) and not any(words in said for words in AS_NEEDED):
         reason = concept_text(dosage.get("asNeededCodeableConcept"))
         parts.append(say("as needed for {0}", reason) if reason else say("as needed"))
     parts += _most(dosage)
@@ -154,6 +167,45 @@ def dosage_text(dosage: Any) -> str:
     parts += [each for each in map(concept_text, more) if each.casefold() not in said]
     whole = listed(", ", parts)
     return say_check(whole) if isinstance(whole, Sentence) else whole
+
+
+def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:
+    """What a Dosage codes, unless its text says it. Another program's text may be a remark."""
+    is_said = isinstance(text, Sentence) and _says_dose(text, dosage) and _says_rate(text, dosage)
+    if is_said and isinstance(worded(dosage, "text"), Sentence):
+        return []
+    if is_said:  # in our words, which may lack its route or its length
+        rest = {name: each for name, each in repeat_in(dosage).items() if name not in RATE}
+        dosage = {**dosage, "doseAndRate": None, "timing": {"repeat": rest}}
+    return [each for each in _dosage(dosage) if each not in text.split(", ")]
+
+
+def _says_dose(sentence: str, dosage: Mapping[str, Any]) -> bool:
+    """Whether one of our sentences has the coded dose, which a program may have changed."""
+    if not (rates := objects(dosage.get("doseAndRate"))):
+        return True
+    dose = inner(rates[0], "doseQuantity")
+    number = figure(dose.get("value")).limit_denominator(1_000)
+    whole, part = divmod(number, 1)
+    spellings = (dose.get("value"), number, f"{whole or ''}{_QUARTERS.get(part * 4, '?')}")
+    words = f" {sentence}".replace("\u00a0", " ")
+    return any(f" {each} {plain(dose.get('unit'))}" in words for each in spellings)
+
+
+def _says_rate(sentence: str, dosage: Mapping[str, Any]) -> bool:
+    """The same for its timing."""
+    repeat, (times, every, _) = repeat_in(dosage), rate_of(dosage)
+    if repeat.keys() - _WRITTEN_BY_US or inner(dosage, "timing").keys() - {"repeat"}:
+        return False
+    if "count" in repeat:
+        return is_once(dosage) and "once only" in sentence
+    if "when" in repeat:
+        named = all(PARTS_OF_DAY.get(each, "?") in sentence for each in _words(repeat, "when"))
+        return named and (times, every) == (1, 1)
+    often = {1: "once", 2: "twice"}.get(times, f"{times} times")
+    on = {1: "a day", 7: "on one day a week"}.get(every, f"on one day in {every}:")
+    is_said = repeat.get("periodUnit") == "d" and f" {often} {on}" in f" {sentence}"
+    return is_said or repeat.keys().isdisjoint(RATE)
 
 
 def _dates(dosage: Mapping[str, Any], told: str) -> Iterator[str]:
@@ -174,7 +226,7 @@ def _dosage(dosage: Mapping[str, Any]) -> Iterator[str]:
     dose, *same = dict.fromkeys(filter(None, (choice_text(each, "dose") for each in doses))) or [""]
     yield say("{0} ({1})", dose, listed(", ", same)) if same else dose
     yield from (choice_text(each, "rate") for each in (dosage, *doses))
-    yield _timing(dosage.get("timing"))
+    yield timing_text(dosage.get("timing"))
     yield from (concept_text(dosage.get(name)) for name in ("route", "site", "method"))
 
 
@@ -241,8 +293,8 @@ def _address(value: Mapping[str, Any]) -> str:
     return plain(value.get("text")) or ", ".join(parts)
 
 
-def _timing(value: Any) -> str:
-    """When something is taken. A code says all of it but for how long (R4, Timing.code)."""
+def timing_text(value: Any) -> str:
+    """When something is taken. A rate that its code says too is not shown twice."""
     if not isinstance(value, dict):
         return ""
     repeat, code = value.get("repeat"), value.get("code")
@@ -250,9 +302,36 @@ def _timing(value: Any) -> str:
     words = next((say(OFTEN[each]) for each in codes_in(code) if each in OFTEN), "")
     words = plain(code.get("text")) or words if isinstance(code, dict) else ""
     words = words or concept_text(code)
-    parts = [words] if words else [*filter(None, _repeated(repeat))]
+    parts = [*filter(None, (words, *_repeated(_beside_code(value))))]
     parts = parts or [data_text(value.get("event"))]
     return listed(", ", (*parts, _bounds(repeat)))
+
+
+def _beside_code(timing: Mapping[str, Any]) -> Mapping[str, Any]:
+    dosage = {"timing": timing}
+    said = RATE if coded_repeat(dosage) and rate_of(dosage).times else ()
+    return {name: each for name, each in repeat_in(dosage).items() if name not in said}
+
+
+def _how_often(repeat: Mapping[str, Any]) -> str:
+    """So many times in a period. Named times of day count as the safety checks count them."""
+    times, period = _up_to(repeat, "frequency"), _up_to(repeat, "period")
+    unit = plain(repeat.get("periodUnit"))
+    if period and times in ("", "1"):
+        times = _times_in_period(repeat) or times
+    times = say("once") if times == "1" else say("{0} times", times) if times else ""
+    if not (period and unit in UNITS):
+        return listed(" / ", (times, f"{period} {unit}".strip()))
+    every = say_as("unit", UNITS[unit]) if period in ("1", "1.0") else counted(period, unit)
+    return say("{0} every {1}", times or say("{0} times", "?"), every)
+
+
+def _times_in_period(repeat: Mapping[str, Any]) -> str:
+    days, on_a_day = period_days(repeat), rate_of({"timing": {"repeat": repeat}}).times
+    if not on_a_day:
+        return ""
+    weekdays = len({*_words(repeat, "dayOfWeek")}) if days > 1 else 0
+    return "1" if days < 1 else str(on_a_day * (weekdays or 1))
 
 
 def _repeated(repeat: Mapping[str, Any]) -> Iterator[str]:
@@ -260,14 +339,9 @@ def _repeated(repeat: Mapping[str, Any]) -> Iterator[str]:
     if "periodUnit" in repeat and "period" not in repeat:
         yield listed("; ", _parts(repeat))  # how often in which time is not said: nobody guesses
         return
-    times = _up_to(repeat, "frequency")
-    times = say("once") if times == "1" else say("{0} times", times) if times else ""
-    period, unit = _up_to(repeat, "period"), plain(repeat.get("periodUnit"))
-    every = counted(period, unit) if period else ""
-    every = say_as("unit", UNITS[unit]) if every and period in ("1", "1.0") else every
     days, hours, meals = (_words(repeat, n) for n in ("dayOfWeek", "timeOfDay", "when"))
     before = counted(repeat["offset"], "min") if "offset" in repeat else ""
-    yield say("{0} every {1}", times or say("once"), every) if every else times
+    yield _how_often(repeat)
     yield listed(", ", (say(DAYS.get(each, each)) for each in days))
     yield ", ".join(each.removesuffix(":00") if len(each) == 8 else each for each in hours)
     yield listed(", ", (listed(" ", (before, say(PARTS_OF_DAY.get(e, e)))) for e in meals))
@@ -309,7 +383,7 @@ _WRITERS: Final = (
     ({"low", "high"}, _range),
     ({"origin"}, _sampled),
     ({"doseAndRate", "asNeededBoolean", "asNeededCodeableConcept"}, dosage_text),
-    ({"repeat", "event"}, _timing),
+    ({"repeat", "event"}, timing_text),
     ({"start", "end"}, _period),
     ({"family", "given"}, name_text),
     ({"reference"}, _reference),

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import decimal_of
+from p2pmed.medical.fhir.timing import is_as_needed, rate_of
 from p2pmed.medical.patient.chart.sources import days_of
 from p2pmed.medical.patient.chart.treatments import end_of
 
@@ -73,14 +74,9 @@ def _end_of_dosage(dosage: dict[str, Any], first: date | None) -> date | None:
     first = _last_day(_inside(repeat, "boundsPeriod").get("start")) or first
     days = _days(_inside(repeat, "boundsDuration") or _inside(repeat, "boundsRange", "high"))
     days = days or _duration_days(repeat)
-    if not (days or _is_as_needed(dosage)):
-        days = _days_of_doses(repeat)
+    if not (days or is_as_needed(dosage)):
+        days = _days_of_doses(dosage, ceil(_number(repeat.get("countMax", repeat.get("count")))))
     return first + timedelta(days) if first and days else None
-
-
-def _is_as_needed(dosage: Mapping[str, Any]) -> bool:
-    """Doses that are taken only when needed may last for any time."""
-    return bool(dosage.get("asNeededBoolean")) or "asNeededCodeableConcept" in dosage
 
 
 def _duration_days(repeat: Mapping[str, Any]) -> int:
@@ -94,24 +90,22 @@ def _duration_days(repeat: Mapping[str, Any]) -> int:
 
 def _days_of_quantity(quantity: Mapping[str, Any], dosages: Sequence[dict[str, Any]]) -> int:
     """How long an amount lasts by the only dosage, if both have one unit; else 0."""
-    if len(dosages) != 1 or _is_as_needed(dosages[0]):
+    if len(dosages) != 1 or is_as_needed(dosages[0]):
         return 0
     dose = _inside(next(iter(objects(dosages[0].get("doseAndRate"))), {}), "doseQuantity")
     units = {plain(e.get("unit", e.get("code"))).casefold().rstrip("s") for e in (dose, quantity)}
     if len(units) > 1 or not (one := _number(dose.get("value"))):
         return 0
     count = ceil(_number(quantity.get("value")) / one)
-    return _days_of_doses({**_inside(dosages[0], "timing", "repeat"), "count": count})
+    return _days_of_doses(dosages[0], count)
 
 
-def _days_of_doses(repeat: Mapping[str, Any]) -> int:
-    """How long a fixed number of doses takes at most; 0 if there is no such number."""
-    count = _number(repeat.get("countMax", repeat.get("count")))
-    period = _number(repeat.get("periodMax", repeat.get("period")))
-    hours = period * _HOURS_IN.get(plain(repeat.get("periodUnit")), 0)
-    if "dayOfWeek" in repeat:
-        hours = max(hours, Decimal(_HOURS_IN["wk"]))
-    return ceil(count * hours / (_number(repeat.get("frequency")) or 1) / 24) or int(count == 1)
+def _days_of_doses(dosage: Mapping[str, Any], count: int) -> int:
+    """How long so many doses take at most; 0 if that is unknown."""
+    days = ceil(count * rate_of(dosage).days_a_dose)
+    if "dayOfWeek" in _inside(dosage, "timing", "repeat"):  # the first may be six days away
+        return ceil(days / 7) * 7 or count * 7
+    return days or int(count == 1)
 
 
 def _days(duration: Mapping[str, Any]) -> int:

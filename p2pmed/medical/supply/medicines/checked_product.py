@@ -13,7 +13,8 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.checked import IN_NAME, PRODUCT, product_parts
 from p2pmed.medical.fhir.display.parts import plain
-from p2pmed.medical.supply.medicines.dosage import dose_in, dose_json, figure, inner
+from p2pmed.medical.fhir.timing import figure, inner
+from p2pmed.medical.supply.medicines.dosage import dose_in, dose_json
 from p2pmed.medical.supply.medicines.forms import FORM_NAMED, MedicineProduct, Route
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.quantities import Strength, Unit, decimal
@@ -50,9 +51,12 @@ def checked_of(ordered: Ordered) -> CheckedProduct:
     )
 
 
-def product_json(checked: CheckedProduct) -> dict[str, Any]:
-    """Build the extension."""
+def product_json(checked: CheckedProduct, *, has_slots: bool = False) -> dict[str, Any]:
+    """Build the extension; ``has_slots`` is for a record with doses such as 2-1-1."""
     parts = [{"url": name, f"value{kind}": each} for name, kind, each in _values(checked) if each]
+    if has_slots:
+        # 0.7.0 would repeat them as morning and evening. Without a unit it keeps the words.
+        parts[0]["url"] = "countedIn"
     return {"url": PRODUCT, "extension": parts}
 
 
@@ -83,7 +87,8 @@ def product_in(members: Mapping[str, Any]) -> CheckedProduct | None:
     for name, value in product_parts(members):
         said[name].append(value)
     one = {name: values[0] for name, values in said.items()}
-    unit, form = _UNITS.get(plain(one.get("unit"))), FORM_NAMED.get(plain(one.get("form")))
+    unit = _UNITS.get(plain(one.get("unit", one.get("countedIn"))))
+    form = FORM_NAMED.get(plain(one.get("form")))
     if unit is None or form is None:
         return None
     routes = plain(one.get("routes")).split()

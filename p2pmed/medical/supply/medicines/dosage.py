@@ -1,24 +1,36 @@
 """An order as FHIR's ``Dosage``, and that dosage as the same order again. Pure.
 
-Rule: numbers and codes are copied. A dosage's text is for people, and is never read here.
+Rule: numbers and codes are copied. A dosage's text is for people, and gives no figure here.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
-from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import listed, objects, plain
-from p2pmed.medical.patient.chart.medicines import dosages_of, ordered_days
+from p2pmed.medical.fhir.display.parts import worded as words_of
+from p2pmed.medical.fhir.display.values import dosage_text, timing_text
+from p2pmed.medical.fhir.timing import (
+    RATE,
+    coded_repeat,
+    figure,
+    inner,
+    is_as_needed,
+    is_once,
+    period_days,
+    rate_of,
+    repeat_in,
+)
+from p2pmed.medical.patient.chart.medicines import dosages_of, fills_order, ordered_days
 from p2pmed.medical.patient.chart.sources import first_day
 from p2pmed.medical.patient.chart.treatments import COURSE, says_lasting, start_of, supply_days
 from p2pmed.medical.record.typed_fields import DOSE_UNITS, SNOMED_CT, filled
 from p2pmed.medical.supply.medicines.forms import SYMBOLS, Dose, DoseUnit, MedicineProduct, Route
+from p2pmed.medical.supply.medicines.notations import frequency_in, route_in
 from p2pmed.medical.supply.medicines.orders import (
     Frequency,
     MedicineOrder,
@@ -26,7 +38,8 @@ from p2pmed.medical.supply.medicines.orders import (
     interval_of,
 )
 from p2pmed.medical.supply.medicines.quantities import Unit, decimal, fraction
-from p2pmed.medical.supply.medicines.reading import dose_unit, is_word_for
+from p2pmed.medical.supply.medicines.reading import dose_unit, is_word_for, with_slots
+from p2pmed.sentences import Sentence
 from p2pmed.values import replace
 
 ADDED_TO: Final = "urn:p2pmed:added-to"
@@ -45,8 +58,9 @@ _TWO_DOSES: Final = Frequency.MORNING_AND_EVENING
 UCUM: Final = "http://unitsofmeasure.org"
 STEPS_MAX: Final = 20
 """Dosages of one resource that are checked."""
-DAYS_IN: Final[Mapping[str, Fraction | int]] = {"h": Fraction(1, 24), "d": 1, "wk": 7, "mo": 30}
+_SLOTS: Final = ("MORN", "NOON", "EVE", "NIGHT")
 _BOUNDS: Final = ("boundsDuration", "boundsPeriod")
+_LENGTH: Final = ("duration", "durationUnit")
 _WORDS: Final = ("id", "sequence", "text", "_text", "patientInstruction")
 """The elements of a Dosage that code nothing."""
 
@@ -68,7 +82,7 @@ def course_json(order: MedicineOrder) -> list[dict[str, str]] | None:
 
 
 def dosages_json(order: MedicineOrder, *, worded: bool = True) -> list[dict[str, Any]] | None:
-    """Build an order's FHIR Dosage list: one, one per step, or one each for morning and evening.
+    """Build an order's FHIR Dosage list: one, one per step, or one per time of day.
 
     It is not ``worded`` where the medicine's name says the same.
     """
@@ -76,15 +90,23 @@ def dosages_json(order: MedicineOrder, *, worded: bool = True) -> list[dict[str,
     texts[-1] = listed(", ", (texts[-1], *order.remarks()))
     if not texts[0]:
         return None
-    parts = [(each, each.dose, "") for each in order.phases]
-    if order.evening:
-        parts = [(order, order.dose, "MORN"), (order, order.evening, "EVE")]
     found = [
         _dosage(order, *part, text=text if worded else "", step=number if order.steps else None)
-        for number, (text, part) in enumerate(zip(texts, parts, strict=True), 1)
+        for number, (text, part) in enumerate(zip(texts, _parts(order), strict=True), 1)
     ]
     found[-1] |= filled(patientInstruction=order.instruction)
     return [*filter(None, found)] or None
+
+
+def _parts(order: MedicineOrder) -> list[tuple[MedicineOrder, Dose | None, str]]:
+    """The phase, the dose and the time of day of each of an order's Dosages."""
+    if order.evening:
+        return [(order, order.dose, "MORN"), (order, order.evening, "EVE")]
+    if order.slots:
+        return [
+            (order, dose, when) for dose, when in zip(order.slots, _SLOTS, strict=False) if dose
+        ]
+    return [(each, each.dose, "") for each in order.phases]
 
 
 def _dosage(
@@ -195,8 +217,9 @@ def order_from(members: Mapping[str, Any], product: MedicineProduct) -> Medicine
         start=start_of(members),
         instruction=plain(dosages[-1].get("patientInstruction")),
     )
-    if later and "sequence" not in dosages[0]:
-        return replace(order, evening=later[0].dose, frequency=_TWO_DOSES, times=2)
+    if later and not are_numbered(dosages):
+        doses = [each.dose for each in (first, *later)]
+        return with_times_of_day(order, dosages, doses) or _in_words(order, dosages)
     steps = tuple(replace(each, lasting=order.lasting) for each in later)
     return (
         replace(order, steps=steps, days=first.days + sum(e.days for e in steps))
@@ -205,36 +228,99 @@ def order_from(members: Mapping[str, Any], product: MedicineProduct) -> Medicine
     )
 
 
+def are_numbered(dosages: Sequence[Mapping[str, Any]]) -> bool:
+    """Whether Dosages follow each other as the steps 1, 2, 3."""
+    return all(str(each.get("sequence")) == str(at) for at, each in enumerate(dosages, 1))
+
+
+def _in_words(order: MedicineOrder, dosages: Sequence[Mapping[str, Any]]) -> MedicineOrder:
+    words = dosage_text([*dosages])
+    return replace(order, dose=None, frequency=None, times=0, every=1, unread=(words,))
+
+
+def with_times_of_day(
+    order: MedicineOrder, dosages: Sequence[Mapping[str, Any]], doses: Sequence[Dose | None]
+) -> MedicineOrder | None:
+    """The order of Dosages that are each for another time of every day; else ``None``."""
+    whens = [*map(_slot_of, dosages)]
+    if whens == ["MORN", "EVE"] and doses[1]:
+        return replace(order, evening=doses[1], frequency=_TWO_DOSES, times=2)
+    units = {each.unit for each in doses if each}
+    if len({*whens} - {""}) < len(whens) or not all(doses) or len(units) > 1:
+        return None
+    return with_slots(order, [*map(dict(zip(whens, doses, strict=True)).get, _SLOTS)])
+
+
+def _slot_of(dosage: Mapping[str, Any]) -> str:
+    is_daily = rate_of(dosage)[:2] == (1, 1) and not is_as_needed(dosage)
+    return next((e for e in _SLOTS if is_daily and repeat_in(dosage).get("when") == [e]), "")
+
+
+def dose_quantity(dosage: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The Quantity of a Dosage's dose; of a range, its upper end."""
+    rate = next(iter(objects(dosage.get("doseAndRate"))), {})
+    dose = inner(rate, "doseQuantity") or inner(inner(rate, "doseRange"), "high")
+    return dose or inner(dosage, "dose")
+
+
+def _dose_of(dosage: Mapping[str, Any], product: MedicineProduct) -> Dose | None:
+    """A program that corrects a dose may name its unit in words alone."""
+    if dose := dose_in(quantity := dose_quantity(dosage)):
+        return dose
+    number, unit = figure(quantity.get("value")), dose_unit(unit_word(quantity), product)
+    return Dose(number, unit) if number and unit else None
+
+
+def route_of(dosage: Mapping[str, Any]) -> Route | None:
+    """A Dosage's route, by its code or else by its words."""
+    codes = {*codes_in(route := dosage.get("route"))}
+    return next((e for e in Route if e.snomed in codes), None) or route_in(concept_text(route))
+
+
+def uncounted_in(dosage: Mapping[str, Any]) -> tuple[str, ...]:
+    """The words of a timing whose doses cannot be counted; none if it says no times at all."""
+    timing, often = inner(dosage, "timing"), _but(repeat_in(dosage), *_BOUNDS, *_LENGTH)
+    if not (often or _but(timing, "repeat")) or rate_of(dosage).times or is_once(dosage):
+        return ()
+    return (timing_text(timing) or "?",)
+
+
 def _phase(dosage: Mapping[str, Any], product: MedicineProduct) -> MedicineOrder:
-    repeat, rates = inner(inner(dosage, "timing"), "repeat"), objects(dosage.get("doseAndRate"))
+    repeat, (frequency, times, every) = repeat_in(dosage), schedule_of(dosage)
     more = [(plain(each.get("url")), each) for each in objects(dosage.get("extension"))]
     texts = {url: plain(each.get("valueString")) for url, each in more}
     counts = {url: each.get("valueInteger") for url, each in more}
-    frequency, routes = _frequency(dosage, repeat), {*codes_in(dosage.get("route"))}
+    unread = (plain(each.get("valueString")) for url, each in more if url == UNREAD)
     return MedicineOrder(
         product=product,
-        dose=dose_in(inner(rates[0], "doseQuantity")) if rates else None,
-        route=next((each for each in Route if each.snomed in routes), product.only_route),
+        dose=_dose_of(dosage, product),
+        route=route_of(dosage) or product.only_route,
         frequency=frequency,
-        times=int(figure(repeat.get("frequency") or repeat.get("count", counts.get(TIMES)))),
-        every=int(figure(repeat.get("period", counts.get(EVERY)))) or 1,
+        times=times or int(figure(counts.get(TIMES))),
+        every=every if times else int(figure(counts.get(EVERY))) or 1,
         days=1 if frequency is Frequency.ONCE else _days_in(repeat),
         added_to=texts.get(ADDED_TO, ""),
         unread_dose=texts.get(UNSURE, texts.get(WORDS, "")),
         skin_test=_RESULTS.get(texts.get(SKIN_TEST, "")),
-        minutes=int(figure(repeat.get("duration"))),
+        minutes=_minutes_in(repeat),
         is_unsure=UNSURE in texts,
         doubted=dose_in(inner(dict(more).get(DOUBTED, {}), "valueQuantity")),
-        unread=tuple(plain(each.get("valueString")) for url, each in more if url == UNREAD),
+        unread=(*unread, *uncounted_in(dosage)),
     )
 
 
-def _frequency(dosage: Mapping[str, Any], repeat: Mapping[str, Any]) -> Frequency | None:
-    if dosage.get("asNeededBoolean") is True:
-        return Frequency.AS_NEEDED
-    if "frequency" in repeat:
-        return interval_of(int(figure(repeat.get("period")))) or Frequency.DAILY
-    return Frequency.ONCE if "count" in repeat else None
+def schedule_of(dosage: Mapping[str, Any]) -> tuple[Frequency | None, int, int]:
+    """A Dosage's frequency, its doses on a day, and the days from one such day to the next."""
+    times, every, _ = rate_of(dosage)
+    if is_as_needed(dosage):
+        return Frequency.AS_NEEDED, times, every if times else 1
+    if is_once(dosage):
+        return Frequency.ONCE, 1, 1
+    return (interval_of(every) or Frequency.DAILY, times, every) if times else (None, 0, 1)
+
+
+def _minutes_in(repeat: Mapping[str, Any]) -> int:
+    return int(figure(repeat.get("duration"))) if repeat.get("durationUnit") == "min" else 0
 
 
 def _days_in(repeat: Mapping[str, Any]) -> int:
@@ -244,20 +330,6 @@ def _days_in(repeat: Mapping[str, Any]) -> int:
     if first and last:
         return (last - first).days + 1
     return supply_days({"daysSupply": repeat.get("boundsDuration")}) or 0
-
-
-def inner(members: Mapping[str, Any], name: str) -> Mapping[str, Any]:
-    """The object under a name; empty if there is none."""
-    return next(iter(objects([members.get(name)])), {})
-
-
-def figure(value: Any) -> Fraction:
-    """A positive number of ordinary size; 0 for anything else."""
-    with suppress(ValueError, ArithmeticError):
-        number = Decimal(str(value))
-        if Decimal("1e-6") <= number <= 10**9:
-            return Fraction(number)
-    return Fraction()
 
 
 def is_understood(members: Mapping[str, Any], order: MedicineOrder) -> bool:
@@ -272,25 +344,70 @@ def is_understood(members: Mapping[str, Any], order: MedicineOrder) -> bool:
         return False
     phases = order.phases * len(ours)  # morning and evening are one phase
     return all(
-        _coded(one, phase) == _coded(other, phase)
+        _coded(one, phase) == _coded(other, phase) and _days(one, phase) == _days(other, phase)
         for one, other, phase in zip(theirs, ours, phases, strict=False)
     )
+
+
+def is_unedited(members: Mapping[str, Any], order: MedicineOrder) -> bool:
+    """Whether a record's Dosages are still as p2pmed writes them for ``order``.
+
+    A program that corrects a dosage keeps the record's extensions, so those do not tell.
+    """
+    theirs, ours = dosages_of(members), dosages_json(order) or []
+    if len(theirs) != len(ours):
+        return False
+    said = zip(theirs, ours, _parts(order), order.schedule() or [""], strict=False)
+    return all(
+        _coded(one, phase) == _coded(other, phase)
+        and _has_our_text(one, other, schedule)
+        # A pharmacy may hand out a part of the days.
+        and (_days(one, phase) == phase.days or fills_order(members))
+        for one, other, (phase, _, _), schedule in said
+    )
+
+
+def _has_our_text(dosage: Mapping[str, Any], ours: Mapping[str, Any], schedule: str) -> bool:
+    text = words_of(dosage, "text")
+    return text in ("", plain(ours.get("text"))) or (
+        isinstance(text, Sentence) and schedule in text
+    )
+
+
+def _days(dosage: Mapping[str, Any], phase: MedicineOrder) -> int | None:
+    repeat = repeat_in(dosage)
+    is_ended = "end" in inner(repeat, "boundsPeriod") or "boundsDuration" in repeat
+    return (_days_in(repeat) or None) if is_ended else phase.days
 
 
 def _coded(dosage: Mapping[str, Any], phase: MedicineOrder) -> dict[str, Any]:
     """A Dosage without its words, and with one spelling for all that mean the same."""
     timing, rates = inner(dosage, "timing"), objects(dosage.get("doseAndRate"))
     needed = dosage.get("asNeededBoolean") is True
-    known = {each.snomed for each in Route} & {*codes_in(dosage.get("route"))}
     found = _but(dosage, *_WORDS) | {
         "extension": [e for e in objects(dosage.get("extension")) if e.get("url") == ADDED_TO],
         "asNeededBoolean": needed,
-        "route": known or dosage.get("route") or {e.snomed for e in [phase.route] if e},
-        "timing": _but(timing, "id", "repeat"),
-        "doseAndRate": [_but(each, "id", "type", "doseQuantity") for each in rates],
+        "route": route_of(dosage) or dosage.get("route") or phase.route,
+        "timing": _but(timing, "id", "repeat", "code" if _is_plain_code(dosage) else ""),
+        "doseAndRate": [_as_texts(_but(each, "id", "type", "doseQuantity")) for each in rates],
         "dose": [_amount_of(inner(each, "doseQuantity"), phase) for each in rates],
     }
-    return found | {"repeat": _coded_repeat(inner(timing, "repeat"), phase, needed=needed)}
+    return found | {"repeat": _coded_repeat(dosage)}
+
+
+def _is_plain_code(dosage: Mapping[str, Any]) -> bool:
+    """Whether a Timing's code, such as ``BID``, and its text say how often and no more."""
+    code = inner(inner(dosage, "timing"), "code")
+    if not coded_repeat(dosage) or {"AM", "PM", "BED"}.intersection(codes_in(code)):
+        return False
+    return "text" not in code or frequency_in(plain(code["text"]))[1] == rate_of(dosage).times
+
+
+def _as_texts(value: Any) -> Any:
+    """A stored number is read as its digits, and one that is about to be written is not."""
+    if isinstance(value, dict):
+        return {name: _as_texts(each) for name, each in value.items()}
+    return str(value)
 
 
 def _but(members: Mapping[str, Any], *names: str) -> dict[str, Any]:
@@ -304,12 +421,9 @@ def _amount_of(quantity: Mapping[str, Any], phase: MedicineOrder) -> tuple[Any, 
     return quantity.get("comparator"), units or (number, unit)
 
 
-def _coded_repeat(repeat: Mapping[str, Any], phase: MedicineOrder, *, needed: bool) -> Any:
+def _coded_repeat(dosage: Mapping[str, Any]) -> Any:
     """Every 8 hours is 3 times a day, unless that is the least gap between doses as needed."""
-    found = _but(repeat, "id", "frequency", "period", "periodUnit", *_BOUNDS)
-    count = figure(repeat.get("frequency")) or 1
-    days = figure(repeat.get("period")) * DAYS_IN.get(plain(repeat.get("periodUnit")), 0)
-    if 0 < days < 1 and not needed:
-        count, days = count / days, Fraction(1)
-    is_ended = "end" in inner(repeat, "boundsPeriod") or "boundsDuration" in repeat
-    return found, count, days, (_days_in(repeat) or None) if is_ended else phase.days
+    repeat = {**coded_repeat(dosage), **repeat_in(dosage)}
+    has_gap = is_as_needed(dosage) and 0 < period_days(repeat) < 1
+    rest = _as_texts(_but(repeat, "id", *RATE, *_BOUNDS))
+    return rest, rate_of(dosage), has_gap, uncounted_in(dosage)

@@ -97,7 +97,7 @@ def _dosage(judged: Judged) -> list[dict[str, Any]] | None:
 
 def order_extensions(checked: CheckedProduct, order: MedicineOrder) -> list[dict[str, Any]]:
     """The extensions of a record that say whether its treatment lasts, and its product."""
-    return [*(course_json(order) or ()), product_json(checked)]
+    return [*(course_json(order) or ()), product_json(checked, has_slots=bool(order.slots))]
 
 
 def pack_members(ordered: Ordered | None) -> dict[str, Any]:

@@ -378,9 +378,15 @@ def _taken(item: Item, today: date) -> Taken:
         is_lasting=may_last(order.lasting, order.days, item.product),
         is_prescribed=item.is_order,
         as_needed=order.frequency is Frequency.AS_NEEDED,
-        given_today=(intake,) if is_today else (),
+        given_today=_doses_of_day(stored) if is_today else (),
         rest=rest if order.frequency and rest.days > 0 else None,
     )
+
+
+def _doses_of_day(stored: StoredMedicine) -> tuple[Intake, ...]:
+    """Doses that cannot be counted are one, and an unknown amount more."""
+    is_uncounted = stored.order.unread and not stored.order.times
+    return (stored.intake, {}) if is_uncounted else (stored.intake,)
 
 
 def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:

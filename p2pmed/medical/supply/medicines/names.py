@@ -46,6 +46,9 @@ KEPT: Final = "medicine."
 SHARED_MAX: Final = 8
 """Products that are kept for one listed name: records may code it in several ways."""
 _ALLERGY_TO: Final = re.compile(r"^(?:allerg(?:y|ic) to |对)| allergy$|类?过敏$")
+_GLUCOSE: Final = "葡萄糖"
+_MADE_OF_GLUCOSE: Final = re.compile("葡萄糖(?:醛?酸|胺|苷)|(?:氨基|脱氧)葡萄糖")
+"""Gluconates, glucosamine and the like. A medicine's own derivatives stay suspects of it."""
 _Rows: TypeAlias = dict[str, list[tuple[str, Medicine]]]
 
 
@@ -264,7 +267,7 @@ def found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[
     found = {
         each.code: (each, hits)
         for each in candidates
-        if (hits := [name for name in spellings(each.code, each.names) if name in text])
+        if (hits := [name for name in spellings(each.code, each.names) if _is_in(name, text)])
     }
     groups = {group for each, _ in found.values() for group in each.groups}
     for code, (each, hits) in found.items():
@@ -276,6 +279,15 @@ def found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[
             if not is_part or text.count(hit) > max(map(text.count, around)):
                 yield each
                 break
+
+
+def _is_in(name: str, text: str) -> bool:
+    """Chinese has no spaces, so a name may be a part of another: 维生素B1 of 维生素B12."""
+    if name not in text:
+        return False
+    if name[-1].isdecimal():
+        return any(not rest[:1].isdecimal() for rest in text.split(name)[1:])
+    return name != _GLUCOSE or name in _MADE_OF_GLUCOSE.sub("", text)
 
 
 def _begins(words: str, substance: Substance) -> bool:

@@ -115,6 +115,9 @@ _PHRASE: Final = re.compile(
 _SLOTS_IN_LINE: Final = re.compile(
     rf"(?<= )({_PHRASES['slots']})(?: ?[x×] ?(\d+) ?days?)?(?![^ ,])"
 )
+_DOSE_SLOT: Final = r"(?:\d/\d|\d{1,4}(?:\.\d{1,6})?)"
+_SLOTS_AS_DOSE: Final = re.compile(rf"{_DOSE_SLOT}(?: ?[-+–] ?{_DOSE_SLOT}){{2,3}}")
+"""Only in the dose's own field are larger numbers, such as insulin's, surely no hours."""
 _NAMED_SLOTS: Final = re.compile(rf"早({_SLOT})[ ,]?(?:中({_SLOT})[ ,]?)?晚({_SLOT})")
 _DAYS_APART: Final = {"weekday": (7,), "month": (28, 30, 31)}
 _Phrases = Sequence[tuple[str, str]]
@@ -144,7 +147,7 @@ def in_fields(said: MedicationOrder) -> MedicationOrder:
     words = said.frequency.strip()
     if words.casefold() == Frequency.ONCE and said.times <= 1 < said.days and not said.evening_dose:
         return replace(said, frequency=Frequency.DAILY, times=1)
-    if not words:
+    if words in ("", Frequency.DAILY):
         return _with_slots_as_dose(said)
     if frequency_in(words)[0] and words.casefold() != "qn":  # that also says when
         return said
@@ -161,28 +164,34 @@ def _says_days(route: str) -> bool:
 
 
 def slots_in_words(line: str) -> tuple[str, str]:
-    """Respell the equal doses of a typed line: ``1-0-1`` as ``1 2 times a day``.
+    """Respell the doses of a typed line: ``1-0-1`` as ``1 2 times a day``.
 
-    Also returns the notation, if the patient needs it for the time of day.
+    Also returns the notation, if it says more: a time of day, or unequal doses.
     """
     if not (found := _SLOTS_IN_LINE.search(line)):
         return line, ""
     doses = [*filter(None, _slots(found[1]))]
     days = f" for {found[2]} days" if found[2] else ""
-    if len({*doses}) != 1:
+    if not doses or _may_be_steps(_slots(found[1])):
         return line, ""
     words = f"{line[: found.start()]}{doses[0]} {len(doses)} times a day{days}{line[found.end() :]}"
     if unread_of(words):
         return line, ""
-    return words, found[1] if _says_more([("slots", found[1])]) else ""
+    return words, found[1] if len({*doses}) > 1 or _says_more([("slots", found[1])]) else ""
 
 
 def _with_slots_as_dose(said: MedicationOrder) -> MedicationOrder:
     """``1-0-1`` is also typed in place of the dose."""
-    if not isinstance(said.dose, str) or not re.fullmatch(_PHRASES["slots"], _plain(said.dose)):
+    if not slots_in(said.dose):
         return said
-    moved = replace(said, dose=None, frequency=said.dose)
-    return _with_phrases(moved, _phrases_in(said.dose)) or said
+    moved = replace(said, dose=None, frequency=str(said.dose))
+    return _with_phrases(moved, [("slots", _plain(str(said.dose)))]) or said
+
+
+def slots_in(dose: Amount) -> list[Fraction]:
+    """The numbers of a dose such as ``2-1-1``; none for any other dose."""
+    text = _plain(dose) if isinstance(dose, str) else ""
+    return _slots(text) if _SLOTS_AS_DOSE.fullmatch(text) else []
 
 
 def _plain(text: str) -> str:
@@ -211,9 +220,23 @@ def _with_phrases(said: MedicationOrder, phrases: _Phrases) -> MedicationOrder |
         return None
     frequency = Frequency.AS_NEEDED if "needed" in kinds else interval_of(every) or Frequency.DAILY
     timed = replace(said, frequency=frequency, times=times, every=every)
+    return _with_words(said, timed, phrases)
+
+
+def _with_words(
+    said: MedicationOrder, timed: MedicationOrder, phrases: _Phrases
+) -> MedicationOrder | None:
+    """Add to a timed order the doses and the directions that its notation holds."""
     if _says_more(phrases):
         timed = replace(timed, directions=f"{said.frequency}, {said.directions}".strip(", "))
-    return _with_slots(timed, _slots(dict(phrases)["slots"])) if "slots" in kinds else timed
+    if not (slots := _slots(dict(phrases).get("slots", ""))):
+        return timed
+    return None if _may_be_steps(slots) and not said.times else _with_slots(timed, slots)
+
+
+def _may_be_steps(slots: Sequence[Fraction]) -> bool:
+    """``4-3-2-1`` is also how a taper is written, one dose on each day."""
+    return all(slots) and sorted({*slots}) in ([*slots], [*reversed(slots)])
 
 
 def _is_schedule(said: MedicationOrder, kinds: set[str], times: int, every: int) -> bool:
@@ -234,7 +257,8 @@ def _fits_calendar(phrases: _Phrases, every: int) -> bool:
 def _says_more(phrases: _Phrases) -> bool:
     """Whether the patient needs the words too: for a meal, a time of day, or a least gap."""
     said = dict(phrases)
-    if "slots" in said and not all(_slots(said["slots"])[at] for at in (0, -1)):
+    slots = _slots(said.get("slots", ""))
+    if len({*slots} - {0}) == 1 and not (slots[0] and slots[-1]):  # unequal ones are spelled out
         return True
     return bool(said.keys() & {"meal", "moment", "weekday"}) or said.keys() >= {"hours", "needed"}
 
@@ -265,7 +289,7 @@ def _intervals(phrases: _Phrases) -> Iterator[int]:
 def _slots(text: str) -> list[Fraction]:
     """The doses of morning, noon, evening and night; only a 0 if one is no number."""
     with suppress(ZeroDivisionError):
-        return [Fraction(each) for each in re.findall(_SLOT, text)]
+        return [Fraction(each) for each in re.findall(_DOSE_SLOT, text)]
     return [Fraction()]
 
 
@@ -279,8 +303,11 @@ def _with_slots(said: MedicationOrder, slots: Sequence[Fraction]) -> MedicationO
     said = replace(said, dose=decimal(first))
     if {*later} <= {first}:
         return said
-    is_pair = not any(slots[1:-1]) and (said.frequency, said.every) == (Frequency.DAILY, 1)
-    return replace(said, evening_dose=decimal(later[0])) if is_pair and not said.steps else None
+    if (said.frequency, said.every) != (Frequency.DAILY, 1) or said.steps:
+        return None
+    if not any(slots[1:-1]):
+        return replace(said, evening_dose=decimal(later[0]))
+    return replace(said, dose="-".join(str(decimal(each)) for each in slots), evening_dose=None)
 
 
 def _agrees(dose: Amount, number: Fraction) -> bool:

@@ -11,8 +11,9 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.medical.fhir.display.parts import objects, one_line, plain, worded
+from p2pmed.medical.fhir.timing import rate_of
 from p2pmed.medical.patient.chart.medicines import ORDERED, dosages_of
-from p2pmed.medical.supply.medicines.coded_doses import given_dosages, timing_in, without_doses
+from p2pmed.medical.supply.medicines.coded_doses import given_dosages, without_doses
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered
@@ -146,7 +147,7 @@ def _in_words(wish: Wish, dosage: Mapping[str, Any]) -> Wish:
     if not isinstance(text, Sentence) or DIRECTIONS.match(text):
         return with_directions(wish, text)
     wish = with_directions(wish, text, ANY_DOSE)
-    times, every = timing_in(dosage)
+    times, every, _ = rate_of(dosage)
     return wish if wish.dose else replace(wish, times=times, every=every)
 
 

@@ -14,7 +14,7 @@ from typing import Final, TypeAlias
 
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit, MedicineProduct, Route
-from p2pmed.medical.supply.medicines.quantities import how_often
+from p2pmed.medical.supply.medicines.quantities import decimal, how_often
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Discreet, replace
 
@@ -82,6 +82,8 @@ class MedicineOrder(Discreet, kw_only=True):
     dose: Dose | None = None
     """At one time; the morning's, if there is an ``evening`` dose."""
     evening: Dose | None = None
+    slots: tuple[Dose | None, ...] = ()
+    """Unequal doses of morning, noon, evening and night, as in 2-1-1; ``dose`` is the first."""
     route: Route | None = None
     """One that somebody has entered, or the only one that the form has."""
     frequency: Frequency | None = None
@@ -157,12 +159,22 @@ class MedicineOrder(Discreet, kw_only=True):
         """Those of one day; none if the order does not say them all."""
         if self.dose is None:
             return ()
-        return (self.dose, self.evening) if self.evening else (self.dose,) * self.times
+        return self.checked if self.varies else (self.dose,) * self.times
+
+    @property
+    def varies(self) -> bool:
+        """Whether each time of day has a dose of its own."""
+        return bool(self.evening or self.slots)
+
+    @property
+    def slots_text(self) -> str:
+        """The ``slots`` as they are entered, such as ``2-1-1``."""
+        return "-".join(str(decimal(each.number)) if each else "0" for each in self.slots)
 
     @property
     def checked(self) -> tuple[Dose, ...]:
         """The different doses that the safety checks see."""
-        return tuple(filter(None, (self.dose or self.doubted, self.evening)))
+        return tuple(filter(None, self.slots or (self.dose or self.doubted, self.evening)))
 
     def at_once(self, *, iu: bool = False) -> Fraction | None:
         """The largest dose, in micrograms or in international units."""
@@ -171,9 +183,9 @@ class MedicineOrder(Discreet, kw_only=True):
     def a_day(self, *, iu: bool = False) -> Fraction | None:
         """The doses of a day together, in micrograms or in international units."""
         each = [one for one in self._contents(iu) if one]
-        if not (each and self.times) or len(each) < 1 + bool(self.evening):
+        if not (each and self.times) or len(each) < max(len(self.checked), 1 + self.varies):
             return None
-        return sum(each, Fraction()) if self.evening else each[0] * self.times
+        return sum(each, Fraction()) if self.varies else each[0] * self.times
 
     def counted_in(self, unit: DoseUnit) -> tuple[Fraction | None, Fraction | None]:
         """Convert the largest dose and the daily total to ``unit``; ``None`` if impossible."""
@@ -184,12 +196,12 @@ class MedicineOrder(Discreet, kw_only=True):
         ]
         if not (found := [Fraction(each) for each in counts if each]) or not all(counts):
             return None, None
-        return max(found), sum(found, Fraction()) * (1 if self.evening else self.times) or None
+        return max(found), sum(found, Fraction()) * (1 if self.varies else self.times) or None
 
     def parts(self, *, a_day: bool) -> tuple[Fraction, ...]:
         """Micrograms of each part of a combination, in a day or in the largest dose."""
         counted = [self.product.units(each) or Fraction() for each in self.checked]
-        in_all = sum(counted) * (1 if self.evening else self.times)
+        in_all = sum(counted) * (1 if self.varies else self.times)
         many = (in_all if a_day else max(counted)) if counted and all(counted) else 0
         return tuple(each * many for each in self.product.parts if many)
 
@@ -215,9 +227,10 @@ class MedicineOrder(Discreet, kw_only=True):
     def _used_a_day(self) -> Fraction | None:
         if self.dose is None or not self.frequency or not (first := self.product.uses(self.dose)):
             return None
-        if not self.evening:
+        if not self.varies:
             return first * self.times or None
-        return first + second if (second := self.product.uses(self.evening)) else None
+        used = [self.product.uses(each) or Fraction() for each in self.checked]
+        return sum(used, Fraction()) if all(used) else None
 
     @property
     def proposed(self) -> int:
@@ -259,6 +272,8 @@ class MedicineOrder(Discreet, kw_only=True):
         if self.steps:
             first, *later = (_for_its_days(each) for each in self.phases)
             return listed(", ", (self._from, first)), *(say("then {0}", each) for each in later)
+        if self.slots:
+            return _by_time_of_day(self.slots)
         much = self.dose_words
         if self.evening:
             return say("{0} in the morning", much), say("{0} in the evening", self.evening.words())
@@ -317,3 +332,14 @@ def _for_its_days(phase: MedicineOrder) -> str:
     return (
         say("{0} for 1 day", said) if phase.is_single else say("{0} for {1} days", said, phase.days)
     )
+
+
+def _by_time_of_day(slots: Sequence[Dose | None]) -> tuple[str, ...]:
+    much = [each.words() if each else "" for each in (*slots, None)]
+    said = (
+        say("{0} in the morning", much[0]),
+        say("{0} at noon", much[1]),
+        say("{0} in the evening", much[2]),
+        say("{0} at night", much[3]),
+    )
+    return tuple(text for text, dose in zip(said, slots, strict=False) if dose)

@@ -52,6 +52,14 @@ def price_basis(own: Described, text: str, word: str, heading: str) -> PriceBasi
     return _without_own_pack(own, text, heading)
 
 
+def unit_in_heading(heading: str) -> str:
+    """The unit in a heading such as 单价(元/支), where each line must say how much that is."""
+    found = re.search(r"(?:[/／每]|\bper )\s?([^\W\d]+)\W*\Z", heading, re.IGNORECASE)
+    word = found[1] if found else ""
+    is_general = word.casefold() == "pack" or _PER_DOSE.search(word) or SINGLE_UNIT.fullmatch(word)
+    return "" if is_general else word
+
+
 def _is_per_dose(text: str, heading: str) -> bool:
     """*Price per tablet* holds whatever pack the line names; *per 100 tab* does not."""
     is_of_several = _names_container(heading) or any(map(str.isdecimal, heading))

@@ -36,6 +36,7 @@ from p2pmed.medical.supply.medicines.notations import (
     frequency_in,
     in_fields,
     route_in,
+    slots_in,
     slots_in_words,
 )
 from p2pmed.medical.supply.medicines.order_values import (
@@ -71,6 +72,7 @@ from p2pmed.medical.supply.medicines.wishes import (
     has_lone_count,
     read_line,
     read_schedule,
+    unread_in,
     unread_of,
 )
 from p2pmed.sentences import say
@@ -202,8 +204,7 @@ def _line(read: Ordered, row_of: RowOf, *, is_old: bool) -> Ordered:
     )
     line = read_line(own)
     row = row_of(line.medicine, unit_in(typed))
-    if row is not None and not counts_in(typed, row.unit):
-        line = replace(line, quantity=amount)
+    line = _beside_fields(line, own, read.entered, row, is_old=is_old)
     is_line = line != own
     unread = unread_of(typed) if is_line or not (row or has_dose) else ""
     if unread and row is None and not has_lone_count(typed):
@@ -216,6 +217,32 @@ def _line(read: Ordered, row_of: RowOf, *, is_old: bool) -> Ordered:
     return _with_order(replace(read, in_line=_in_line(read)), said, product)
 
 
+def _beside_fields(
+    line: Wish, own: Wish, entered: MedicationOrder, row: Medicine | None, *, is_old: bool
+) -> Wish:
+    """What holds of a ``line``'s figures beside the order's ``own`` fields.
+
+    Beside a dose, the number in "Omega 3 capsule" or "0.25g*24粒" is part of the name. Only an
+    amount that a comma sets apart still counts, where the fields give none.
+    """
+    uncounted = replace(line, quantity=own.quantity)
+    if row is not None and not counts_in(own.medicine, row.unit):
+        line = uncounted
+    if is_old or not entered.dose:
+        return line
+    if has_lone_count(own.medicine) and not _says_how_many(entered):
+        return line
+    says_more = (line.times, line.days) != (own.times, own.days) or unread_in(line.medicine)
+    return uncounted if says_more or read_line(Wish(medicine=own.medicine)).dose else own
+
+
+def _says_how_many(entered: MedicationOrder) -> bool:
+    """Whether an order's fields give the number of its doses."""
+    frequency = frequency_in(in_fields(entered).frequency)[0]
+    is_timed = entered.times or entered.evening_dose or frequency not in (None, Frequency.AS_NEEDED)
+    return frequency is Frequency.ONCE or bool(is_timed and entered.days)
+
+
 def _respelled(read: Ordered, *, is_old: bool) -> tuple[MedicationOrder, str]:
     """An order and its line, with ``1-0-1`` in words. Of a syrup that counts no millilitres."""
     entered = read.entered
@@ -223,6 +250,8 @@ def _respelled(read: Ordered, *, is_old: bool) -> tuple[MedicationOrder, str]:
     if is_old or not is_solid or entered.times or entered.frequency:
         return entered, read.text
     line, when = slots_in_words(read.text)
+    if len({*slots_in(when)} - {0}) > 1:
+        return (entered, read.text) if entered.dose else (replace(entered, dose=when), line)
     directions = ", ".join(filter(None, (when, entered.directions)))
     return replace(entered, directions=directions), line
 
@@ -359,8 +388,35 @@ def read_dosage(
         minutes=said.minutes,
         instruction=one_line(said.directions),
     )
-    needs_unit = is_open or product.form is INSULIN
-    return _as_taken(_with_doses(_with_timing(order, said), said, needs_unit=needs_unit))
+    order, needs_unit = _with_timing(order, said), is_open or product.form is INSULIN
+    varied = _with_typed_slots(order, said, needs_unit=needs_unit)
+    return varied or _as_taken(_with_doses(order, said, needs_unit=needs_unit))
+
+
+def _with_typed_slots(
+    order: MedicineOrder, said: MedicationOrder, *, needs_unit: bool
+) -> MedicineOrder | None:
+    """The order with the doses of ``2-1-1``, if their unit is known and its timing agrees."""
+    numbers, product = slots_in(said.dose), order.product
+    timing = Frequency.DAILY, sum(map(bool, numbers)), 1
+    if not numbers or said.steps or (order.frequency, order.times, order.every) != timing:
+        return None
+    unit = dose_unit(said.unit or product.dose_units[0], product)
+    # The bare numbers of a syrup may be spoons.
+    if unit is None or (not said.unit and (needs_unit or unit in SYMBOLS)):
+        return None
+    return with_slots(order, [Dose(each, unit) if each else None for each in numbers])
+
+
+def with_slots(order: MedicineOrder, slots: Sequence[Dose | None]) -> MedicineOrder:
+    """An order with these doses for morning, noon, evening and night, all in one unit."""
+    taken = [_in_units(each, order.product) for each in slots]
+    if len({each.unit for each in taken if each}) == 1:
+        slots = taken
+    doses, slots = [*filter(None, slots)], slots if any(slots[3:]) else slots[:3]
+    return replace(
+        order, dose=doses[0], slots=tuple(slots), frequency=Frequency.DAILY, times=len(doses)
+    )
 
 
 def _in_fields(said: MedicationOrder, product: MedicineProduct) -> MedicationOrder:
@@ -479,13 +535,13 @@ def _with_doses(order: MedicineOrder, said: MedicationOrder, *, needs_unit: bool
         first = replace(first, unread=(*first.unread, word))
     word = first.dose.unit.value if first.dose else word
     if _is_given(said.evening_dose):
-        return with_evening(first, _dosed(order, said.evening_dose, word, needs_unit=needs_unit))
+        return _with_evening(first, _dosed(order, said.evening_dose, word, needs_unit=needs_unit))
     if order.frequency is Frequency.MORNING_AND_EVENING:
         return replace(first, evening=first.dose)
     return _with_steps(first, said.steps, word)
 
 
-def with_evening(order: MedicineOrder, late: MedicineOrder) -> MedicineOrder:
+def _with_evening(order: MedicineOrder, late: MedicineOrder) -> MedicineOrder:
     """Unless both doses and their days were understood, the evening's stays words."""
     if late.dose and order.frequency:
         return replace(order, evening=late.dose)

@@ -78,7 +78,7 @@ def counted(disk: Disk, given: Judged) -> list[tuple[bytes, bytes | None]]:
     An order that drew a warning is not counted.
     """
     order = given.order
-    is_plain = not (order.evening or order.steps or order.added_to or order.unread)
+    is_plain = not (order.varies or order.steps or order.added_to or order.unread)
     is_plain = is_plain and not given.ordered.formula
     is_new = not given.ordered.is_repeat and is_plain and order.times and order.days
     if not (is_new and given.row and given.band and order.dose) or given.marks or given.against:

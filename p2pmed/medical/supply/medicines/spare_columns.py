@@ -14,7 +14,7 @@ from typing import Final
 from p2pmed.functions.importing.fields import SKIP, folded
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.medical.supply.medicines.forms import DoseUnit
-from p2pmed.medical.supply.medicines.price_basis import SINGLE_UNIT
+from p2pmed.medical.supply.medicines.price_basis import SINGLE_UNIT, unit_in_heading
 from p2pmed.medical.supply.medicines.quantities import MASSES, in_symbols
 from p2pmed.medical.supply.medicines.reading import is_word_for
 from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
@@ -61,6 +61,7 @@ class SpareColumns:
         self._unit = _unit_column(table, spare)
         self._has_sizes = self._unit is not None and _is_of_packs(table.keys[self._unit])
         self._called_unit = _priced_columns(table, spare)
+        self._in_heading = [unit_in_heading(table.keys[at]) for at in table.columns("amount")]
         others = [at for at in spare if at != self._unit]
         self._packs = [at for at in others if _is_of_packs(table.keys[at])]
         self._own = [at for at in others if _describes(table, at)]
@@ -86,7 +87,7 @@ class SpareColumns:
         # "Box of 100" under *Pack* says how it comes, and not what is priced.
         is_size = self._has_sizes and any(map(str.isdecimal, self.unit(row)))
         own = "" if is_size else self.unit(row)
-        cells = [own, *(row.cells[at] for at in self._called_unit)]
+        cells = [*self._in_heading, own, *(row.cells[at] for at in self._called_unit)]
         known = filter(None, map(_priced_in, cells))
         return next(known, own)
 

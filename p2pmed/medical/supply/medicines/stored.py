@@ -226,7 +226,7 @@ def as_entered(medicine: str, order: MedicineOrder) -> MedicationOrder:
     )
     return MedicationOrder(
         medicine=medicine,
-        dose=_dose(order, order.dose),
+        dose=order.slots_text or _dose(order, order.dose),
         unit=order.dose.unit if order.dose else "",
         evening_dose=_number(order.evening, order.dose) if order.evening else None,
         route=order.route if order.route and order.route is not implied else "",

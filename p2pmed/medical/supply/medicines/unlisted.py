@@ -15,7 +15,7 @@ from p2pmed.medical.countries import countries
 from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.forms import Route
-from p2pmed.medical.supply.medicines.names import named_in
+from p2pmed.medical.supply.medicines.names import named_in, shipped_substances
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit, strength_of, unit_in
 
@@ -42,9 +42,7 @@ def is_in_pieces(name: str, order: MedicineOrder) -> bool:
     product, dose = order.product, order.dose
     if product.unit is not Unit.PIECE or product.routes or dose is None:
         return False
-    if (
-        order.route in _FROM_A_CONTAINER or brand_in(name) or _OF_NO_PIECE.search(name)
-    ):  # puffs, drops or spoons
+    if order.route in _FROM_A_CONTAINER or _may_be_measured(name):
         return False
     pieces = product.units(dose) or Fraction()
     if order.route in (Route.IM, Route.IV, Route.SC):
@@ -52,6 +50,13 @@ def is_in_pieces(name: str, order: MedicineOrder) -> bool:
         return bool(product.strength) and pieces in (1, 2)
     most = PIECES_AT_ONCE_MAX if product.strength else 2
     return 0 < pieces <= most and product.can_measure(pieces)
+
+
+def _may_be_measured(name: str) -> bool:
+    """Whether a bare dose of it may be puffs, drops, spoons or units of insulin."""
+    words = re.findall(r"[a-z]+|[^\W\da-z]+", name.casefold())
+    named = {row.id for each in words for row in shipped_substances().called(each, ["allergen"])}
+    return bool(brand_in(name) or _OF_NO_PIECE.search(name) or "insulin" in named)
 
 
 def unit_of_unlisted(name: str, dose_words: str, route: str) -> Unit:

@@ -48,11 +48,14 @@ _OFTEN: Final = re.compile(
 )
 _DAILY: Final = re.compile(rf"{_AMOUNT} {_A_DAY}", re.IGNORECASE)
 _DAYS: Final = re.compile(r"(?:\bfor |, ?)(\d{1,3}) days?\b(?! (?:a|per|each))", re.IGNORECASE)
+_NOT_IN_NAME: Final = r"(?<!(?<![a-z\d])(?<!\d )[a-wyz])"
+"""The number behind a single letter, as in vitamin B12, is part of a name."""
 _COUNT: Final = re.compile(
-    rf"(?<![\d.,/])(?<!/ )(\d{{1,6}}) ?{_PIECES}|(?<=, )(\d{{1,6}}) ?ml\b", re.IGNORECASE
+    rf"{_NOT_IN_NAME}(?<![\d.,/])(?<!/ )(\d{{1,6}}) ?{_PIECES}|(?<=, )(\d{{1,6}}) ?ml\b",
+    re.IGNORECASE,
 )
 _STRENGTH: Final = re.compile(
-    r"(?<!\b[a-z])(?<!\b[a-z]\d)"  # the number of vitamin B12 is part of its name
+    r"(?<!(?<![a-z\d])[a-z])(?<!(?<![a-z\d])[a-z]\d)"  # nor is it part of a strength
     rf"\d[\d.,/+ ]{{0,32}} ?(?:{MASSES}|iu|units|l|%)(?!\w)(?: ?/ ?[\d.]* ?ml\b)?",
     re.IGNORECASE,
 )

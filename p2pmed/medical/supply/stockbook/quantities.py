@@ -32,6 +32,7 @@ _MEANS: Final = {
     **dict.fromkeys(("vial", "vials"), ("ampoule",)),
     **dict.fromkeys(("片", "粒"), ("tablet", "capsule")),
     "毫升": ("ml",),
+    "个": ("piece",),
 }
 """The units of a medicine that a word can mean, the likeliest first."""
 _OUTER_PACKS: Final = (

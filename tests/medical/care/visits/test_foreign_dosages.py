@@ -5,8 +5,12 @@ import json
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical import ClinicVisit, DoseStep, MedicationOrder
 from p2pmed.medical.care.visits.repeating import repeated, words_only
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.values import dosage_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.supply.medicines.dosage import is_unedited
 from p2pmed.medical.supply.medicines.stored import order_in
 
 WARFARIN = "Warfarin 5 mg"
@@ -37,7 +41,12 @@ def route(code):
 
 
 EVERY_8_HOURS = {"frequency": 1, "period": 8, "periodUnit": "h"}
+BID = {"coding": [{"code": "BID"}]}
 UNDERSTOOD = {
+    "a route in words": [dosage(route={"text": "Oral"})],
+    "a code alone": [dosage(timing={"code": BID})],
+    "a code that agrees": [dosage(timing={"code": BID, "repeat": DAILY | {"frequency": 2}})],
+    "yearly": [dosage(DAILY | {"periodUnit": "a"})],
     "daily": [dosage()],
     "by mouth, in milligrams": [dosage(dose=much(5, "mg"), route=route("26643006"))],
     "every 8 hours": [dosage(EVERY_8_HOURS)],
@@ -45,6 +54,7 @@ UNDERSTOOD = {
     "a taper that fills its supply": taper(21, 7),
 }
 WORDS = {
+    "a code that disagrees": [dosage(timing={"code": BID, "repeat": DAILY})],
     "three times a week": [dosage(DAILY | {"frequency": 3, "periodUnit": "wk"})],
     "weekdays": [dosage(DAILY | {"dayOfWeek": ["mon", "wed", "fri"]})],
     "a part of the day": [dosage(DAILY | {"when": ["HS"]})],
@@ -129,3 +139,60 @@ def test_numbers_are_copied_each_with_its_own_unit():
     assert read(dosage(patientInstruction="x\x00" * 50_000)).dose_words == "1 tablet"
     pair = read(dosage({"when": ["MORN"]}, much(2)), dosage({"when": ["EVE"]}, much(5, "mg")))
     assert pair.directions() == "2 tablets in the morning; 1 tablet in the evening"
+
+
+A_DAY, A_WEEK = ({"period": 1, "periodUnit": unit} for unit in ("d", "wk"))
+RATES = [
+    (A_DAY | {"when": ["MORN", "NOON", "EVE", "NIGHT"]}, 4, 1, "4 times every day"),
+    (DAILY | {"timeOfDay": ["08:00:00", "20:00:00"]}, 2, 1, "2 times every day"),
+    (A_DAY | {"when": ["MORN", "ACM"]}, 1, 1, "once every day"),
+    ({"when": ["ACM", "HS"]}, 2, 1, "before breakfast"),
+    (A_DAY | {"when": ["PC", "HS"]}, 0, 1, "? times every day"),
+    (A_DAY | {"when": ["PC"], "frequency": 3}, 3, 1, "3 times every day"),
+    (A_WEEK, 1, 7, "once every week"),
+    (A_WEEK | {"frequency": 3}, 0, 1, "3 times every week"),
+    (A_WEEK | {"dayOfWeek": ["mon", "thu"]}, 1, 3, "2 times every week"),
+    ({"period": 720, "periodUnit": "min"}, 2, 1, "once every 720 minutes"),
+    ({"period": 1, "periodUnit": "a"}, 1, 365, "once every year"),
+    ({"frequency": 3}, 0, 1, "3 times"),
+    ({"count": 6}, 0, 1, "6 times in all"),
+]
+
+
+async def given(node, **fields):
+    who = (await node.patients.receive(family="Ko", age="40")).patient
+    order = MedicationOrder(**{"medicine": "Quorbex 5 mg tablet", "dose": 1} | fields)
+    await node.visits.save(who, ClinicVisit(orders=(order,)))
+    return (await node.charts.read(who)).medicines.items[0].resource
+
+
+async def test_a_timing_means_the_same_in_every_record(opened_at):
+    ours = await given(await opened_at("Mu"), times=1, days=28)
+    for repeat, times, every, words in RATES:
+        theirs = parse(json.dumps(dosage(repeat, text="30 minutes apart")).encode(), "record")
+        corrected = ours["dosageInstruction"][0] | {"timing": theirs["timing"]}
+        for record, said in (({}, theirs), (ours, theirs), (ours, corrected)):
+            members = record | {"dosageInstruction": [said]}
+            order = order_in(members, "Quorbex 5 mg tablet").order
+            assert (order.times, order.every, order.dose_words) == (times, every, "1 tablet"), words
+            assert f"1 tablet, {words}" in dosage_text(said)
+            assert not is_unedited(members, order), words
+
+
+async def test_our_own_dosages_are_shown_once_and_can_be_repeated(opened_at):
+    node = await opened_at("Mu")
+    for fields in (
+        {"dose": 1.5, "times": 2, "every": 3, "days": 9, "lasting": False},
+        {"dose": "1/3", "frequency": "weekly", "route": "oral", "directions": "with food"},
+        {"frequency": "prn", "times": 3},
+        {"dose": "thin layer", "times": 2},
+        {"dose": "a little", "evening_dose": 1},
+        {"dose": None, "directions": "as told"},
+        {"frequency": "twice a week", "times": 2},
+        {"times": 1, "days": 1, "steps": (DoseStep(dose=0.5, days=2),), "start": today(node)},
+        {"medicine": "Saline 500 ml infusion", "dose": 500, "frequency": "once", "minutes": 90},
+    ):
+        members = await given(node, **fields)
+        order = order_in(members).order
+        assert dosage_text(members["dosageInstruction"]) == order.directions()
+        assert is_unedited(members, order), fields

@@ -523,3 +523,22 @@ def test_an_unknown_frequency_has_no_coded_timing():
     order = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=2, frequency=UNKNOWN[0])
     [coded] = dosage.dosages_json(reading.read_order(order, lambda *_: None).order)
     assert "timing" not in coded
+
+
+@pytest.mark.parametrize(("lengths", "words"), [((3,), ""), ((1, 14, 10), "with food " * 11)])
+async def test_a_taper_of_twenty_steps_reaches_the_pharmacy(mu, lengths, words):
+    days = (lengths * 20)[:20]
+    steps = tuple(DoseStep(dose=(20 - at) / 2, days=each) for at, each in enumerate(days))
+    order = MedicationOrder(
+        medicine="Prednisolone 5 mg tablet", dose=11, times=1, days=3, steps=steps, directions=words
+    )
+    patient = await person(mu)
+    await mu.visits.save(patient, ClinicVisit(orders=(replace(order, at_pharmacy=True),)))
+    await unsigned.kept(mu, patient)[0][0].order(mu).issue(patient, "asthma", (), extended=False)
+    [line] = mu.prescriptions.unfinished(patient=patient).prescriptions
+    shown = await mu.prescriptions.look_up(line.number)
+    assert shown.directions == mu.medicines.read([order])[0][0].order.directions()
+    done = await mu.prescriptions.give(
+        line.number, quantity=22, medicine=HALF, reason="out", box_empty=True
+    )
+    assert (done.dose[:10], done.dose.count("then")) == ("22 tablets", 20)

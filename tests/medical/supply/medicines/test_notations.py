@@ -3,7 +3,11 @@
 import pytest
 
 from p2pmed.medical import ClinicVisit, MedicationOrder
+from p2pmed.medical.care.visits.medicine_fields import fields_of, orders_in
+from p2pmed.medical.care.visits.repeating import repeated
+from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.entry import order_of_row
+from p2pmed.medical.supply.medicines.names import medicine_name, named_in
 from p2pmed.medical.supply.medicines.reading import read_order
 
 TABLET = "Paracetamol 500 mg tablet"
@@ -43,7 +47,18 @@ def test_words_that_may_change_the_numbers_give_no_amount(words):
     [
         ({"frequency": "2-0-1"}, 30),
         ({"frequency": "早1晚2"}, 30),
-        ({"frequency": "2-1-0"}, 0),
+        ({"frequency": "2-1-0"}, 30),
+        ({"frequency": "2-1-1"}, 40),
+        ({"frequency": "早2中1晚1"}, 40),
+        ({"dose": "1-½-1-2"}, 45),
+        ({"dose": "1000-500-500", "unit": "mg"}, 40),
+        ({"dose": "2-1-1", "times": 2}, 0),
+        ({"dose": "4-3-2-1"}, 0),
+        ({"dose": "3-2-1", "times": 3}, 60),
+        ({"medicine": f"{TABLET} 2-1-1"}, 40),
+        ({"medicine": "Cough syrup", "frequency": "2-1-1"}, 0),
+        ({"medicine": "Lantus SoloStar", "dose": 1, "times": 1}, 0),
+        ({"medicine": f"{TABLET}, 20 tablets", "dose": 1, "frequency": "prn"}, 20),
         ({"dose": "½-0-½"}, 10),
         ({"dose": "1000 mg", "frequency": "1-0-1"}, 40),
         ({"dose": 1, "frequency": "after meals"}, 0),
@@ -97,3 +112,45 @@ async def test_numbers_beside_unread_words_come_back_and_never_become_a_schedule
 def test_a_page_still_asks_about_once_only_for_several_days():
     row = order_of_row({"medicine": TABLET, "dose": "1", "frequency": "once", "days": "3"})
     assert read_order(row, lambda *_: None).order.unread == ("once only",)
+
+
+async def test_unequal_doses_are_checked_read_back_and_repeated(opened_at):
+    node = await opened_at("Mu")
+    patient = (await node.patients.receive(family="Li", age="40")).patient
+    order = MedicationOrder(medicine=TABLET, frequency="2-1-1", days=10)
+    saved = await node.visits.save(patient, ClinicVisit(orders=(order,)))
+    back, row_of = (await node.visits.read(saved.receipt.id)).visit.orders, node.medicines.row_of
+    same = repeated(await node.charts.read(patient), TABLET)
+    for each in (order, same, *back, *orders_in(fields_of(back, row_of), row_of)):
+        again = read_order(each, row_of).order
+        assert (again.amount, again.at_once(), again.a_day()) == (40, 1_000_000, 2_000_000)
+        assert again.directions() == (
+            "2 tablets in the morning; 1 tablet at noon; 1 tablet in the evening"
+        )
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["碳酸钙D3片", "Vitamin B12 tablet", "Omega 3 capsule", "654-2片", "阿莫西林胶囊 0.25g*24粒"],
+)
+def test_a_name_gives_no_amount_beside_a_dose(name):
+    for days in (30, 0):
+        found = read_order(
+            MedicationOrder(medicine=name, dose=1, times=1, days=days), lambda *_: None
+        )
+        assert (found.product, found.order.amount, found.unread_words) == (name, days, ())
+
+
+def test_a_part_of_a_name_is_no_substance():
+    tables = starter.substances("", "cn")
+    for name in (
+        "葡萄糖酸锌片",
+        "葡萄糖酸钙口服液",
+        "盐酸氨基葡萄糖胶囊",
+        "维生素B1片",
+        "维生素B60",
+    ):
+        assert not named_in(name, tables), name
+    assert {e.code for e in named_in("维生素B6葡萄糖注射液", tables)} == {"dextrose", "pyridoxine"}
+    names = ("维生素B1片", "维生素B1 10mg", "Vitamin B12 tablet", "Zinc x10 tablets")
+    assert [*map(medicine_name, names)] == ["维生素B1", "维生素B1", "Vitamin B12", "Zinc x"]

@@ -410,7 +410,7 @@ async def test_an_additive_is_compared_with_an_infusion_that_has_no_order(mu: An
 
 @given(
     head=st.sampled_from(["", ", 10 tablets", " 2 tabs tds", ", 20 tablets, 5 days"]),
-    rest=st.sampled_from(["morning noon and night", "then 6 more", "4-2-4", "q4h", "每日三次"])
+    rest=st.sampled_from(["morning noon and night", "then 6 more", "4-3-2", "q4h", "每日三次"])
     | st.from_regex(r"[fjkvwz]{2,6}", fullmatch=True),
     gap=st.sampled_from([" ", ", "]),
 )
