@@ -192,6 +192,8 @@ class EpochRow(Wire):
 
 EPOCHS: Final = Table("epoch", EpochRow, b"ep")
 """Key: pseudonym (16)."""
+READER_LEFT: Final = "reader-left"
+"""The reason of a rotation that a node makes by itself; it changes no lock."""
 EPOCH_KEYS: Final = Table("epoch_keys", KeyedRow, b"ek")
 """Key: pseudonym (16) + id of what hands out keys of an epoch (32)."""
 _transaction: Final = Family(ordered=False)

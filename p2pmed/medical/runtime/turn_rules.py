@@ -27,7 +27,6 @@ WITHOUT_TURN: Final = frozenset(
         # These go through all patients or entries.
         *("patient.hand_out", "patient.share_restricted", "patient.exposed", "find.index_all"),
         *("patient.renew", "patient.separate_pharmacy"),
-        *("patient.renew", "patient.separate_pharmacy"),
         *("closure.run", "reports.sign", "supervision.seal", "sums.give", "sums.work"),
         *("outbreaks.send", "epcis.keep", "import.answer", "import.tie", "tables.undo"),
         # These wait for another system or a colleague.

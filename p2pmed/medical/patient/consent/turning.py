@@ -20,7 +20,7 @@ from p2pmed.functions.finding import own_place
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access.parties import are_colleagues
-from p2pmed.medical.record.consent import EPOCHS, rotation_due, successor_lacks_keys
+from p2pmed.medical.record.consent import EPOCHS, READER_LEFT, rotation_due, successor_lacks_keys
 from p2pmed.medical.record.facilities import (
     HOLDERS,
     FacilityKeyRow,
@@ -39,6 +39,7 @@ from p2pmed.mesh.colleagues import (
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, is_or_succeeds
 from p2pmed.values import replace
+from p2pmed.wire.hashing import hash_bytes
 
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Member
@@ -176,7 +177,7 @@ class Turning:
             return False
         with suppress(P2pmedError):  # locked, or a full disk: another time
             if self._may_turn(patient) and self._is_of_use(patient):
-                await self._node.consent.rotate(patient, reason="reader-left")
+                await self._node.consent.rotate(patient, reason=READER_LEFT)
                 return True
             if self._node.sessions.unlocked:  # it waits for her card
                 (self._left or {}).pop(patient, None)
@@ -228,7 +229,9 @@ class Turning:
         """Turn what is due; how many patients' keys. May be cancelled between patients."""
         await self._node.catch_up()
         await self._renew()
-        return sum([await self.turn(patient) for patient in self.due()])
+        # A lost laptop's colleagues all do this. Each in an order of its own, they share the work.
+        due = sorted(self.due(), key=lambda patient: hash_bytes(self._node.key + patient))
+        return sum([await self.turn(patient) for patient in due])
 
     async def keep(self, *, pause_s: float = PAUSE_S) -> None:
         """Whenever news came, turn what is due; runs until the node closes."""

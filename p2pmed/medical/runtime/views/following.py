@@ -9,6 +9,7 @@ a record is added                                       it is queued
 a record is amended, withdrawn or sealed again          all its versions
 a registration is corrected; something is erased        the patient
 this device's permission changes, begins or ends        the patient
+keys are changed because another reader has left        the patient, within five minutes
 anything else is written about a patient                the patient, in the FHIR index
 a verdict changes; an entry is pruned, or comes late    the patient
 the facility gets another key                           patients with closed records
@@ -39,7 +40,7 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access.closed_places import closed_places, granted_at
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.guests import past_days
-from p2pmed.medical.record.consent import EPOCH_KEYS
+from p2pmed.medical.record.consent import EPOCH_KEYS, READER_LEFT
 from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.lost_keys import granted_to, lost_keys
 from p2pmed.medical.record.nameless_notes import NOTE
@@ -87,6 +88,8 @@ LISTED: Final = 256
 """A new view lists the patients in so many steps, by the first byte of their pseudonyms."""
 REST_S: Final = 0.002
 """Long enough for tasks that wait for a timer or a socket; ``sleep(0)`` only wakes them."""
+RENEWAL_MS: Final = 5 * 60_000
+"""How long rows may keep the old key, under which their readings are audited."""
 NEVER: Final = 2**62
 
 
@@ -355,6 +358,8 @@ class Follower:
                 self._take_version(entry)
             else:  # seen here for the first time
                 self.reset([patient])
+        elif self._only_renews_keys(entry, known[0]):
+            self._read_later(patient)
         elif entry.kind == "record.shred" or known[0] != permission(self._node, patient)[0]:
             self.reset([patient])
         elif filled := [name for name, shape in self.store.shapes.items() if shape.filled]:
@@ -363,6 +368,28 @@ class Follower:
                 self.store.delete(name, "patient = ?", (patient,))
                 queue = "INSERT OR IGNORE INTO queued VALUES (?, ?, x'')"
                 self.store.sql.execute(queue, (name, patient))
+
+    def _only_renews_keys(self, entry: Entry, stamp: bytes) -> bool:
+        """Whether a key rotation leaves all rows of its patient as they are, and opens no more."""
+        patient = entry.envelope.subject
+        body = self._node.body(entry) if entry.kind == "access.rotate" else None
+        if getattr(body, "reason", "") != READER_LEFT:
+            return False
+        sql = "SELECT 1 FROM closed WHERE view = ? AND patient = ?"
+        if any(self.store.one(sql, name, patient) for name in self.store.shapes):
+            return False
+        return permission(self._node, patient, without=entry.id)[0] == stamp
+
+    def _read_later(self, patient: bytes) -> None:
+        """Keep a patient's rows for some minutes, and then read them again with the others'.
+
+        After a theft all keys change, one patient after another. If each were queued at once, the
+        queue would never be empty, and every list would wait for the last of them.
+        """
+        due = (self._node.opener.now_ms() // RENEWAL_MS + 1) * RENEWAL_MS
+        sql = "UPDATE registration SET until = min(ifnull(until, ?1), ?1) WHERE patient = ?2"
+        self.store.sql.execute(sql, (due, patient))
+        self._touch(patient)
 
     def _holding(self, refile: Entry) -> set[bytes]:
         """The patient behind a refiling or a note, looked up in the views: neither names one."""
@@ -465,14 +492,16 @@ def is_ours(node: Viewed, entry: Entry) -> bool:
     return me is not None and theirs is not None and is_at(state, me.place, theirs.place)
 
 
-def permission(node: Viewed, patient: bytes) -> tuple[bytes, int | None]:
+def permission(node: Viewed, patient: bytes, *, without: bytes = b"") -> tuple[bytes, int | None]:
     """A hash of all that opens a patient's records to this device, and when that next changes by
-    the clock alone. Call it within ``opener.lasting``.
+    the clock alone. Call it within ``opener.lasting``. ``without`` is a rotation to leave out.
     """
     state, opener = node.state(), node.opener
     referrals = opener.lent_records.ends(patient)
     names = [grant.id for grant in opener.grants(patient)]
-    names += [name for name, _ in EPOCH_KEYS.scan(state, patient)] if names else ()
+    names += (
+        [name for name, _ in EPOCH_KEYS.scan(state, patient) if name != without] if names else ()
+    )
     names += [each.id for each in past_days(node, patient)]
     now = opener.now_ms()
     moments = (each for each in (*grant_times(node, patient), *referrals.values()) if each > now)
