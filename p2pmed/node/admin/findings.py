@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.discovery.doubles import DOUBLE_MS
+from p2pmed.mesh.colleagues import has_admission
 from p2pmed.node.access.findings import access_findings
 from p2pmed.node.admin.awaited_records import replacement_findings
 from p2pmed.node.admin.county_line import line_findings
@@ -82,6 +83,7 @@ class Findings:
             discrepancies=len(node.discrepancies()),
             has_medicine=node.has_medicine,
             recoverable=node.sessions.recoverable or not node.has_medicine,
+            has_colleagues=has_admission(node.state(), node.key),
             reported=(
                 *self._reported.values(),
                 *self._mesh(),

@@ -33,7 +33,7 @@ def members_with(node: Node, *roles: str) -> dict[bytes, str]:
 
 
 def place_named(node: Node, place: str) -> str:
-    """A place by the names of its devices, or as it is written."""
-    there = [row for _, row in MEMBERS.scan(node.state()) if row.place == place]
-    names = [row.name for row in there if not row.revoked] or [row.name for row in there]
-    return ", ".join(sorted(names)) or place
+    """A place by the names of its clinics and pharmacies, or as it is written."""
+    there = {key: row for key, row in MEMBERS.scan(node.state()) if row.place == place}
+    working = [key for key, row in there.items() if not row.revoked]
+    return ", ".join(sorted({*map(node.desk.clinic_name, working or there)})) or place

@@ -54,10 +54,11 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
                 answer["short_id"],
             )
         )
-    lines += [
-        say("{0} waits to be admitted: `p2pmed facility admit {1}`", each["name"], each["short_id"])
-        for each in answer["waiting"]
-    ]
+    for each in answer["waiting"]:
+        name, number = each["name"], each["short_id"]
+        lines.append(say("{0} waits to be admitted: `p2pmed facility admit {1}`", name, number))
+        if each["was_dropped"]:
+            lines.append(say("A stolen computer had admitted {0}: is it here with you?", name))
     lines += [
         say("{0} is admitted. It joins as soon as somebody is signed in there.", each["name"])
         for each in answer["arriving"]

@@ -18,7 +18,7 @@ from p2pmed.medical.oversight.facility.rules import (
 )
 from p2pmed.medical.oversight.facility.waiting import named_clinic
 from p2pmed.medical.record.access.parties import devices_at
-from p2pmed.medical.supply.stockbook import End, Kept, StockMove, Why, moves_of
+from p2pmed.medical.supply.stockbook import BROUGHT_ALONG, End, Kept, StockMove, Why, moves_of
 from p2pmed.mesh.colleagues import JOIN, JOINED
 from p2pmed.values import replace
 
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.oversight.facility.context import FacilitiesContext
     from p2pmed.node.desk import NodeDesk
 
-EVIDENCE: Final = "joined a clinic"
 FOR_EVER: Final = 10**6
 """The last day that a transaction can name."""
 
@@ -88,7 +87,7 @@ def _stock_moves(desk: NodeDesk, former: str, place: str) -> Iterator[tuple[Stoc
             source=lot.end,
             target=way,
             reason=Why.SENT,
-            evidence=EVIDENCE,
+            evidence=BROUGHT_ALONG,
         )
         shelf = replace(lot.end, place=place)
         received = tuple(replace(e, source=way, target=shelf, reason=Why.RECEIVED) for e in sent)

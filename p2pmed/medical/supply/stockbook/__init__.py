@@ -58,7 +58,7 @@ if TYPE_CHECKING:  # what other functions may import
         least_of,
         shelves,
     )
-    from p2pmed.medical.supply.stockbook.reasons import Why
+    from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, Why
     from p2pmed.medical.supply.stockbook.rules import (
         KEEPERS,
         SHELVES,
@@ -86,6 +86,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.words import moved as moved_lines
 
 __all__ = [
+    "BROUGHT_ALONG",
     "CLASSES",
     "FUNCTION",
     "KEEPERS",

@@ -22,10 +22,11 @@ from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import book_excess
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
-from p2pmed.medical.supply.stockbook.reasons import JOINED
+from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, JOINED
 from p2pmed.medical.supply.stockbook.rules import Kept, Move
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed
 from p2pmed.medical.supply.stockbook.waiting import unbooked_moves
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.values import Value
 
 Pending: TypeAlias = Iterable[tuple[int, str, str, int]]
@@ -148,16 +149,7 @@ def loose_changes(
     state = desk.state()
     moves = [(day, item, lot, -many, "used") for day, item, lot, many in pending]
     moves += _unsettled(desk, place)
-    (before, since), begun = moves_since(desk, place, first), first_days(desk, place, shelved=True)
-    moves += [(day, item, "", 0, "adjusted") for item, day in begun.items()]
-    moves += [(first - 1, *goods, many, "adjusted") for goods, many in before.items() if many]
-    for day, move in since:
-        came, went = passed(move, place)
-        other = (move.source if came else move.target).kind
-        is_received = came and _is_delivery(move)
-        measure = "received" if is_received else _MEASURE.get(other, "adjusted")
-        if came != went:
-            moves.append((day, move.item, move.lot, move.quantity * (came - went), measure))
+    moves += [move for each in places_of(state, place) for move in _booked(desk, each, first)]
     lots: dict[tuple[str, str], tuple[str, int, bool]] = {}
     for day, code, lot, many, measure in moves:
         if (code, lot) not in lots:
@@ -171,6 +163,21 @@ def loose_changes(
         name, expiry, barred = lots[code, lot]
         change = Change(day=day, quantity=many, measure=measure, expiry=expiry, is_barred=barred)
         yield code, name, change
+
+
+def _booked(desk: Desk, place: str, first: int) -> list[tuple[int, str, str, int, str]]:
+    """Day, item, lot, quantity and measure of a place's moves; those before ``first`` as sums."""
+    (before, since), begun = moves_since(desk, place, first), first_days(desk, place, shelved=True)
+    moves = [(day, item, "", 0, "adjusted") for item, day in begun.items()]
+    moves += [(first - 1, *goods, many, "adjusted") for goods, many in before.items() if many]
+    for day, move in since:
+        came, went = passed(move, place)
+        other = (move.source if came else move.target).kind
+        is_received = came and _is_delivery(move)
+        measure = "received" if is_received else _MEASURE.get(other, "adjusted")
+        if came != went:
+            moves.append((day, move.item, move.lot, move.quantity * (came - went), measure))
+    return moves
 
 
 def _unsettled(desk: Desk, place: str) -> Iterator[tuple[int, str, str, int, str]]:
@@ -204,5 +211,6 @@ def pack_changes(desk: Desk, place: str, first: int) -> Iterator[tuple[str, str,
 
 
 def _is_delivery(move: Move) -> bool:
-    """A join brings nothing: the goods were here under another code."""
-    return move.source.kind in (Kept.OUTSIDE, Kept.WAY) and move.reason != JOINED
+    """A join brings nothing: the goods were here under another code, or another place."""
+    is_join = move.reason == JOINED or move.evidence == BROUGHT_ALONG
+    return move.source.kind in (Kept.OUTSIDE, Kept.WAY) and not is_join

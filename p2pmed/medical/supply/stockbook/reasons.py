@@ -33,6 +33,8 @@ class Why(StrEnum):
 
 JOINED: Final = "joined"
 """The reason of the movements by which stock gets another product's code. Nobody picks it."""
+BROUGHT_ALONG: Final = "joined a clinic"
+"""The evidence of the movements by which a laptop's stock becomes its new clinic's."""
 _BY_TARGET = {
     Kept.WAY: Why.SENT,
     Kept.OUTSIDE: Why.SENT,

@@ -112,6 +112,8 @@ class Facts(Value, kw_only=True):
     needs_backup: bool = False
     backed_up_ms: int | None = None
     recoverable: bool = True
+    has_colleagues: bool = False
+    """Whether it shares its records with other laptops, by an admission."""
     reported: tuple[Finding, ...] = ()
     """From the node's background tasks, such as a backup that failed."""
 
@@ -367,6 +369,8 @@ def _backup(facts: Facts) -> Iterator[Finding]:
         yield Finding("backup", "backup_old", "warn", says, do)
     if not facts.recoverable:
         says = say("if this device is lost, nobody can read its patients' records again")
+        if facts.has_colleagues:
+            says = say("if this device is lost, so are the keys that its colleagues do not have")
         do = say("write its recovery words down: `p2pmed recovery words`")
         yield Finding("recovery", "no_recovery_words", "warn", says, do)
 

@@ -9,8 +9,11 @@ from p2pmed.identity.revocation import RevocationReason
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Category, ClinicVisit, MedicationOrder
 from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityJoin
+from p2pmed.medical.patient.search.service import NAMES
 from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.medical.record.policy import Audience
+from p2pmed.medical.runtime.views.following import RENEWAL_MS
+from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
 from p2pmed.mesh.colleagues import FacilityKeep
 from p2pmed.mesh.outdated import CountyOutdated, OutdatedMesh
 
@@ -49,6 +52,10 @@ async def test_a_laptop_that_worked_alone_brings_its_work_along(laptops):
         found = await each.search.patients(birth="1985-04-05")
         assert {one.patient for one in found.patients} == {ours, hers}
         assert sum(lot.quantity for lot in each.stockbook.show().lying) == 90
+        today = each.desk.days.this_day()
+        [changes] = stock_changes(each.desk, (), today, today)[0].values()
+        moved = measures(changes, today, today)
+        assert [moved[e] for e in ("received", "used", "adjusted", "closing")] == [100, 10, 0, 90]
         assert (await each.cashier.month()).receipts == 1
         assert len((await each.cashier.bill_of(hers, visit.receipt.id)).receipts) == 1
         assert [e.name for e in (await each.charts.read(hers)).problems.items] == ["HIV infection"]
@@ -194,6 +201,26 @@ async def test_only_those_stay_whom_the_revoker_keeps(laptops, opened_at):
     await laptops.sync(county, nurse, friend, further)
     assert friend.opener.grants(patient) == further.opener.grants(patient) == []
     assert all(each.was_dropped for each in (await nurse.facility.show()).waiting)
+
+
+@invited
+async def test_no_list_waits_while_the_keys_change_after_a_theft(
+    laptops, opened_at, meet, monkeypatch
+):
+    stolen, nurse = await laptops.open("Stolen"), await laptops.open("Nurse")
+    county = await opened_at("Shan", "county", "shan")
+    await register(stolen)
+    await laptops.admit(stolen, nurse, county)
+    await county.service("itself").revoke(stolen.key, keep=(nurse.key,))
+    await meet(county, nurse)
+    await nurse.views.refresh(NAMES)
+    now = nurse.desk.now_ms()
+    monkeypatch.setattr(nurse.opener, "now_ms", lambda: now)
+    assert await nurse.consent.turning.run() == 1
+    queued = "SELECT count(*) FROM queued WHERE view = ?", (NAMES.name,)
+    assert nurse.views.query(NAMES, *queued) == [(0,)]
+    now += RENEWAL_MS
+    assert nurse.views.query(NAMES, *queued) == [(1,)]
 
 
 async def test_a_laptop_that_was_dropped_by_mistake_is_kept_later(laptops, opened_at):
