@@ -20,6 +20,8 @@ from p2pmed.medical.record.typed_fields import RECORD_SYSTEM
 from p2pmed.values import Discreet
 
 ORIGIN: Final = "urn:p2pmed:origin"
+DOSE: Final = "urn:p2pmed:dose-of-order"
+"""Marks one dose under the order that its origin names."""
 VISIT_ID: Final = re.compile(r"[0-9a-f]{32}")
 """The FHIR id of an Encounter of ours. An imported one may share its id with another."""
 _RECORD_ID: Final = re.compile(r"[0-9a-f]{64}")
@@ -34,7 +36,7 @@ class Origin(Discreet, kw_only=True):
     follows: str = ""
     """The id of the visit whose sheet and bill it joins, without being a part of it."""
     order: bytes = b""
-    """The first record of the order that it repeats or replaces."""
+    """The first record of the order that it repeats, replaces, or is a dose of."""
     corrects: bytes = b""
     """Of a medicine that a correction wrote again: its first record, which others may name."""
     operation: bytes = b""
@@ -78,6 +80,13 @@ def event_in(members: Mapping[str, Any]) -> str:
     if named:
         return plain(named[0].get("reference")).rpartition("/")[2]
     return _stored(members).get("event", "")
+
+
+def is_dose(members: Mapping[str, Any]) -> bool:
+    """Whether a resource is one dose under an order, and no treatment of its own."""
+    return "extension" in members and any(
+        e.get("url") == DOSE for e in objects(members["extension"])
+    )
 
 
 def first_record(record: bytes, members: Mapping[str, Any]) -> bytes:

@@ -509,7 +509,7 @@ class VisitCorrection:
         herbs = (order_in(e).product for _, e in self._stored.parts[OTHER] if is_handed_out(e))
         given = (*kept, *(MedicationOrder(medicine=each) for each in herbs))
         # As if prescribed: they have left the stock already.
-        orders = (replace(each, at_pharmacy=True) for each in given)
+        orders = (replace(each, at_pharmacy=True, is_dose=False) for each in given)
         if not (products := [*chain(*read_orders(orders, self._node.medicines.row_of))]):
             return []
         opened = _without(self._stored, {e for e, _ in (*self._stored.parts[OTHER], *self._stops)})

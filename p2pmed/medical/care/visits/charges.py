@@ -30,6 +30,7 @@ from p2pmed.medical.patient.chart.medicines import fills_order
 from p2pmed.medical.record.implants import implants_in
 from p2pmed.medical.record.origins import event_in, origin_in
 from p2pmed.medical.supply.drugs import GTIN_SYSTEM
+from p2pmed.medical.supply.medicines.fhir import is_from_its_order
 from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.values import Discreet, replace
 
@@ -144,6 +145,8 @@ def charges_in(
     for record, members in parts:
         if not {COMPLAINT, NEGATIVE_SKIN_TEST}.isdisjoint(own_codes(members)):
             continue  # a part of the Encounter or of an order, which is kept apart
+        if is_from_its_order(members):
+            continue
         if charge := _charge(record, members, catalogue):
             words = concept_text(charge.concept)
             yield replace(charge, is_restricted=record in restricted or is_delicate(words, members))

@@ -26,6 +26,7 @@ from p2pmed.medical.care.visits.danger import (
     signs_in,
     signs_of,
 )
+from p2pmed.medical.care.visits.doses import read_with_doses
 from p2pmed.medical.care.visits.findings import Findings, doubts_of_tests, findings_of
 from p2pmed.medical.care.visits.follow_up import (
     is_urgent,
@@ -194,7 +195,7 @@ async def draft_of(
         await give_way()  # coding a long visit must not hold the loop
         entries.append(raw)
     given, left_out = assigned(node, visit.orders), assigned(node, visit.left_out)
-    ordered = tuple(map(tuple, node.medicines.read(given.orders)))
+    ordered = tuple(map(tuple, await read_with_doses(node, now, given.orders, opened)))
     allergies = [*dict.fromkeys((*_allergies(node, now, given), *_allergies(node, now, left_out)))]
     negative = filterfalse(is_positive, tested_products(node, left_out.orders))
     entries += skin_results(node, now, negative)

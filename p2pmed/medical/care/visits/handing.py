@@ -14,6 +14,7 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.patient.chart import Chart, Ended, Item
+from p2pmed.medical.patient.chart.medicines import treatments_by_day
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import Origin, first_record
@@ -73,7 +74,9 @@ class Wanted(Discreet):
 
     def origin_of(self, ordered: Ordered) -> Origin:
         """What a medicine follows from, beside its visit."""
-        return Origin(order=self.follows.get(ordered.instead or ordered.medicine, b""))
+        return Origin(
+            order=ordered.under or self.follows.get(ordered.instead or ordered.medicine, b"")
+        )
 
 
 class Handed(Discreet, kw_only=True):
@@ -118,7 +121,7 @@ async def earlier_orders(
         return {}, {}
     with reads_to("select"):
         chart = await node.charts.build(opened or await node.charts.open(about.patient))
-    by_day = sorted((*chart.medicines.past, *chart.medicines.items), key=lambda each: each.day)
+    by_day = treatments_by_day(chart.medicines)
     last = {e.name: first_record(e.record, e.resource) for e in by_day if e.name in names}
     return {name: stops_of(node, about, chart, {name}) for name in sorted(replaced)}, last
 

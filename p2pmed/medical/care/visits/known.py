@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, timedelta
+from operator import attrgetter
 from typing import Any, Final
 
 from p2pmed.medical.care.visits.asked import Ended
@@ -24,7 +25,8 @@ from p2pmed.medical.fhir.display.record import flag_words
 from p2pmed.medical.fhir.display.standing import is_only_planned
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Chart, State
+from p2pmed.medical.patient.chart import Chart, Item, State
+from p2pmed.medical.patient.chart.medicines import without_extra_doses
 from p2pmed.sentences import say, say_as, term_of, terms_of
 from p2pmed.values import Discreet, replace
 
@@ -63,13 +65,9 @@ def known_of(chart: Chart, today: date) -> Known:
         if needs_of(own):
             planned[words] = None
     since = (today - timedelta(days=GIVEN_DAYS)).isoformat()
-    ran_out = (each for each in chart.medicines.past if each.day >= since and not each.ended)
-    medicines = {
-        each.name: each.until
-        for each in (*chart.medicines.items, *ran_out)
-        if each.state is not State.CONFLICT
-        if each.resource.get("status", "") in STANDING and not is_only_planned(each.resource)
-    }
+    offered = [each for each in without_extra_doses(chart.medicines) if _is_offered(each, since)]
+    lasts = sorted(map(attrgetter("name", "until"), offered))  # of one name, the latest holds
+    medicines = {each.name: "" for each in offered} | dict(lasts)
     barred = (describe(each.resource).sentence() for each in chart.must_not_have.items)
     return Known(
         problems=tuple(filter(None, problems))[:SHOWN],
@@ -79,6 +77,13 @@ def known_of(chart: Chart, today: date) -> Known:
         lasts={name: day for name, day in medicines.items() if day},
         allergies=tuple(filter(None, dict.fromkeys(barred))),  # never cut
     )
+
+
+def _is_offered(item: Item, since: str) -> bool:
+    if item.state is State.NONE and (item.day < since or item.ended):
+        return False
+    stands = item.resource.get("status", "") in STANDING and not is_only_planned(item.resource)
+    return stands and item.state is not State.CONFLICT
 
 
 def coded_problems(chart: Chart) -> dict[str, str]:

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.patient.closing import diagnosed_on
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import Origin, event_in
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
@@ -26,3 +28,13 @@ def restriction_of(opened: Opened, visit: str) -> Category | None:
     """The category of a restricted diagnosis of the visit with this id; ``None`` if it has none."""
     ill = {at for at, e in opened.records if event_in(e) == visit and diagnosed_on(e) is not None}
     return next((e.restriction for e in opened.items if e.id in ill and e.restriction), None)
+
+
+def as_treatment(origin: Origin, visit: ClinicVisit, own_id: str) -> Origin:
+    """Doses of a course alone are no consultation. Without a visit to follow, they follow their
+    own Encounter: it has a sheet and a bill, and no fee.
+    """
+    are_doses = visit.orders and all(each.is_dose for each in visit.orders)
+    if origin.follows or not are_doses or visit.complaints or visit.diagnoses or visit.tests:
+        return origin
+    return replace(origin, follows=own_id)

@@ -14,6 +14,7 @@ from typing import Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.care.visits.doses import courses_of, due_under, next_dose
 from p2pmed.medical.care.visits.repeating import infusion_of, repeats
 from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.patient.chart import Chart
@@ -39,7 +40,7 @@ STEP: Final = "step"
 ROW: Final = (
     *FIELDS,
     *("directions", "start", "lot", "repeats", "controlled", "fixed"),
-    *("instead", "proposed", "scanned"),
+    *("instead", "proposed", "scanned", "is_dose"),
 )
 """``instead`` names the medicine that the order replaces, and ``scanned`` is its pack's code."""
 
@@ -169,6 +170,7 @@ def _order(row: Row, bag: str, typed: Typed) -> MedicationOrder:
         start=_day(row["start"]),
         replaces=row["instead"],
         pack=row["scanned"],
+        is_dose=bool(row["is_dose"]),
     )
 
 
@@ -211,7 +213,7 @@ def must_be_complete(typed: Typed) -> None:
         must_be_one(row["medicine"])
     if sum(row["route"] == STEP for row in rows) != sum(len(each.steps) for each in orders):
         raise Invalid(say("each step needs its dose and its days"))
-    ticks = [name for tick in ("give", "change", "stop") for name in texts_of(typed, tick)]
+    ticks = [name for tick in ("give", "anew", "change", "stop") for name in texts_of(typed, tick)]
     if twice := next((name for name in ticks if ticks.count(name) > 1), ""):
         raise Invalid(say("{0}: choose one of Same, Change and Stop", twice))
     replaced = {each.replaces for each in orders}
@@ -228,13 +230,27 @@ def orders_in(
     One of the ``shown`` orders whose rows were left as they were comes back as it is.
     """
     new = [order for _, order in _entered(typed, chart)]
-    ticks = texts_of(typed, "give"), texts_of(typed, "stop")
-    parts = [*(repeats(chart, *ticks, new, row_of) if chart else ()), *map(Part, new)]
+    doses, same = _ticked(typed, chart, new, row_of) if chart else ([], [])
+    parts = [*same, *map(Part, new)]
     again = [(each, orders_in(fields_of([each], row_of), row_of)) for each in shown]
     kept = [next((old for old, now in again if now == (e,)), None) for e in joined(parts)]
     packs = _with_packs(parts, kept, texts_of(typed, "pack"))
     found = (old or each for old, each in zip(kept, joined(parts), strict=True))
-    return (*found, *(MedicationOrder(medicine="", pack=code) for code in packs))
+    return (*doses, *found, *(MedicationOrder(medicine="", pack=code) for code in packs))
+
+
+def _ticked(
+    typed: Typed, chart: Chart, new: Sequence[MedicationOrder], row_of: RowOf
+) -> tuple[list[MedicationOrder], list[Part]]:
+    """While a course is given here, its tick is one dose, and ``anew`` orders it again."""
+    courses = courses_of(chart)
+    due = {name: due_under(courses, name) for name in texts_of(typed, "give")}
+    # The form showed a dose, and a colleague has given the last one, or stopped it, meanwhile.
+    if late := next((e for e in texts_of(typed, "running") if due.get(e) == []), ""):
+        raise Invalid(say("{0}: its course has no dose left", late))
+    same = [*(name for name, some in due.items() if not some), *texts_of(typed, "anew")]
+    doses = [next_dose(each) for some in due.values() for each in some]
+    return doses, repeats(chart, same, texts_of(typed, "stop"), new, row_of)
 
 
 def _with_packs(
@@ -305,6 +321,7 @@ def _row(ordered: Ordered, order: MedicineOrder) -> Row:
         "lot": ordered.entered.lot,
         "instead": ordered.instead,
         "scanned": ordered.pack,
+        "is_dose": "yes" if ordered.entered.is_dose else "",
     }
 
 

@@ -314,7 +314,7 @@ async def entered_visit(
     ``stored`` is the saved visit that the form corrects, if any.
     """
     node, before = site.node, stored.visit if stored else NEW
-    names_chart = texts_of(typed, "give", "instead")
+    names_chart = texts_of(typed, "give", "anew", "instead")
     chart = await node.charts.read(patient) if names_chart else None
     shown = (*before.orders, *held_orders(site, stored))
     tested, left_out = skin_tests_in(typed, partial(assigned, node))

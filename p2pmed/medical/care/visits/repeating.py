@@ -6,6 +6,7 @@ The form's *Same* checkbox asks for these.
 from __future__ import annotations
 
 from collections.abc import Container, Mapping, Sequence
+from itertools import filterfalse
 from typing import Any, TypeAlias
 
 from p2pmed.errors import Invalid
@@ -14,7 +15,8 @@ from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.timing import figure, inner
 from p2pmed.medical.patient.chart import Chart, Item, orders_of
-from p2pmed.medical.patient.chart.medicines import dosages_of
+from p2pmed.medical.patient.chart.medicines import dosages_of, without_extra_doses
+from p2pmed.medical.record.origins import is_dose
 from p2pmed.medical.supply.medicines.dosage import is_unedited
 from p2pmed.medical.supply.medicines.fhir import booking_of, is_deducted, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
@@ -43,7 +45,7 @@ def _unlisted(name: str, unit: Unit | None) -> None:
 
 
 def _last(chart: Chart, name: str) -> Item | None:
-    known = (e for e in (*chart.medicines.items, *chart.medicines.past) if e.name == name)
+    known = (e for e in without_extra_doses(chart.medicines) if e.name == name)
     return max(known, key=lambda each: each.day, default=None)
 
 
@@ -56,7 +58,7 @@ def infusion_of(chart: Chart, name: str) -> str:
 def additives_in(chart: Chart, name: str) -> list[str]:
     """The medicines that were mixed into the last supply of an infusion, and were not stopped."""
     bag = _last(chart, name)
-    names = dict.fromkeys(each.name for each in (*chart.medicines.items, *chart.medicines.past))
+    names = dict.fromkeys(each.name for each in without_extra_doses(chart.medicines))
     since = (e for each in names if bag and (e := _last(chart, each)) and e.day >= bag.day)
     return [e.name for e in since if not e.ended and infusion_of(chart, e.name) == name]
 
@@ -103,9 +105,8 @@ def _several_bags(chart: Chart, name: str, row_of: RowOf) -> list[Part]:
     """The infusions of one name, if their last visit gave several: no additive changes its bag."""
     last = _last(chart, name)
     visit = last.resource.get("context") if last else None
-    given = [
-        e for _, e in chart.records if visit and e.get("context") == visit and is_handed_out(e)
-    ]
+    given = [e for _, e in chart.records if visit and e.get("context") == visit]
+    given = [*filterfalse(is_dose, filter(is_handed_out, given))]
     groups = ([given[at] for at in each] for each in stored_infusions(given))
     orders = [each for each in groups if order_in(each[0]).name == name]
     return _numbered(orders, row_of) if orders[1:] and max(map(len, orders)) > 1 else []
@@ -118,7 +119,7 @@ def _numbered(infusions: Sequence[Sequence[Members]], row_of: RowOf) -> list[Par
 
 def _source(chart: Chart, name: str) -> Item | None:
     """The record that says how a medicine was last ordered, handed out or said to be taken."""
-    known = [e for e in (*chart.medicines.items, *chart.medicines.past) if e.name == name]
+    known = [e for e in without_extra_doses(chart.medicines) if e.name == name]
     given = [e for e in known if e.is_supply]
     here = max((e.day for e in given if not orders_of(e.resource)), default="")
     ordered = [e for e in known if e.day > here and _is_dosed_order(e)]

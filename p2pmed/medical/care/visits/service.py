@@ -72,7 +72,7 @@ from p2pmed.medical.care.visits.growth import GrowthTables, read_table
 from p2pmed.medical.care.visits.handing import Overrides
 from p2pmed.medical.care.visits.inheriting import restricted_at_door
 from p2pmed.medical.care.visits.known import danger_signs, known_of
-from p2pmed.medical.care.visits.later import visit_followed
+from p2pmed.medical.care.visits.later import as_treatment, visit_followed
 from p2pmed.medical.care.visits.own_records import open_visit
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of
@@ -535,7 +535,8 @@ class Visits:
         node = self._node
         with node.reader.once():
             now = await standing_of(node, patient, undoubted(node, moment_of(node, visit.at)))
-            now = replace(now, origin=await self._origin(patient, follows))
+            origin = await self._origin(patient, follows)
+            now = replace(now, origin=as_treatment(origin, visit, now.about.visit))
             if any(e.pack for order in visit.orders for e in (order, *order.additives)):
                 # Under older rules packs leave the shelf before the visit is written.
                 await check_dates(node, [("at", now.about.at)], patient)

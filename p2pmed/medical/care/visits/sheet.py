@@ -26,7 +26,7 @@ from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
 from p2pmed.medical.patient.chart.problems import diagnoses_in
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.stored_english import read
-from p2pmed.medical.supply.medicines.fhir import is_handed_out
+from p2pmed.medical.supply.medicines.fhir import is_from_its_order, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.stored import order_in
 from p2pmed.sentences import say, say_as, term_of
@@ -76,6 +76,8 @@ class VisitSheet(Discreet, kw_only=True):
     """The visit and its later treatments, the oldest first; each is corrected by itself."""
     kept_at_home: tuple[bytes, ...] = ()
     """The records of ``at_home``."""
+    doses: tuple[tuple[int, str, str], ...] = ()
+    """The time, the medicine and the amount of each dose whose goods its order has taken."""
 
 
 def own_visits(node: VisitsContext, opened: Opened) -> list[TimelineItem]:
@@ -137,6 +139,7 @@ def visit_sheet(
         given=tuple(Given(line=line_of_given(node, e), record=at) for at, e in given),
         at_home=tuple(line_of_given(node, by_record[at]) for at in at_home),
         kept_at_home=at_home,
+        doses=tuple(_doses(resources)),
         events=tuple(_events(opened, (e for e in visits if visit_of[e] == record))),
         charges=charges,
         formulas=tuple(_formulas([members for at, members in parts if is_open(at)])),
@@ -150,6 +153,11 @@ def _named_on(opened: Opened, *, with_closed: bool) -> Container[bytes]:
 
 def _at_home(parts: Iterable[Source]) -> tuple[bytes, ...]:
     return tuple(record for record, e in parts if is_handed_out(e) and is_empty(e))
+
+
+def _doses(resources: Iterable[Mapping[str, Any]]) -> Iterator[tuple[int, str, str]]:
+    for each in sorted(filter(is_from_its_order, resources), key=moment_of):
+        yield moment_of(each), order_in(each).product, order_in(each).order.dose_words
 
 
 def _events(opened: Opened, records: Iterable[bytes]) -> Iterator[SheetEvent]:

@@ -17,7 +17,8 @@ from p2pmed.medical.care.visits.whole import Whole
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Source
-from p2pmed.medical.supply.medicines.fhir import is_handed_out, named_lot
+from p2pmed.medical.record.origins import is_dose
+from p2pmed.medical.supply.medicines.fhir import is_from_its_order, is_handed_out, named_lot
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.parts import additive_of
@@ -44,7 +45,9 @@ class StoredOrder(Discreet, kw_only=True):
 def is_ordered(members: Mapping[str, Any]) -> bool:
     """Whether a FHIR resource is a dispensed medicine of its own, not part of a herbal formula."""
     directions = dosage_text(members.get("dosageInstruction"))
-    return is_handed_out(members) and not term_of(directions, "formula")
+    return is_from_its_order(members) or (
+        is_handed_out(members) and not term_of(directions, "formula")
+    )
 
 
 def stored_orders(
@@ -70,6 +73,8 @@ def _given(node: VisitsContext, parts: Sequence[Source]) -> MedicationOrder:
 
 def _product(node: VisitsContext, members: Mapping[str, Any]) -> MedicationOrder:
     order = entered_in(members, row_of=node.medicines.row_of)
+    if is_dose(members):
+        order = replace(order, is_dose=True, amount=0 if is_from_its_order(members) else None)
     if pack := node.drugs.pack_in(members):
         code = f"(01){pack.gtin}(21){pack.serial}"
         if (stored := order_in(members)).is_coded:

@@ -23,6 +23,13 @@ from p2pmed.medical.care.visits.card import trends
 from p2pmed.medical.care.visits.check_in import found_at_check_in
 from p2pmed.medical.care.visits.common_diagnoses import commonest, is_child
 from p2pmed.medical.care.visits.danger import CHILD_MONTHS, signs_for
+from p2pmed.medical.care.visits.doses import (
+    Progress,
+    courses_of,
+    due_under,
+    next_dose,
+    under_courses,
+)
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, stored_texts
 from p2pmed.medical.care.visits.handing import stoppable
 from p2pmed.medical.care.visits.known import known_of
@@ -53,6 +60,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import staff_of
 from p2pmed.medical.pages.today import clock, picked_day
 from p2pmed.medical.patient.chart import Chart, Item, State, could_bear, moment_of, origins_of
+from p2pmed.medical.patient.chart.medicines import treatments_by_day
 from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -102,6 +110,8 @@ class TakenMedicine(Discreet, kw_only=True):
     """Another program's dosage that no order of ours can say. There is no *Same* for it."""
     reasons: tuple[str, ...] = ()
     """The diagnoses of the visit that last ordered it; a repeat ticks them as its reasons."""
+    course: Progress | None = None
+    """Its count, if it is given here. While that is open, ``parts`` are the check of one dose."""
 
 
 async def before_visit(site: Site, person: Person) -> BeforeVisit:
@@ -270,10 +280,10 @@ async def _taken(
     """One for each medicine that is not ``ordered`` already; an additive is in its infusion's."""
     medicines, chart, found = site.node.medicines, person.chart, dict[str, TakenMedicine]()
     taken = {each.name: each for each in chart.medicines.items}
-    by_day = sorted((*chart.medicines.past, *chart.medicines.items), key=lambda each: each.day)
+    by_day = treatments_by_day(chart.medicines)
     last = {each.name: each.record for each in by_day}
     visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
-    public = person.opened.unrestricted
+    public, courses = person.opened.unrestricted, courses_of(chart)
 
     @cache
     def reasons(visit: bytes, is_closed: bool) -> tuple[str, ...]:
@@ -283,7 +293,7 @@ async def _taken(
         named = {words.usual_words(each) for each in (sheet.diagnoses if sheet else ())}
         return tuple(str(each) for each in before.problems if words.usual_words(each) in named)
 
-    for name in before.medicines:
+    for name in (*before.medicines, *_with_doses_left(courses)):
         bag = infusion_of(chart, name)
         name = bag if bag and name in additives_in(chart, bag) else name
         if name not in found and name not in ordered:
@@ -301,7 +311,24 @@ async def _taken(
                 reasons=reasons(visit_of.get(record, b""), record not in public),
                 rows=tuple(e for o in changed for e in rows_of(o, medicines.row_of)),
             )
+            found[name] = await _with_course(site, person, found[name], courses)
     return [*found.values()]
+
+
+def _with_doses_left(courses: Sequence[Progress]) -> list[str]:
+    """These have a card even beside an allergy: the nurse must learn that the dose is stopped."""
+    return [each.parts[0].name for each in courses if each.is_open and each.is_given_here]
+
+
+async def _with_course(
+    site: Site, person: Person, card: TakenMedicine, courses: Sequence[Progress]
+) -> TakenMedicine:
+    if not (due := due_under(courses, card.name)):
+        done = (e for e in courses if e.is_given_here and e.parts[0].name == card.name)
+        return replace(card, course=next(done, None))
+    doses = chain(*under_courses(site.node, person.chart, [*map(next_dose, due)]))
+    parts = await site.node.medicines.judge(person.patient, doses, opened=person.opened)
+    return replace(card, course=due[0], parts=parts, reasons=())
 
 
 def _again(chart: Chart, name: str, row_of: RowOf) -> tuple[str, Sequence[MedicationOrder]]:

@@ -8,6 +8,8 @@ visit's, is named; so is a later treatment, which is an event of its own.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Container, Iterator, Mapping, Sequence
+from datetime import date
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound
@@ -20,6 +22,8 @@ from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import Undone, VisitEntry
 from p2pmed.medical.care.visits.corrected_apart import is_withdrawn_apart
 from p2pmed.medical.care.visits.danger import Danger
+from p2pmed.medical.care.visits.doses import courses_of
+from p2pmed.medical.care.visits.moved_doses import MovedDoses, doses_under
 from p2pmed.medical.care.visits.signed import is_signed_for
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.codes import concept_text
@@ -39,10 +43,11 @@ from p2pmed.medical.record.access.writing import Together, must_be_short
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.operations import PLANNED
 from p2pmed.medical.record.origins import (
-    NO_ORIGIN,
     VISIT_ID,
     Origin,
     event_in,
+    first_record,
+    is_dose,
     origin_in,
     with_origin,
 )
@@ -105,6 +110,11 @@ class Whole(Discreet, kw_only=True):
             for each in self.stays
             if reason == MOVED or each.kind != ALLERGY or _visit_named(opened, each.id)
         ]
+
+    def with_parts(self, more: Sequence[TimelineItem]) -> Whole:
+        """The same with further entries that go with it."""
+        stays = tuple(each for each in self.stays if each not in more)
+        return replace(self, parts=(*self.parts, *more), stays=stays)
 
     @property
     def going(self) -> tuple[TimelineItem, ...]:
@@ -174,17 +184,25 @@ class WholeVisits:
             with reads_to("select"):
                 is_allergic = bool((await node.charts.read(patient)).must_not_have.items)
             copied = [e for e in copied if not (is_allergic and _knows_no_allergy(opened, e))]
-        copies = [
-            _for_another(each)
-            .replace(f"Patient/{wrong.hex()}".encode(), f"Patient/{patient.hex()}".encode())
-            .replace(old.encode(), new.encode())
-            for each in (*copied, whole.visit)
-        ]
+        own = filter(partial(self.is_own, opened), doses_under(opened, whole.parts))
+        doses = MovedDoses(opened, [*own])
+        origins = await self._origins_with(patient, opened, whole, doses)
+
+        def hers(raw: bytes) -> bytes:
+            raw = raw.replace(
+                f"Patient/{wrong.hex()}".encode(), f"Patient/{patient.hex()}".encode()
+            )
+            return raw.replace(old.encode(), new.encode())
+
+        copies = [hers(_for_another(each, origins[each.id])) for each in (*copied, whole.visit)]
         written = Together(node, patient)
         for raw, each in zip(copies, copied, strict=False):
             written.add(raw, about=each.id)
         danger, against = await self._rejudge(written, patient, new, copies)
+        for raw, about in doses.copies(old, lambda: node.desk.entropy.token(16).hex()):
+            written.add(hers(raw), about=about)
         written.add(copies[-1], about=whole.visit.id)
+        whole = whole.with_parts(doses.withdrawn())
         for each in (*whole.parts, *whole.other_versions, whole.visit):
             written.withdraw(each.id, wrong, reason=MOVED)
         whole, void = await self._cancelled(opened, whole, MOVED)
@@ -198,6 +216,26 @@ class WholeVisits:
         rewrite = _lines(opened, whole.prescriptions)
         moved = replace(moved, to_do=(*moved.to_do, *to_do))
         return replace(moved, moved_to=patient, danger=danger, against=against, rewrite=rewrite)
+
+    async def _origins_with(
+        self, patient: bytes, opened: Opened, whole: Whole, doses: MovedDoses
+    ) -> dict[bytes, Origin]:
+        """By record, what a moved visit's entries follow from in the right patient's record.
+
+        A dose that was ticked for the wrong patient joins the right one's course, if she has one.
+        """
+        members, visit = opened.said.members, whole.visit.id
+        found = {each.id: doses.origin_of(each) for each in (*whole.parts, whole.visit)}
+        if not (given := [each.id for each in whole.parts if is_dose(members[each.id])]):
+            return found
+        day, charts = date.fromisoformat(occurred_day(members[visit])), self._node.charts
+        with reads_to("select"):
+            courses = courses_of(await charts.build(await charts.open(patient), day=day))
+        hers = {e.name: first_record(e.record, e.resource) for c in courses[::-1] for e in c.parts}
+        found |= {e: Origin(order=hers.get(concept_text(members[e][MEDICINE]), b"")) for e in given}
+        if origin_in(members[visit]).follows:  # it has no fee there either
+            found[visit] = Origin(follows=event_in(members[visit]))
+        return found
 
     async def _cancelled(self, opened: Opened, whole: Whole, reason: str) -> tuple[Whole, Voiding]:
         """What cancels a visit's prescriptions; one that cannot be cancelled stays.
@@ -290,7 +328,7 @@ class WholeVisits:
         return [
             *found,
             *self._to_count(opened, whole, reason),
-            *_later_treatments(opened, name),
+            *_later_treatments(opened, name, whole),
             *on_other_devices(self._node, opened, whole),
         ]
 
@@ -419,13 +457,16 @@ def _near(
     return tuple(e for e in stays if e in dispensed or _visit_named(opened, e.id) == name)
 
 
-def _later_treatments(opened: Opened, visit: str) -> Iterator[str]:
-    """Name the medicines of the treatments that followed a visit: they stay when it goes."""
-    later = {event_in(e) for _, e in opened.records if origin_in(e).follows == visit} - {""}
-    for record, members in opened.records if later else ():
-        if MEDICINE in members and event_in(members) in later:
-            entry = opened.said[record][0].shown()
-            yield say("It is not changed. Check that it is still right: {0}", entry)
+def _later_treatments(opened: Opened, visit: str, whole: Whole) -> Iterator[str]:
+    """Name the medicines and doses that followed a visit, and stay when it goes."""
+    later = {event_in(e) for _, e in opened.records if origin_in(e).follows == visit} - {"", visit}
+    found = {at for at, e in opened.records if MEDICINE in e and event_in(e) in later}
+    own = (each for each in opened.items if _visit_named(opened, each.id) == visit)
+    found |= {each.id for each in doses_under(opened, own)}
+    found -= {each.id for each in whole.parts}
+    for record in filter(found.__contains__, dict(opened.records)):
+        entry = opened.said[record][0].shown()
+        yield say("It is not changed. Check that it is still right: {0}", entry)
 
 
 def other_orders(opened: Opened, whole: Whole) -> list[TimelineItem]:
@@ -504,12 +545,16 @@ def _knows_no_allergy(opened: Opened, item: TimelineItem) -> bool:
     return item.kind == ALLERGY and NONE_KNOWN in own_codes(opened.said.members[item.id])
 
 
-def _for_another(item: TimelineItem) -> bytes:
+def _for_another(item: TimelineItem, origin: Origin) -> bytes:
     """A part's resource, without the gate's findings and its origins in the wrong record."""
     must_be_short(raw := item.resource or b"")
     is_plan = item.kind == "Appointment"  # it has no other place for its visit's id
-    raw = with_origin(raw, Origin(event=event_in(parse(raw, "record"))) if is_plan else NO_ORIGIN)
-    return spelled(unanswered(parse(raw, "record"))) if item.kind == "MedicationDispense" else raw
+    raw = with_origin(raw, Origin(event=event_in(parse(raw, "record"))) if is_plan else origin)
+    return (
+        spelled(unanswered(parse(raw, "record")))
+        if item.kind in ("MedicationDispense", "MedicationAdministration")
+        else raw
+    )
 
 
 def _visit_named(opened: Opened, record: bytes) -> str:

@@ -182,9 +182,9 @@ def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:
 
 def _says_dose(sentence: str, dosage: Mapping[str, Any]) -> bool:
     """Whether one of our sentences has the coded dose, which a program may have changed."""
-    if not (rates := objects(dosage.get("doseAndRate"))):
+    if not ((rates := objects(dosage.get("doseAndRate"))) or "dose" in dosage):
         return True
-    dose = inner(rates[0], "doseQuantity")
+    dose = inner(rates[0], "doseQuantity") if rates else inner(dosage, "dose")
     number = figure(dose.get("value")).limit_denominator(1_000)
     whole, part = divmod(number, 1)
     spellings = (dose.get("value"), number, f"{whole or ''}{_QUARTERS.get(part * 4, '?')}")

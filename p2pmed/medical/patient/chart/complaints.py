@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.secrecy import is_opened
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT, stays_open
 from p2pmed.medical.patient.chart.medicines import MEDICINE
-from p2pmed.medical.record.origins import Origin, event_in, with_origin
+from p2pmed.medical.record.origins import Origin, event_in, is_dose, with_origin
 from p2pmed.medical.record.typed_fields import LOINC, Coding, concept, fhir_json
 
 Members: TypeAlias = Mapping[str, Any]
@@ -87,7 +87,10 @@ def complaint_entry(encounter: Members, reason: Members) -> bytes:
 
 def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
     """Split a dispensing from its answered warning, which may name the visit's other medicines."""
-    if members.get("resourceType") != "MedicationDispense" or "note" not in members:
+    if (
+        not (members.get("resourceType") == "MedicationDispense" or is_dose(members))
+        or "note" not in members
+    ):
         return members, []
     notes = " ".join(plain(each.get("text")) for each in objects(members["note"]))
     warning = fhir_json(
@@ -95,7 +98,7 @@ def warning_apart(members: Members) -> tuple[Members, list[bytes]]:
         status="final",
         code={"text": ANSWERED},
         patient=members.get("subject"),
-        identifiedDateTime=members.get("whenHandedOver"),
+        identifiedDateTime=members.get("whenHandedOver") or members.get("effectiveDateTime"),
         detail=f"{concept_text(members.get(MEDICINE))} was given. {notes}",
     )
     rest = {name: value for name, value in members.items() if name != "note"}

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, timedelta
-from itertools import chain
+from itertools import chain, filterfalse, starmap
 from typing import Any, Final
 
 from p2pmed.medical.catalogue.medicines import UNKNOWN, MedicineCodes, ProductCode, codes_of
@@ -18,6 +18,7 @@ from p2pmed.medical.fhir.display.standing import is_only_planned, is_over
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.timing import is_once
 from p2pmed.medical.patient.chart.order_ends import used_up_on, valid_until
 from p2pmed.medical.patient.chart.sources import (
     Ended,
@@ -40,6 +41,7 @@ from p2pmed.medical.patient.chart.treatments import (
     supply_days,
 )
 from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
+from p2pmed.medical.record.origins import is_dose
 from p2pmed.medical.stored_english import read, value_in
 from p2pmed.sentences import term_of
 from p2pmed.values import replace
@@ -109,9 +111,7 @@ def medicines_of(
     Two strengths of one day both stand: together they may be the dose.
     """
     found = [
-        medicine_item(record, members, codes)
-        for record, members in records
-        if members.get("resourceType") in MEDICINES and members.get("doNotPerform") is not True
+        medicine_item(record, members, codes) for record, members in records if _is_listed(members)
     ]
     barred = [replace(each, product=product_of(each, codes)) for each in barred if found]
     orders = {
@@ -146,6 +146,37 @@ def medicines_of(
     current = (each for each in kept if each.state is not State.NONE)
     past = (each for each in kept if each.state is State.NONE)
     return replace(listed(current, past, closed=closed), replaced=tuple(replaced))
+
+
+def _is_listed(members: Mapping[str, Any]) -> bool:
+    """A dose under an order is listed as that order."""
+    is_medicine = members.get("resourceType") in MEDICINES
+    return is_medicine and members.get("doNotPerform") is not True and not is_dose(members)
+
+
+def is_single_dose(members: Mapping[str, Any]) -> bool:
+    """Whether a record is of a medicine that is taken once only."""
+    dosages = dosages_of(members)
+    return len(dosages) == 1 and is_once(dosages[0])
+
+
+def _is_extra(item: Item) -> bool:
+    """One dose, or those of one day, come on top of a treatment and never replace it."""
+    members = item.resource
+    is_one_day = (ordered_days(members) if item.is_order else supply_days(members)) == 1
+    return (is_one_day and not says_lasting(members)) or is_single_dose(members)
+
+
+def without_extra_doses(medicines: Listed) -> list[Item]:
+    """The current and past medicines, but for single doses beside a treatment of the same name."""
+    treated = {each.name for each in medicines.items if not _is_extra(each)}
+    every = (*medicines.items, *medicines.past)
+    return [each for each in every if not (each.name in treated and _is_extra(each))]
+
+
+def treatments_by_day(medicines: Listed) -> list[Item]:
+    """The same, the oldest first; on one day a current one comes last."""
+    return sorted(without_extra_doses(medicines), key=lambda e: (e.day, e.state is not State.NONE))
 
 
 def given_on(records: Iterable[Source], day: date) -> tuple[Item, ...]:
@@ -396,8 +427,7 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     newest: dict[tuple[str, str, bool], str] = {}
     doses = [(begun, each, _dose_of(each)) for begun, each in group]
     for begun, each, own in doses:
-        sure = not is_only_planned(each.resource) and status_of(each.resource) != "intended"
-        if sure and begun <= str(today):
+        if _sets_dose(each) and begun <= str(today):
             dose = *own, each.state is not State.NONE and not _is_spent_supply(each)
             newest[dose] = max(newest.get(dose, ""), begun)
 
@@ -414,6 +444,11 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     return [each for begun, each, own in doses if stands(begun, each, own)]
 
 
+def _sets_dose(item: Item) -> bool:
+    members = item.resource
+    return not (is_only_planned(members) or status_of(members) == "intended" or _is_extra(item))
+
+
 def _replaced_supplies(
     group: Sequence[Item], standing: Sequence[Item], stops: Sequence[Item]
 ) -> Iterator[Item]:
@@ -423,7 +458,7 @@ def _replaced_supplies(
         end, dose = str(each.covers[1]) if each.covers else "", _dose_of(each)
         changes = (e for e in group if each.day < e.day < end and _dose_of(e) != dose)
         own_stops = (e for e in stops if e.day < end and _is_stopped_by(each, e, group))
-        is_cut_short = next(chain(changes, own_stops), None) is not None
+        is_cut_short = next(chain(filterfalse(_is_extra, changes), own_stops), None) is not None
         yield replace(each, state=State.NONE, ended=Ended.RECORD if is_cut_short else None)
 
 
@@ -433,7 +468,7 @@ def _last_supply(group: Sequence[Item]) -> list[Item]:
     A later supply, prescription or statement answers that; a single dose does not.
     """
     later = (e for e in group if e.state is not State.NONE and not is_only_planned(e.resource))
-    days = (each.day for each in later if supply_days(each.resource) != 1)
+    days = (each.day for each in later if supply_days(each.resource) != 1 and not _is_extra(each))
     newest = max(days, default="")
     return [
         replace(each, state=State.NONE, ran_out=False)
@@ -490,6 +525,11 @@ def _is_refill(supply: tuple[str, str], last: tuple[str, str], days: int, left: 
     return is_same and max(days, left) > 1
 
 
+def _shared_supply(at: int, item: Item) -> str:
+    """A key for the records that use up one supply; an extra dose has its own."""
+    return f"#{at}" if _is_extra(item) else item.product.code
+
+
 def _with_supplied_days(items: Sequence[Item]) -> list[Item]:
     """Add the days that each supply covers, and the day on which its product is used up.
 
@@ -497,20 +537,21 @@ def _with_supplied_days(items: Sequence[Item]) -> list[Item]:
     Typed lines that differ may be other doses or not, so the longer counts.
     """
     ends, covered = dict[str, tuple[date, str, str]](), dict[int, tuple[date, date]]()
+    keys = [*starmap(_shared_supply, enumerate(items))]
     for (*_, dose), at in sorted((_supply_order(each), at) for at, each in enumerate(items)):
         item = items[at]
         days, given = supply_days(item.resource), first_day(max(item.day, start_of(item.resource)))
         if days is None or given is None or not _was_handed_out(item.resource):
             continue
-        end, last_dose, last_name = ends.get(item.product.code, (given, dose, item.name))
+        end, last_dose, last_name = ends.get(keys[at], (given, dose, item.name))
         is_refill = _is_refill((dose, item.name), (last_dose, last_name), days, (end - given).days)
         with contextlib.suppress(OverflowError):
             last = supply_end(given.toordinal(), days, end.toordinal(), is_refill=is_refill)
             until = date.min + timedelta(last - 1)
             covered[at], is_told = (until - timedelta(days), until), dose and last_dose
-            ends[item.product.code] = until if is_told else max(until, end), dose, item.name
+            ends[keys[at]] = until if is_told else max(until, end), dose, item.name
     lasts = {code: end.isoformat() for code, (end, *_) in ends.items()}
     return [
-        replace(each, until=lasts.get(each.product.code, ""), covers=covered.get(at))
+        replace(each, until=lasts.get(keys[at], ""), covers=covered.get(at))
         for at, each in enumerate(items)
     ]

@@ -49,6 +49,7 @@ RESOURCE_BYTES_MAX: Final = 256 * 1024
 TELLING: Final = (
     "CarePlan",
     "ClinicalImpression",
+    "MedicationAdministration",
     "MedicationDispense",
     "MedicationStatement",
     "DetectedIssue",

@@ -19,6 +19,7 @@ from p2pmed.medical.supply.medicines.dosage import (
     STEPS_MAX,
     are_numbered,
     dose_quantity,
+    given_dosages,
     route_of,
     schedule_of,
     uncounted_in,
@@ -42,12 +43,6 @@ class CodedDose(NamedTuple):
 
     number: int | Decimal
     unit: str
-
-
-def given_dosages(members: Members) -> list[dict[str, Any]]:
-    """The Dosages of an order, a statement, or what was handed out or administered."""
-    given = members.get("dosageInstruction") or members.get("dosage")
-    return [*objects(given if isinstance(given, list) else [given])]
 
 
 def without_doses(members: Members, name: str) -> MedicationOrder:

@@ -206,9 +206,15 @@ def unit_word(quantity: Mapping[str, Any]) -> str:
     return f"{text} ({code})" if is_contradicted else text
 
 
+def given_dosages(members: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The Dosages of an order, a statement, or what was handed out or administered."""
+    given = members.get("dosageInstruction") or members.get("dosage")
+    return [*objects(given if isinstance(given, list) else [given])]
+
+
 def order_from(members: Mapping[str, Any], product: MedicineProduct) -> MedicineOrder:
     """The inverse of ``dosages_json``: the order of a record that says its ``product``."""
-    dosages = objects(members.get("dosageInstruction"))[: STEPS_MAX + 1] or [{}]
+    dosages = given_dosages(members)[: STEPS_MAX + 1] or [{}]
     first, *later = (_phase(each, product) for each in dosages)
     order = replace(
         first,

@@ -14,12 +14,20 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.patient.chart.medicines import ADMINISTERED
 from p2pmed.medical.patient.chart.treatments import COURSE
 from p2pmed.medical.record.access import recall_contacts
+from p2pmed.medical.record.origins import DOSE, is_dose
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct, checked_of, product_json
-from p2pmed.medical.supply.medicines.dosage import amount_json, course_json, days_json, dosages_json
+from p2pmed.medical.supply.medicines.dosage import (
+    amount_json,
+    course_json,
+    days_json,
+    dosages_json,
+    dose_json,
+)
 from p2pmed.medical.supply.medicines.ingredients import portion_words
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
@@ -70,7 +78,8 @@ def dispense_json(
     is_counted = judged.order.quantity if judged.ordered.is_in_words else amounts.quantity
     checked = checked_of(replace(judged.ordered, row=row))
     said = judged.text, because if judged.against else "", *filter(None, [judged.order.instruction])
-    return fhir_json(
+    return _record_json(
+        judged,
         resourceType="MedicationDispense",
         meta=meta_of(secret_of("; ".join(said))),
         extension=[*order_extensions(checked, judged.order), *marks_json(judged.marks)],
@@ -85,6 +94,26 @@ def dispense_json(
         note=[{"text": answered(judged, because)}] if judged.against else None,
         dosageInstruction=_dosage(judged),
     )
+
+
+def _record_json(judged: Judged, **members: Any) -> bytes:
+    """A dose under an order is marked. If it takes no goods, it is a MedicationAdministration."""
+    if not judged.ordered.entered.is_dose:
+        return fhir_json(**members)
+    members["extension"].append({"url": DOSE, "valueBoolean": True})
+    if judged.order.supplies or judged.order.dose is None:
+        return fhir_json(**members)
+    del members["quantity"], members["daysSupply"]
+    said = members.pop("dosageInstruction")[0]
+    dosage = {name: said[name] for name in ("extension", "text", "route") if name in said}
+    members["dosage"] = dosage | {"dose": dose_json(judged.order.dose)}
+    members["effectiveDateTime"] = members.pop("whenHandedOver")
+    return fhir_json(**members | {"resourceType": ADMINISTERED})
+
+
+def is_from_its_order(members: Mapping[str, Any]) -> bool:
+    """Whether a resource is a dose whose goods its order has taken and billed."""
+    return members.get("resourceType") == ADMINISTERED and is_dose(members)
 
 
 def _dosage(judged: Judged) -> list[dict[str, Any]] | None:
@@ -224,4 +253,5 @@ def is_deducted(members: Mapping[str, Any]) -> bool:
     is_pack = term_of(
         read(concept_words(members.get("medicationCodeableConcept")), "given"), "pack"
     )
-    return bool(is_pack or systems & {BOOKING, PACK_SYSTEM} or is_filled or is_empty(members))
+    takes_none = is_empty(members) or is_from_its_order(members)
+    return bool(is_pack or systems & {BOOKING, PACK_SYSTEM} or is_filled or takes_none)

@@ -87,6 +87,11 @@ class Judged(Discreet, kw_only=True):
         return self.ordered.is_line
 
     @property
+    def regimen(self) -> MedicineOrder:
+        """What the checks judge: its order, or the course of which it is one dose."""
+        return self.ordered.course or self.order
+
+    @property
     def unit(self) -> Unit:
         """In which its amount is counted."""
         return self.order.product.unit

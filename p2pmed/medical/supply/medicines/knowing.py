@@ -8,15 +8,19 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from p2pmed.aio.threads import by_count
+from p2pmed.errors import InvalidArgument
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.fhir.secrecy import is_medicine
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.patient.chart.service import weighted_count
+from p2pmed.medical.record.origins import first_record, is_dose, origin_in
 from p2pmed.medical.supply.medicines.checks import AN_ENTRY
 from p2pmed.medical.supply.medicines.gate import is_delicate
 from p2pmed.medical.supply.medicines.known import Known, known_of
+from p2pmed.medical.supply.medicines.ordered import Ordered
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -39,6 +43,27 @@ async def open_for_checks(
     """
     with node.reader.nameless(), partly():  # the check then says what it could not check
         return opened or await node.charts.open(patient)
+
+
+async def without_courses(
+    node: _KnowingContext, patient: bytes, products: Sequence[Ordered], opened: Opened | None
+) -> Opened | None:
+    """The record without the courses of which ``products`` are doses, lest they count twice.
+
+    Raises ``InvalidArgument`` for a dose that no visit has put under its course.
+    """
+    if not (courses := {each.under for each in products if each.entered.is_dose}):
+        return opened
+    if b"" in courses:
+        raise InvalidArgument.of("is_dose", say("a dose is saved with `visits save`"))
+    opened = await open_for_checks(node, patient, opened)
+    own = {
+        record
+        for record, members in opened.records
+        if (origin_in(members).order if is_dose(members) else first_record(record, members))
+        in courses
+    }
+    return replace(opened, items=tuple(each for each in opened.items if each.id not in own))
 
 
 async def known_about(

@@ -40,7 +40,7 @@ from p2pmed.medical.patient.chart.medicines import (
 from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
 from p2pmed.medical.patient.chart.sources import first_day
 from p2pmed.medical.patient.chart.treatments import may_last, start_of
-from p2pmed.medical.record.origins import first_record, origin_in
+from p2pmed.medical.record.origins import first_record, is_dose, origin_in
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake, Schedule
 from p2pmed.medical.supply.medicines.rulebook.rule import AFTER_DAYS_MAX
@@ -319,9 +319,17 @@ def _all_taken(chart: Chart) -> Iterator[Taken]:
     new = _ordered_today(chart)
     for item in sorted((*never, *chart.medicines.items, *unsure), key=lambda each: each.record):
         yield _counted(_taken(item, chart.day), is_of_today=item.record in new)
-    current = {each.record for each in chart.medicines.items}
-    doses = (_taken(each, chart.day) for each in chart.given_today if each.record not in current)
+    doses = (_taken(each, chart.day) for each in _further_doses(chart))
     yield from (each for each in doses if each.given_today)
+
+
+def _further_doses(chart: Chart) -> Iterator[Item]:
+    """What was given today, unless it or its order counts as a current medicine."""
+    current = {each.record for each in chart.medicines.items}
+    for each in (each for each in chart.given_today if each.record not in current):
+        orders = (first_record(e.record, e.resource) for e in chart.medicines.items)
+        if not (is_dose(each.resource) and origin_in(each.resource).order in orders):
+            yield each
 
 
 def _counted(taken: Taken, *, is_of_today: bool) -> Taken:

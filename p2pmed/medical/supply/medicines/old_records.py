@@ -13,7 +13,8 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.parts import objects, one_line, plain, worded
 from p2pmed.medical.fhir.timing import rate_of
 from p2pmed.medical.patient.chart.medicines import ORDERED, dosages_of
-from p2pmed.medical.supply.medicines.coded_doses import given_dosages, without_doses
+from p2pmed.medical.supply.medicines.coded_doses import without_doses
+from p2pmed.medical.supply.medicines.dosage import given_dosages
 from p2pmed.medical.supply.medicines.forms import Route
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered

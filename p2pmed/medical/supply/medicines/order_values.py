@@ -186,6 +186,8 @@ class MedicationOrder(OrderedProduct, kw_only=True):
     """An infusion of an earlier visit, into which it is mixed."""
     formula: str = ""
     """The traditional formula of which it is an ingredient."""
+    is_dose: bool = False
+    """It is one dose of this medicine's running course, and takes no goods that the course has."""
 
     if TYPE_CHECKING:  # mypy reads an inherited field as what the constructor takes
         dose: DoseField = _NONE

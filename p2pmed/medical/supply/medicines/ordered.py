@@ -7,6 +7,7 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder, Prescr
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.values import Discreet
 
 
@@ -38,6 +39,12 @@ class Ordered(Discreet, kw_only=True):
     """A number that a bag shares with its additives."""
     copy: int = 0
     """How many equal orders come before it in its visit: each is checked and given by itself."""
+    under: bytes = b""
+    """Of one dose of a course, the first record of that course."""
+    course: MedicineOrder | None = None
+    """That course's order, which the safety checks judge in its place."""
+    objections: tuple[tuple[Level, str], ...] = ()
+    """What speaks against such a dose alone: its time, or the lot that its course took."""
 
     @property
     def medicine(self) -> str:

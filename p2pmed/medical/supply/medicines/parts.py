@@ -37,6 +37,7 @@ def parts_of_one(order: MedicationOrder, number: int = 1) -> list[Part]:
             added_to=order.medicine,
             start=order.start,
             at_pharmacy=order.at_pharmacy,
+            is_dose=order.is_dose,
         )
         for each in order.additives
     )

@@ -150,7 +150,7 @@ def taken_beside(one: Judged, order: Order) -> Taken:
         substances=order.substances,
         days=None,
         route=order.route,
-        course_days=one.order.course_days,
+        course_days=one.regimen.course_days,
         is_beside=True,
         daily=intake_of(one, order),
         once=one.order.intake(order.substances, a_day=False),
@@ -161,7 +161,7 @@ def intake_of(one: Judged, order: Order) -> Intake:
     """Of a medicine in the same step; a formula's ingredient has only its grams a day."""
     if order.is_ingredient:
         return {IN_ALL: order.daily} if order.daily else {}
-    return one.order.intake(order.substances) if one.order.times else {}
+    return one.regimen.intake(order.substances) if one.order.times else {}
 
 
 def incomplete(
@@ -196,6 +196,11 @@ def incomplete(
     gaps += unread_gaps(order.unread)
     found = [*map(_as_note, slips(order))] if order.doubted else slips(order)
     return [*found, *(Finding(level=Level.NOTE, text=e) for e in doubts)], [*dict.fromkeys(gaps)]
+
+
+def against_dose(ordered: Ordered) -> list[Finding]:
+    """The findings about one dose of a course, beside those about the course itself."""
+    return [Finding(level=level, text=text) for level, text in ordered.objections]
 
 
 def _as_note(slip: Finding) -> Finding:

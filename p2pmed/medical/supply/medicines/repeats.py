@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Chart
-from p2pmed.medical.patient.chart.medicines import fills_order
+from p2pmed.medical.patient.chart.medicines import fills_order, without_extra_doses
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.knowing import has_restricted
@@ -64,7 +64,7 @@ async def with_answers(
     if not one.against or not (every := _keys(node.desk, patient)):
         return one
     usual = [key for key in every if key.category not in SENSITIVE]
-    ordered = "; ".join((one.text, *one.order.schedule(), str(one.order.days)))
+    ordered = "; ".join((one.text, *one.regimen.schedule(), str(one.regimen.days)))
     passing = {e.text for e in of_day if e not in slips(one.order)} | {*doubts_of_today(node)}
     found, marks = list[Finding](), list[str]()
     for each in one.whole.found:
@@ -103,9 +103,7 @@ def marks_of(chart: Chart, names: Iterable[str]) -> tuple[str, ...]:
     It covers the medicines in ``names`` and all current ones.
     A pharmacy's supply is no order: its prescription has the marks.
     """
-    orders = [
-        e for e in (*chart.medicines.items, *chart.medicines.past) if not fills_order(e.resource)
-    ]
+    orders = [e for e in without_extra_doses(chart.medicines) if not fills_order(e.resource)]
     wanted = {*names, *(each.name for each in chart.medicines.items)}
     days = {e.name: e.day for e in sorted(orders, key=lambda e: e.day) if e.name in wanted}
     last = (e.resource for e in orders if days.get(e.name) == e.day)

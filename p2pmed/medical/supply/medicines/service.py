@@ -93,7 +93,7 @@ from p2pmed.medical.supply.medicines.infusions import (
     with_whole_infusions,
 )
 from p2pmed.medical.supply.medicines.ingredients import planned_ingredient
-from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks
+from p2pmed.medical.supply.medicines.knowing import known_about, open_for_checks, without_courses
 from p2pmed.medical.supply.medicines.known import Known, Taken
 from p2pmed.medical.supply.medicines.lots import chosen_lots
 from p2pmed.medical.supply.medicines.names import ListedProducts, Resolver, named_in
@@ -102,6 +102,7 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered, only_named
 from p2pmed.medical.supply.medicines.orders import Schedule
 from p2pmed.medical.supply.medicines.planning import (
+    against_dose,
     check_steps,
     doubting,
     for_checks,
@@ -603,6 +604,7 @@ class Medicines:
             return ()
         day = day or today(self._node)
         await read_ahead(self._node.desk)
+        opened = await without_courses(self._node, patient, products, opened)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
         await hold_shelf()  # only now: reading the record may have waited for a flush
         asked = how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))
@@ -617,7 +619,7 @@ class Medicines:
                 self.lots_for(one, day, source, returned) if is_loose else ((), [], ())
             )
             asks, unread = self._incomplete(one)
-            more = [*bad, *asks, *self._of_clock(day)]
+            more = [*bad, *asks, *self._of_clock(day), *against_dose(ordered)]
             beside, of_bag = self._with_infusion(known, ordered.added_to, products)
             whole, shared = self._checked(order, beside, more, (*unread, *gaps, *of_bag))
             whole, shared = doubting(whole, one), doubting(shared, one)
@@ -712,7 +714,7 @@ class Medicines:
         if ordered.portion:
             return planned_ingredient(ordered, ordered.portion, self.rows().values())
         one = planned(ordered)
-        return one, for_checks(one.order, one.text, one.row, is_new=False, is_direct=True)
+        return one, for_checks(one.regimen, one.text, one.row, is_new=False, is_direct=True)
 
     def lots_for(
         self, one: Judged, day: date, source: End | None = None, returned: Shelved | None = None
