@@ -56,7 +56,7 @@ class WriteTurn:
 
     def __init__(self, turns: WriteTurns, patient: _SharedLock, *, shared: bool) -> None:
         self.turns, self.task, self.is_shared = turns, asyncio.current_task(), shared
-        self.keeps_shelf = False
+        self.patient, self.keeps_shelf = patient, False
         self._locks = patient, turns.node, turns.shelf
         self.held = 0
         """How many of its locks it has, from the first on."""
@@ -100,16 +100,22 @@ class WriteTurns:
         self._by_key: WeakValueDictionary[Hashable, _SharedLock] = WeakValueDictionary()
 
     @property
-    def _is_nested(self) -> bool:
+    def is_nested(self) -> bool:
+        """Whether the caller runs in a turn of this node already."""
         turn = current().turn
         return turn is not None and turn.turns is self and turn.task is not None
+
+    def is_turn_of(self, key: Hashable) -> bool:
+        """Whether the caller runs in the turn of the patient with this ``key``."""
+        turn = current().turn
+        return turn is not None and self.is_nested and turn.patient is self._by_key.get(key)
 
     @asynccontextmanager
     async def turn(
         self, patient: Callable[[], Awaitable[bytes]] | None = None, *, shared: bool = False
     ) -> AsyncIterator[None]:
         """Run a block in a turn. ``patient`` gives one id for all of a person's registrations."""
-        if self._is_nested:
+        if self.is_nested:
             if not shared:  # its caller may run beside others, and it may not
                 await hold_shelf(to_the_end=True)
             yield
@@ -131,7 +137,7 @@ class WriteTurns:
     @asynccontextmanager
     async def long_work(self, key: Hashable) -> AsyncIterator[None]:
         """Run a block without a turn, after earlier blocks of the same ``key``."""
-        lock = self._lock_of(object() if self._is_nested else key)
+        lock = self._lock_of(object() if self.is_nested else key)
         await lock.acquire()
         try:
             yield

@@ -120,6 +120,10 @@ class Asking:
         await self._desk.catch_up()
         return self.is_checked(thing)
 
+    def is_awaited(self, thing: Thing) -> bool:
+        """Whether a question about ``thing`` is on its way."""
+        return self._questions.is_flying(slot_of(thing))
+
     async def _until(self, is_done: Callable[[], bool]) -> None:
         await self._node.inner.changes.until(is_done, WAIT_MS / 1000)
 

@@ -50,7 +50,7 @@ class MedicalDesk(NodeDesk):
     def turn_of(
         self, act: Act, method: str, given: Mapping[str, Any]
     ) -> AbstractAsyncContextManager[None]:
-        return turn_of(self, act, method, given)
+        return turn_of(self._node, act, method, given)
 
     def ring(self, patient: bytes) -> KeyRing:
         return self._node.patients.ring(patient)

@@ -5,14 +5,17 @@ Methods are named by their function and their Python name. One that is not liste
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import AsyncIterator, Mapping
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.errors import Denied, Locked
+from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.links import person_of
 
 if TYPE_CHECKING:
     from p2pmed.functions.function import Act
+    from p2pmed.medical.context import Records
     from p2pmed.node.desk import NodeDesk
 
 SHARED: Final = frozenset(
@@ -42,9 +45,10 @@ LONG_FILE: Final = 4_096
 
 
 def turn_of(
-    desk: NodeDesk, act: Act, method: str, given: Mapping[str, Any]
+    node: Records, act: Act, method: str, given: Mapping[str, Any]
 ) -> AbstractAsyncContextManager[None]:
     """Return the context in which a call of ``method`` runs, which is or counts as ``act``."""
+    desk = node.desk
     name, patient = f"{act.function}.{method}", _patient_of(desk, given)
     has_path = any(each.is_path and given.get(each.argument) for each in act.parameters)
     if has_path or WITHOUT_TURN & {name, act.function}:
@@ -53,12 +57,24 @@ def turn_of(
         return desk.turns.long_work((name, given.get("kind"), patient))
     if not isinstance(patient, bytes):
         return desk.turns.turn()
+    return _patients_turn(node, patient, shared=name in SHARED)
+
+
+@asynccontextmanager
+async def _patients_turn(node: Records, patient: bytes, *, shared: bool) -> AsyncIterator[None]:
+    desk = node.desk
 
     async def person() -> bytes:
         await desk.catch_up()
         return person_of(desk.state(), patient)[0]
 
-    return desk.turns.turn(person, shared=name in SHARED)
+    # In the turn, a wait for the county would hold up this patient's other calls.
+    if desk.asking.has_county and desk.has_peers and not desk.turns.is_nested:
+        await desk.catch_up()
+        with suppress(Locked, Denied):  # the operation says so, if it needs her keys
+            await visiting.refresh(node, patient)
+    async with desk.turns.turn(person, shared=shared):
+        yield
 
 
 def _patient_of(desk: NodeDesk, given: Mapping[str, Any]) -> object:

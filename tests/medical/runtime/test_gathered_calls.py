@@ -223,6 +223,31 @@ async def test_one_patients_calls_stay_apart_while_each_reading_waits_for_the_co
         assert await is_as_in_turn(node, names.split()), names
 
 
+async def test_a_call_waits_for_the_county_before_its_patients_turn(node, monkeypatch):
+    """The county never answers. The first call still waits when the second has given up."""
+    scene, asking, waits = await Scene().set_up(node), type(node.desk.asking), []
+
+    async def ask(_, thing, force=False):
+        if thing.topic == "patient":
+            waits.append(gives_up := asyncio.Event())
+            async with out_of_turn():
+                await gives_up.wait()
+
+    monkeypatch.setattr(type(node.desk), "has_peers", True)
+    monkeypatch.setattr(asking, "has_county", True)
+    monkeypatch.setattr(asking, "ask", ask)
+    monkeypatch.setattr(asking, "is_awaited", lambda *_: bool(waits))
+    monkeypatch.setattr(
+        visiting, "_from_elsewhere", lambda e, who: [visiting.patient_thing(e.desk, who)]
+    )
+    first, second = (asyncio.create_task(scene.outcome(e)) for e in ("warfarin", "ibuprofen"))
+    await until(lambda: len(waits) == 2, "both have asked")
+    waits[1].set()
+    await until(second.done, "the second call")
+    waits[0].set()
+    assert second.result() == ("applied", 0) != await first
+
+
 async def test_a_long_load_holds_nobody_up_and_a_short_one_takes_a_turn(node):
     def load(lines):
         rows = (f"Zinc 20 mg tablet,tablet,5,LOT{lines}-{at}\n" for at in range(lines))

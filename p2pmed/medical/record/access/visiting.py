@@ -157,7 +157,12 @@ async def refresh(node: Records, patient: bytes) -> None:
     """Ask for all that other places have of a person, unless that was done in the last minute."""
     if not node.desk.asking.has_county:
         return
+    # A call has waited for these answers before its turn, and must not wait again in it.
+    has_waited = node.desk.turns.is_turn_of(person_of(node.state(), patient)[0])
     for thing in _from_elsewhere(node, patient):
+        both = thing, replace(thing, topic="names")
+        if has_waited and any(map(node.desk.asking.is_awaited, both)):
+            continue
         await fetch_record(node.desk, thing)
         for _ in range(LOOK_ROUNDS_MAX):  # names that were used lead to further ones
             names = _names_thing(node, thing)
