@@ -273,7 +273,7 @@ class Claiming:
         )
         later = (self._desk.body(e) for e in steps if e and e.envelope.hlc > entry.envelope.hlc)
         part = record if members.get("quantity") else b""
-        return any(isinstance(e, ReturnPack) and e.on_counter and e.part == part for e in later)
+        return any(_takes_back(each, part, is_record=body is None) for each in later)
 
     def _found(self, product: Product | None, visit: ChargedVisit) -> list[ListedCharge]:
         def in_pack(gtin: str) -> int:
@@ -593,3 +593,11 @@ def _left_out(found: ListedCharge) -> str:
     if found.charge.is_restricted:
         return say("It is closed in the record. Ask the patient before you add it.")
     return "" if found.units else say("The record does not say how many. Add it with its number.")
+
+
+def _takes_back(step: object, part: bytes, *, is_record: bool) -> bool:
+    """Whether a later step of a pack says that its hand-over did not take place."""
+    if not (isinstance(step, ReturnPack) and step.on_counter and step.part == part):
+        return False
+    # A withdrawn visit's return is written late, when the next patient may have the pack already.
+    return not (is_record and step.reason == "undone")
