@@ -14,9 +14,11 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, Conflict, Invalid
+from p2pmed.medical.care.appointments.service import free_slots
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import picked_day
+from p2pmed.web.pages.rights import is_of_here, members_with
 
 MODULE: Final = 2
 """Pixels of a dot of the code."""
@@ -85,7 +87,15 @@ async def _free(page: FormPage) -> web.StreamResponse:
         "book.html",
         person=await page.site.person(page.request, strip=True),
         services=by_service,
+        colleagues="" if by_service else _colleagues_with_slots(page.site),
     )
+
+
+def _colleagues_with_slots(site: Site) -> str:
+    """One computer owns each slot, so that it can be booked offline."""
+    node = site.node
+    own = {e: name for e, name in members_with(node, "clinic").items() if is_of_here(node, e)}
+    return ", ".join(name for each, name in own.items() if free_slots(node.desk, each)[0])
 
 
 async def _book(page: FormPage) -> web.StreamResponse:

@@ -578,12 +578,16 @@ def _without_secret(time: Time) -> Time:
     return replace(time, service=say("closed"), bring="")
 
 
-def free_slots(desk: Desk) -> tuple[list[Slot], list[Slot]]:
-    """Times that this device can book: for anybody, and those kept for whom a hospital owes one."""
+def free_slots(desk: Desk, device: bytes = b"") -> tuple[list[Slot], list[Slot]]:
+    """Times that this device can book: for anybody, and those kept for whom a hospital owes one.
+
+    ``device`` names another one.
+    """
+    device = device or desk.key
     state, now, owed = desk.state(), desk.now_ms(), Counter[tuple[str, str]]()
     free: list[Slot] = []
     for slot in slots_near(desk):
-        if slot.row is None or slot.row.start <= now or not acts_as(state, desk.key, slot.owner):
+        if slot.row is None or slot.row.start <= now or not acts_as(state, device, slot.owner):
             continue
         if slot.state is State.WITHDRAWN:
             owed[slot.row.place, slot.row.service] += len(slot.bookings)

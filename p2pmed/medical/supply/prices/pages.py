@@ -14,7 +14,7 @@ from p2pmed.medical.supply.medicines.listing import choices_at, medicines_at, tw
 from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.prices.rules import ListPrice, LoosePrice, listed_price, loose_price
-from p2pmed.web.pages.rights import may_write
+from p2pmed.web.pages.rights import is_of_here, may_write, members_with
 
 
 def add_prices(site: Site) -> None:
@@ -39,7 +39,13 @@ def add_prices(site: Site) -> None:
             if (price := price_of(each.row, gtin))
         ]
         sets = may_write(site.node, "price.list")
-        return {"offered": offered, "prices": prices, "sets": sets, "money": money}
+        return {
+            "offered": offered,
+            "prices": prices,
+            "sets": sets,
+            "money": money,
+            "setters": "" if sets else _setters(site),
+        }
 
     add_room(
         site,
@@ -50,3 +56,10 @@ def add_prices(site: Site) -> None:
         "medicine",
         readers="price.check",
     )
+
+
+def _setters(site: Site) -> str:
+    """The names of this clinic's computers that may set prices, as where there is no county."""
+    kind = site.node.desk.kind("price.list", 1)
+    able = members_with(site.node, *(kind.roles if kind else ()))
+    return ", ".join(name for key, name in able.items() if is_of_here(site.node, key))
