@@ -11,8 +11,10 @@ shown to whoever opens that page by card and PIN, and to no member of staff.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
 from html import escape
 from typing import Final, Protocol
 from urllib.parse import unquote, urlsplit
@@ -37,6 +39,8 @@ HEADER: Final = "P2pmed-Draft"
 DRAFT: Final = b"draft..."
 ABOUT: Final = " about"
 """The field under which a draft keeps its form's address, its page, title and empty fields."""
+ASIDE: Final = " aside "
+"""With a person's key: the field of a shared draft that has her own version of it."""
 SECRET: Final = re.compile(r"^words|(^|_)(pin|card|passphrase|secret|token|photographed)$")
 """Names of the fields that are never kept."""
 OWN: Final = b" own"
@@ -99,6 +103,8 @@ class Drafts:
         self._node = node
         self._handles = handles
         self._digest = Repeats(node).digest
+        self._readers: dict[bytes, list[bytes]] = {}
+        """By shared draft: who kept it last, then those who have opened it since."""
 
     def patient_author(self, typed: Typed) -> bytes:
         """The author, if a form is of a patient's own page; else empty."""
@@ -122,7 +128,7 @@ class Drafts:
         if shared is not None:
             fields.pop(FIELD, None)
             if patient != NOBODY:
-                await store.keep(patient, fields, shared)
+                await self._keep_shared(patient, fields, shared, person)
             return request.path_qs
         name = self._name(request, typed, person)
         if not is_typed:
@@ -137,6 +143,18 @@ class Drafts:
             await store.drop(patient, self._name(request, unpressed, person))
         await store.keep(patient, {**fields, ABOUT: [request.path_qs, page, title, *fields]}, name)
         return page
+
+    async def _keep_shared(self, patient: bytes, fields: Typed, name: bytes, person: bytes) -> None:
+        """A colleague's text that this person never saw stays in the draft, for its author."""
+        readers, kept = self._readers.pop(patient + name, [person]), dict[str, Sequence[str]]()
+        with suppress(Locked):
+            kept |= self._store.fields(patient, name)
+        aside = {key: kept.pop(key) for key in [*kept] if key.startswith(ASIDE)}
+        if kept and person not in readers:
+            aside[ASIDE + readers[0].hex()] = [json.dumps(kept)]
+        aside.pop(ASIDE + person.hex(), None)
+        self._readers = dict([*self._readers.items(), (patient + name, [person])][-DRAFTS_MAX:])
+        await self._store.keep(patient, {**_without_aside(fields), **aside}, name)
 
     async def serve(
         self,
@@ -191,7 +209,12 @@ class Drafts:
 
     def resume(self, request: web.Request, patient: bytes, shared: bytes = b"") -> Typed:
         """Return a shared draft's fields, and put its confidentiality choices back on the page."""
-        fields = self._store.fields(patient, shared)
+        kept, person = self._store.fields(patient, shared), self._node.sessions.person
+        fields, readers = _without_aside(kept), self._readers.get(patient + shared, [])
+        if own := kept.get(ASIDE + person.hex()):
+            fields = json.loads(own[0])
+        elif person not in readers:
+            readers.append(person)
         restore_choices(request, fields)
         return fields
 
@@ -264,6 +287,10 @@ class Drafts:
         named = [*self._handles.named(request.path_qs), *self._named(typed, "for")]
         named = [each[: len(NOBODY)] if _is_patient(each) else each for each in named]
         return next(filter(self._store.is_patient, named), NOBODY)
+
+
+def _without_aside(fields: Typed) -> Typed:
+    return {name: each for name, each in fields.items() if not name.startswith(ASIDE)}
 
 
 def _is_patient(author: bytes) -> bool:

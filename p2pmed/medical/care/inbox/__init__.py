@@ -14,10 +14,10 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import CLINICS, Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.care.inbox.resources import TASKS, paper_answer, seen_record
+    from p2pmed.medical.care.inbox.resources import TASKS, as_colleagues, paper_answer, seen_record
     from p2pmed.medical.care.inbox.views import INBOX
 
-__all__ = ["FUNCTION", "INBOX", "TASKS", "paper_answer", "seen_record"]
+__all__ = ["FUNCTION", "INBOX", "TASKS", "as_colleagues", "paper_answer", "seen_record"]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from p2pmed.medical.catalogue import is_test
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.findings import WARNED
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import death_of
+from p2pmed.medical.fhir.json import members_of, spelled
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.typed_fields import (
@@ -27,11 +29,13 @@ TASKS: Final = "urn:p2pmed:task"
 """The code system of this program's own Tasks."""
 ON_PAPER: Final = {"system": "urn:p2pmed:source", "code": "paper"}
 """The tag of a report that somebody copied from another facility's letter."""
+BY_COLLEAGUE: Final = {"system": "urn:p2pmed:source", "code": "colleague"}
+"""The tag of a result that somebody added to a colleague's visit."""
 DEATHS: Final = frozenset({"exp", "419099009", "died", "expired", "死亡"})
 """FHIR's discharge disposition, SNOMED CT's *Dead*, and words that stand for them."""
 WORDS_MAX: Final = 240
 OWN_TYPES: Final = frozenset({"DetectedIssue", "DiagnosticReport"})
-"""The only types for which ``is_own_item`` can be true."""
+"""The only types for which ``is_own_item`` can be true, but for a colleague's result."""
 
 
 def paper_answer(patient: bytes, *, hospital: str, words: str, day: str, referral: bytes) -> bytes:
@@ -56,7 +60,25 @@ def paper_answer(patient: bytes, *, hospital: str, words: str, day: str, referra
 
 def is_on_paper(members: Members) -> bool:
     """Whether ``paper_answer`` wrote it."""
-    return any(ON_PAPER in objects(meta.get("tag")) for meta in objects([members.get("meta")]))
+    return _has_tag(members, ON_PAPER)
+
+
+def _has_tag(members: Members, tag: Members) -> bool:
+    return any(tag in objects(meta.get("tag")) for meta in objects([members.get("meta")]))
+
+
+def as_colleagues(raw: bytes) -> bytes:
+    """Tag a test's result as news for whoever saved its visit; any other resource stays."""
+    members = members_of(raw)
+    if not is_test(members) or members.get("status") != "final":
+        return raw
+    meta = members.get("meta", {})
+    return spelled({**members, "meta": {**meta, "tag": [*meta.get("tag", ()), BY_COLLEAGUE]}})
+
+
+def may_be_own_item(kind: str, raw: bytes) -> bool:
+    """Whether ``is_own_item`` can be true of a resource, without parsing it."""
+    return kind in OWN_TYPES or BY_COLLEAGUE["system"].encode() in raw
 
 
 def paper_source(members: Members) -> tuple[str, str]:
@@ -100,7 +122,7 @@ def shortened(words: str) -> str:
 
 def is_own_item(members: Members) -> bool:
     """Whether a record is an item even though this facility wrote it."""
-    return is_on_paper(members) or is_warning(members)
+    return is_on_paper(members) or is_warning(members) or _has_tag(members, BY_COLLEAGUE)
 
 
 def seen_record(members: Members) -> str:

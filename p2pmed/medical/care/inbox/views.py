@@ -13,9 +13,9 @@ from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.care.inbox.changes import NEVER, is_news
 from p2pmed.medical.care.inbox.gravity import gravity_of
 from p2pmed.medical.care.inbox.resources import (
-    OWN_TYPES,
     is_on_paper,
     is_own_item,
+    may_be_own_item,
     paper_source,
     seen_record,
 )
@@ -31,7 +31,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         if record.earlier or record.corrected_ms > written:
             yield "inbox_corrected", record.corrected_ms
         return
-    if "/" in record.type or (is_own and record.type not in (*OWN_TYPES, "Task")):
+    if "/" in record.type or (is_own and not _is_read_though_own(record)):
         return
     members = members_of(record.raw)
     if seen := seen_record(members):
@@ -53,6 +53,10 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
                 yield "inbox_value", record.id.hex(), spelled({"code": each.get("code"), **value})
         if is_own and is_on_paper(members):
             yield "inbox_paper", paper_source(members)[1], written
+
+
+def _is_read_though_own(record: OpenedRecord) -> bool:
+    return record.type == "Task" or may_be_own_item(record.type, record.raw)
 
 
 def _unseen(rows: Mapping[str, Sequence[Row]]) -> Iterator[Row]:

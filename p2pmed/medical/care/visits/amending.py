@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.medical.care.inbox import as_colleagues
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import saving, unsigned
 from p2pmed.medical.care.visits.answers import Amended, OrderVerdict, VisitCheck, VisitEntry
@@ -41,6 +42,7 @@ from p2pmed.medical.care.visits.whole import (
     dispensed_already,
     on_other_devices,
     other_orders,
+    saved_versions,
 )
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.catalogue.lookup import words_of
@@ -413,7 +415,11 @@ class VisitCorrection:
         left += (each.id for each in other_orders(stored.opened, stored.whole))
         for entry in (said[record][0].shown() for record in left):
             yield say("It is not changed. Check that it is still right: {0}", entry)
-        yield from on_other_devices(self._node, stored.opened, stored.whole)
+        # A test's result alone corrects nothing on which a prescription rested.
+        if replace(self._visit, tests=(), at=None) != replace(
+            self._before.visit, tests=(), at=None
+        ):
+            yield from on_other_devices(self._node, stored.opened, stored.whole)
 
     def _category_among(self, parts: Sequence[Source]) -> Category | None:
         items = (each for each in self._stored.opened.items if each.id in dict(parts))
@@ -450,7 +456,7 @@ class VisitCorrection:
         offered = ((written.offer(raw), of) for of, raw in draft.numbers if raw not in there)
         measured = {at: of for at, of in offered if at is not None}
         stops, to_do = await saving.stops_in(self._node, draft)
-        stamped = {draft.appointment: saving.appointment_of(draft)}
+        stamped = {draft.appointment: saving.appointment_of(draft), **self._for_colleague()}
         for raw in (*draft.entries, *stops, draft.appointment):
             if raw and raw not in there:
                 await give_way()
@@ -461,6 +467,14 @@ class VisitCorrection:
                 written, draft.now if is_new else replace(draft.now, dangers=()), draft.danger, done
             )
         return measured, to_do
+
+    def _for_colleague(self) -> dict[bytes, bytes]:
+        """The entries as they are written, if somebody else saved the visit: results are news."""
+        node, stored = self._node, self._stored
+        first = node.find(saved_versions(stored.opened, stored.whole.visit)[-1].id)
+        if not first or (first.author, first.envelope.actor) == (node.key, node.sessions.actor):
+            return {}
+        return {} if self._is_redated else {e: as_colleagues(e) for e in self._draft.entries if e}
 
     async def _prescribe(self, written: VisitRecords, answers: Overrides) -> list[str]:
         about, products = self._now.about, self._draft.products

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.drafting import VisitDraft, draft_of, readings_in
-from p2pmed.medical.care.visits.standing import Standing
-from p2pmed.medical.care.visits.value import ClinicVisit
+from p2pmed.medical.care.visits.numbers import Reading
+from p2pmed.medical.care.visits.standing import Standing, read_typed
+from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, by_form_name
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.catalogue import is_test
 from p2pmed.medical.catalogue.lookup import words_of
@@ -20,9 +21,12 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.origins import event_in
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
+
+PRESSURE: Final = {"upper": "systolic", "lower": "diastolic"}
 
 
 def found_at_check_in(opened: Opened, day: str) -> list[Source]:
@@ -33,6 +37,56 @@ def found_at_check_in(opened: Opened, day: str) -> list[Source]:
     if not (names := {event_in(each) for each in begun if occurred_day(each) == day} - {""}):
         return []
     return [each for each in records if event_in(each[1]) in names and _subject(each[1])]
+
+
+def _numbers_in(found: Iterable[Source]) -> dict[str, Reading]:
+    """The measurements among a check-in's entries, by their names on the form."""
+    return {each.name: each for _, members in found for each in fhir.readings_of(members)}
+
+
+async def clashing_findings(
+    node: VisitsContext,
+    now: Standing,
+    found: Sequence[Source],
+    numbers: Mapping[str, str],
+    tests: Sequence[str],
+) -> dict[str, bytes]:
+    """By a typed number's name or a test's words, the entry of ``found`` that says otherwise."""
+    own = {each.name: each for each in read_typed(node, numbers, now, sure=True)}
+    clashing = dict[str, bytes]()
+    for source in found:
+        theirs = _numbers_in([source])
+        if any(_said(own[name]) != _said(theirs[name]) for name in own.keys() & theirs):
+            clashing |= dict.fromkeys(theirs, source[0])
+    for words in tests if found else ():
+        draft = await draft_of(node, now, ClinicVisit(tests=(LabTest(words),)), ())
+        for test in (parse(fhir.lab_test(now.about, each), "record") for each in draft.said.tests):
+            clashing.update((words, record) for record, each in found if _contradicts(test, each))
+    return clashing
+
+
+def _said(reading: Reading) -> tuple[object, str]:
+    return reading.value, reading.word
+
+
+def _contradicts(*tests: Mapping[str, Any]) -> bool:
+    """Whether two Observations have different results of one test."""
+    one, other = ([v for name, v in each.items() if name.startswith("value")] for each in tests)
+    return len({*map(_subject, tests)}) == 1 and bool(one and other) and one != other
+
+
+async def _with_both_pressures(
+    node: VisitsContext, now: Standing, visit: ClinicVisit
+) -> ClinicVisit:
+    """A pressure is one entry, so correcting one of its numbers must keep the other."""
+    lacking = PRESSURE.keys() - by_form_name(visit.measurements).keys()
+    if len(lacking) != 1 or not now.arrived:
+        return visit
+    with reads_to("select"):
+        opened = await node.charts.open(now.about.patient)
+    saved = _numbers_in(found_at_check_in(opened, now.about.at[:10]))
+    kept = {PRESSURE[e]: saved[e].value for e in lacking if PRESSURE.keys() <= saved.keys()}
+    return replace(visit, measurements=replace(visit.measurements, **kept))
 
 
 def _subject(members: Mapping[str, Any]) -> Hashable:
@@ -67,6 +121,7 @@ async def add_findings(
     node: VisitsContext, written: VisitRecords, now: Standing, visit: ClinicVisit, *, sure: bool
 ) -> Danger:
     """Add a check-in's measurements and tests, and judge them with its signs as a visit does."""
+    visit = await _with_both_pressures(node, now, visit)
     draft = await draft_of(node, now, visit, readings_in(node, now, visit, sure=sure))
     await continue_check_in(node, written, draft)
     for _, raw in draft.numbers:

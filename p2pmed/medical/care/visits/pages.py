@@ -15,6 +15,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
 from p2pmed.medical.care.visits.answers import Recorded, StoredVisit
+from p2pmed.medical.care.visits.check_in import clashing_findings, found_at_check_in
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, visit_in
 from p2pmed.medical.care.visits.form_pages import OpenForms
@@ -45,6 +46,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.pages.treat import is_stranger
+from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.medical.supply.medicines.skin_tests import assigned
 from p2pmed.values import replace
@@ -86,7 +88,9 @@ async def _check_in_form(
         reason = before.arrived or ", ".join(before.planned_for)
     variables = door_variables(person, before, typed) | {
         "reason": one_of(typed, "reason") or reason,
-        SHOWN: as_shown({"reason": reason}),
+        SHOWN: as_shown({"reason": reason, "found": " ".join(map(_mark, _found(person)))}),
+        "after": await _last_saved(site, person.patient),
+        "is_over": False,
         "other_tests": tests_for(person, {}),
         "last": {},
         "doubts": (),
@@ -238,17 +242,51 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     now = await standing_of(site.node, patient, None)
     if "call" in typed and not now.arrived:  # a colleague has seen her since the list was shown
         raise web.HTTPSeeOther(f"/p/{handle}/visit")
+    if await _is_over(site, typed, now):
+        return await _check_in_form(site, request, await site.person(request), typed, is_over=True)
     reasons, clashes = _merged_reason(site, typed, now)
-    numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
+    numbers, tests, others = await _merged_findings(site, request, typed, now)
+    clashes += others
     doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
-    found = {"tests": _results_in(typed), "sure": "sure" in typed, **numbers}
+    found = {"tests": tests, "sure": "sure" in typed, **numbers}
     is_taken = goes_on and site.may("visits.record")
     await _arrive(site, patient, {**typed, "reason": reasons}, taken=is_taken, **found)
     if clashes or any(doubts):
-        again = {name: typed[name] for name in typed.keys() & {"reason", *numbers}}
+        again = {name: each for name, each in typed.items() if name != "sign"}
         asked: Any = {"clashes": clashes, "doubts": [*filter(None, doubts)]}
         return await _check_in_form(site, request, await site.person(request), again, **asked)
     raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
+
+
+async def _is_over(site: Site, typed: Typed, now: Standing) -> bool:
+    """Whether a colleague has saved the visit since the form was shown. No danger sign waits."""
+    if now.arrived or "after" not in typed or texts_of(typed, "sign"):
+        return False
+    return await _last_saved(site, now.about.patient) not in ("", one_of(typed, "after"))
+
+
+def _found(person: Person) -> list[Source]:
+    return found_at_check_in(person.opened, str(person.chart.day))
+
+
+def _mark(found: Source) -> str:
+    return found[0][:4].hex()
+
+
+async def _merged_findings(
+    site: Site, request: web.Request, typed: Typed, now: Standing
+) -> tuple[dict[str, str], tuple[str, ...], list[tuple[str, str]]]:
+    """The numbers and results to save, and a colleague's that the others would replace unseen."""
+    numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
+    tests, shown = _results_in(typed), shown_in(one_of(typed, SHOWN))
+    if not (shown and now.arrived):
+        return numbers, tests, []
+    person = await site.person(request)
+    new = [each for each in _found(person) if _mark(each) not in str(shown.get("found"))]
+    clashing = await clashing_findings(site.node, now, new, numbers, tests)
+    said = (person.opened.said[each][0].sentence() for each in dict.fromkeys(clashing.values()))
+    numbers = {name: text for name, text in numbers.items() if name not in clashing}
+    return numbers, tuple(each for each in tests if each not in clashing), [("", e) for e in said]
 
 
 def _results_in(typed: Typed) -> tuple[str, ...]:

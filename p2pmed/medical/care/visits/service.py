@@ -429,6 +429,8 @@ class Visits:
         now = await standing_of(self._node, patient, None)
         open_visits = [each for each in now.facts if each.what is What.ARRIVED and each.mine]
         if not open_visits:
+            if any(e.what is What.VISIT and e.mine and e.day == now.day for e in now.facts):
+                raise Invalid("this patient's visit is saved already, and it stands")
             raise Invalid("nobody wrote that this patient came", hint="`p2pmed visits today`")
         written = Together(self._node, patient)
         for fact in open_visits:
