@@ -9,6 +9,13 @@ from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.world import Disk, Space, rows_under
 
 PREFIX: Final = b"held."
+NUMBER_BYTES: Final = 12
+"""Of the random number by which a clinic's computers all know a waiting transaction."""
+
+
+def number_in(key: bytes) -> bytes:
+    """The number in the key of a waiting transaction's row; empty for any other local row."""
+    return key.removeprefix(PREFIX)[:NUMBER_BYTES] if key.startswith(PREFIX) else b""
 
 
 def overwrite(disk: Disk, subject: bytes, ciphertext_of: Callable[[Entry], bytes]) -> None:

@@ -34,6 +34,9 @@ from p2pmed.medical.pages.recalls import recall_doubts, recalled_here
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.typed_fields import DIED
+from p2pmed.medical.supply.stockbook import item_of
+from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
+from p2pmed.medical.supply.stockbook.queries import Shelf
 from p2pmed.mesh.membership import MEMBERS, device_names, member
 from p2pmed.node.access.staff_roles import has_role, require
 from p2pmed.request import current
@@ -140,6 +143,7 @@ def add_today(site: Site, saved: Saved) -> None:
             incoming=incoming(site),
             uncoded=await _uncoded(site),
             wrong_answers=await _wrong_answers(site),
+            to_count=_to_count(site),
             **_recalls(site),
             **await _of_trials(site),
             **from_home,
@@ -312,6 +316,12 @@ def _recalls(site: Site) -> dict[str, Any]:
         "recall_doubts": recall_doubts(site.node),
         "recalled_devices": site.node.equipment.recalled_in_use() if has_devices else (),
     }
+
+
+def _to_count(site: Site) -> list[tuple[str, Shelf]]:
+    """The lots that are in doubt after work apart, each with its item's name."""
+    lots = lots_in_doubt(site.node.desk) if site.may("stock.count") else ()
+    return [(item.name, each) for each in lots if (item := item_of(site.node.state(), each.item))]
 
 
 def _has_neighbours(site: Site) -> bool:

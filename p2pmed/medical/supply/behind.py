@@ -1,7 +1,7 @@
 """Whether a figure of the stock may be too high.
 
 What patients got waits on the computer that gave it until its day is over: beside their records it
-would tell every member who got what. Only connected colleagues learn of loose goods before
+would tell every member who got what. Only connected colleagues learn of it before
 (``stockbook/shelf_notes.py``). Other computers say that there may be less.
 """
 

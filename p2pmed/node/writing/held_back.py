@@ -6,6 +6,7 @@ another transaction depends on it. Meanwhile ``node.state()`` has it applied.
 
 Rows of ``Space.LOCAL``: ``held.`` + a random id. Each is the transaction, signed with a key that
 was thrown away: no node accepts it, and it is no second branch of this device's log.
+A copy of what a colleague holds back has the id's first bytes and that device's key in its place.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ from itertools import filterfalse
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.write_turns import WorkLock
-from p2pmed.functions.held_rows import PREFIX
+from p2pmed.functions.held_rows import NUMBER_BYTES, PREFIX
 from p2pmed.functions.references import references
 from p2pmed.identity.credentials import open_credential
 from p2pmed.kinds.fields import check_types
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable, Verdict
 from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, open_entry, sign_entry
-from p2pmed.mesh.membership import MEMBERS, member, member_of
+from p2pmed.mesh.membership import MEMBERS, is_revoked, member, member_of
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Space, rows_under
@@ -55,6 +56,12 @@ class _Watched:
 
 def _is_evidence(entry: Entry) -> bool:
     return entry.envelope.refs == _EVIDENCE
+
+
+def _is_same(one: Wire | None, other: Wire) -> bool:
+    """Each device encrypts ``told`` anew for its copy."""
+    fields = (each for each in other.__struct_fields__ if each != "told")
+    return type(one) is type(other) and all(getattr(one, e) == getattr(other, e) for e in fields)
 
 
 class HeldBack:
@@ -114,7 +121,7 @@ class HeldBack:
         elif said.refs and not set(said.refs) <= set(node.desk.follows(body)(body, written)):
             return True
         others = node.desk.logs.about(said.subject) if said.subject else ()
-        return any(node.body(each) == body for each in others)
+        return any(_is_same(node.body(each), body) for each in others)
 
     def row(self, body: Wire, subject: bytes, refs: tuple[bytes, ...] = ()) -> tuple[bytes, bytes]:
         """The row that holds a transaction back; store it with what it must not stand beside.
@@ -132,6 +139,40 @@ class HeldBack:
             self._node.desk.disk.stage(Space.LOCAL, *row)
         await self._node.desk.flush()
         self._applied = None
+
+    def copy(
+        self, number: bytes, source: Entry, body: Wire, subject: bytes, refs: tuple[bytes, ...]
+    ) -> None:
+        """Hold back what the author of ``source`` does, unless it is here or in the log.
+
+        It counts at once. That author writes it, unless it is needed here first.
+        """
+        desk, entry = self._node.desk, self._unsigned(body, subject, refs, source.envelope)
+        is_here = any(rows_under(desk.disk, Space.LOCAL, PREFIX + number))
+        if not (is_here or self._is_overtaken(entry, desk.written_state())):
+            desk.disk.stage(Space.LOCAL, PREFIX + number + source.author, entry.raw)
+            self._is_used, self._applied = True, None
+
+    def forget(self, number: bytes) -> None:
+        """End a waiting transaction that a colleague has ended."""
+        disk, self._applied = self._node.desk.disk, None
+        for rest, _ in [*rows_under(disk, Space.LOCAL, PREFIX + number)]:
+            disk.stage(Space.LOCAL, PREFIX + number + rest, None)
+
+    def forget_written(self) -> None:
+        """End the waiting transactions that a colleague has written."""
+        desk = self._node.desk
+        for entry in filterfalse(_is_evidence, self.entries()):
+            if self._is_overtaken(entry, desk.written_state()):
+                desk.disk.stage(Space.LOCAL, *self.dropped(entry))
+
+    def own(self) -> list[Entry]:
+        """What this device has to write: its own, and that of a revoked colleague."""
+        node, entries = self._node, self.entries()
+        givers = ((each.id, name[NUMBER_BYTES:]) for name, each in self._entries.items())
+        copies = (e for e in givers if len(e[1]) == len(node.key) and e[1] != node.key)
+        others = {name for name, giver in copies if not is_revoked(node.desk.so_far, giver)}
+        return [each for each in entries if each.id not in others]
 
     def evidence(self, body: Wire, subject: bytes) -> tuple[bytes, bytes]:
         """As ``row``, for a transaction that the ledger refuses; it lapses if that changes."""
@@ -172,8 +213,13 @@ class HeldBack:
             return
         check_types(body)
         await self._node.catch_up()
+        needed = self._needed_by(self._unsigned(body, subject), self.entries())
+        gives_back = any(not e.envelope.subject for e in self.entries() if e.id in needed)
+        await self.release(lambda entry: gives_back, needed)
+
+    def _needed_by(self, new: Entry, waiting: list[Entry]) -> set[bytes]:
+        """The ids of those waiting transactions on which the verdict on ``new`` rests."""
         desk, state = self._node.desk, self._node.desk.written_state()
-        new, needed = self._unsigned(body, subject), set()
 
         def rests_on(entries: Iterable[Entry]) -> bool:
             layer = Layer(state)
@@ -183,16 +229,26 @@ class HeldBack:
             desk.try_out(new, Layer(watched))
             return watched.is_touched
 
-        if rests_on(self.entries()):
-            needed = {each.id for each in self.entries() if rests_on([each])}
-        gives_back = any(not e.envelope.subject for e in self.entries() if e.id in needed)
-        await self.release(lambda entry: gives_back or entry.id in needed)
+        return {e.id for e in waiting if rests_on([e])} if waiting and rests_on(waiting) else set()
 
-    async def release(self, is_due: Callable[[Entry], bool] = lambda _: True) -> int:
-        """Write what waits and is due into the log; how many."""
+    def _due(self, is_due: Callable[[Entry], bool], needed: Iterable[bytes]) -> list[Entry]:
+        own, waiting, due = self.own(), self.entries(), {*needed}
+        returns = [each for each in waiting if not each.envelope.subject and each not in own]
+        for each in filter(is_due, own):
+            # It may spend what a colleague has given back, and has not written yet.
+            due |= {each.id, *self._needed_by(each, returns)}
+        return [each for each in waiting if each.id in due]
+
+    async def release(
+        self, is_due: Callable[[Entry], bool] = lambda _: True, needed: Iterable[bytes] = ()
+    ) -> int:
+        """Write what waits and is due into the log; how many.
+
+        Of a colleague's, it writes only those whose ids are ``needed``.
+        """
         node = self._node
         async with self.writing:
-            due = [each for each in self.entries() if is_due(each)]
+            due = self._due(is_due, needed)
             for entry in due:
                 body, subject = node.body(entry), entry.envelope.subject
                 assert body is not None  # this device made it
@@ -211,12 +267,14 @@ class HeldBack:
 
     async def make_room(self) -> None:
         """Write all that waits, if that is ``HELD_MAX``."""
-        if len(self.entries()) >= HELD_MAX:
+        if len(self.own()) >= HELD_MAX:
             await self.release()
 
-    def _unsigned(self, body: Wire, subject: bytes, refs: tuple[bytes, ...] = ()) -> Entry:
+    def _unsigned(
+        self, body: Wire, subject: bytes, refs: tuple[bytes, ...] = (), like: Envelope | None = None
+    ) -> Entry:
         node, desk = self._node, self._node.desk
-        kind, now = desk.kind_of(body), desk.clock.wall_ms()
+        kind, now = desk.kind_of(body), like.wall if like else desk.clock.wall_ms()
         envelope = Envelope(
             version=PLAIN,
             incarnation=desk.own_log.incarnation,
@@ -228,7 +286,7 @@ class HeldBack:
             clock=0,
             kind=kind.name,
             kind_version=kind.version,
-            actor=node.sessions.actor,
+            actor=like.actor if like else node.sessions.actor,
             subject=subject,
             refs=refs,
             body=codec.plain(body),

@@ -98,6 +98,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.visits.signed",
         "p2pmed.medical.care.visits.standing",
         "p2pmed.medical.care.visits.unfinished",
+        "p2pmed.medical.record.access.shared_rows",
     ),
     hooks=("dangers",),
 )

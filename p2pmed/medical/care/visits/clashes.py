@@ -6,10 +6,11 @@ are listed on *Today*. Marking the later entry as seen settles that on every lap
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
-from itertools import combinations, groupby
-from typing import TYPE_CHECKING, Final, NamedTuple
+from datetime import date
+from functools import partial
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
 from p2pmed.functions.calendars import EPOCH
@@ -17,12 +18,14 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits.lists import DayList, Row
+from p2pmed.medical.care.visits.unseen_pairs import TimedRecord, UnseenPair, unseen_pairs
 from p2pmed.medical.patient.chart import ALLERGY, MEDICINES, Ended, Item
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.search.namesakes import namesakes
-from p2pmed.medical.record.links import links_of
+from p2pmed.medical.record.access.shared_rows import read_rows
+from p2pmed.medical.record.access.written_apart import times_apart
+from p2pmed.medical.record.links import LINKED, links_of, person_of
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.records import first_version
 from p2pmed.sentences import say
 from p2pmed.system.local_time import local
 from p2pmed.values import replace
@@ -33,17 +36,17 @@ if TYPE_CHECKING:
 WATCHED_DAYS: Final = 62
 ENTRIES_MAX: Final = 200
 """The newest of one patient, or the newest registrations, that are compared."""
-LATE_MS: Final = 120_000
-"""Arrivals are noted each minute, so an entry that took longer was held up."""
 TABLES: Final = {"day_written": "is_person INT, author BLOB, written INT"}
 INDEX: Final = "day_written (written)"
 _REGISTERED: Final = """SELECT patient, author FROM day_written
     WHERE written >= ? AND is_person ORDER BY written DESC, patient LIMIT ?"""
 _TREATED: Final = """SELECT patient, record FROM day_written
-    WHERE written >= ?1 AND NOT is_person AND patient IN (
+    WHERE written >= ?1 AND NOT is_person AND (instr(?2, patient) OR patient IN (
         SELECT patient FROM day_written WHERE written >= ?1 AND NOT is_person
         GROUP BY patient HAVING count(DISTINCT author) > 1
-    ) ORDER BY patient, written, record"""
+    )) ORDER BY written, record"""
+_TREATED_BETWEEN: Final = """SELECT DISTINCT patient FROM day_written
+    WHERE written BETWEEN ? AND ? AND NOT is_person"""
 
 
 def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
@@ -52,36 +55,24 @@ def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
         yield "day_written", record.type == "Patient", record.author, record.written_ms
 
 
-class _Written(NamedTuple):
-    """When an entry was written, and when it came here. All laptops sort these alike."""
-
-    hlc: int
-    record: bytes
-    author: bytes
-    came_ms: int
-    knew_until_ms: int
-    """Its writer may have lacked whatever came here after this time."""
-
-    def missed(self, earlier: _Written, by_ms: int = 0) -> bool:
-        return self.author != earlier.author and earlier.came_ms > self.knew_until_ms + by_ms
-
-
 class Clashes:
     """Finds them, and remembers each result until the entries behind it change."""
 
     def __init__(self, node: VisitsContext, view: View) -> None:
         self._node, self._view = node, view
         self._found: dict[tuple[bytes, ...], list[Row]] = {}
+        self._prescribed: dict[tuple[bytes, int], list[bytes]] = {}
 
     def forget(self) -> None:
         """Drop the results: the session is over, or something was erased."""
-        self._found = {}
+        self._found, self._prescribed = {}, {}
 
     async def unsettled(self) -> list[tuple[bytes, Row]]:
         """List the clashes that nobody has answered, each with its patient."""
         node = self._node
         if not node.desk.reads_records():
             return []
+        await read_rows(node)
         since = node.desk.now_ms() - WATCHED_DAYS * DAY_MS
         with reads_to("select"):
             found = await self._treated(since) | await self._registered(since)
@@ -95,67 +86,82 @@ class Clashes:
         links = links_of(self._node.state(), patient)
         return any(row.other in (each.row.one, each.row.other) for each in links)
 
-    def _written(self, records: Sequence[bytes]) -> list[_Written]:
-        node, found = self._node, []
-        for record in records[-ENTRIES_MAX:]:
-            if entry := node.find(first_version(node.state(), record)):
-                came, wall = node.arrivals.came_ms(entry), entry.envelope.wall
-                if entry.author == node.key:
-                    came = wall
-                is_late = came - wall > LATE_MS
-                knew = node.arrivals.heard_before_ms(entry) if is_late else came
-                found.append(_Written(entry.envelope.hlc, record, entry.author, came, knew))
-        return sorted(found)
-
-    def _apart(self, records: Sequence[bytes]) -> list[tuple[_Written, _Written]]:
-        pairs = combinations(self._written(records), 2)
-        return [(earlier, later) for earlier, later in pairs if later.missed(earlier)]
-
     async def _treated(self, since: int) -> dict[tuple[bytes, ...], list[Row]]:
         node, found = self._node, dict[tuple[bytes, ...], list[Row]]()
-        rows = groupby(node.views.query(self._view, _TREATED, (since,)), lambda row: row[0])
-        async for key in node.desk.paced([(who, *(e for _, e in some)) for who, some in rows], 8):
-            found[key] = self._found.get(key, [])
-            if key not in self._found and self._apart(key[1:]):
+        async for patient, records in node.desk.paced((await self._records(since)).items(), 8):
+            if pairs := unseen_pairs(node, records[-ENTRIES_MAX:]):
+                # A writer's word on what it lacked may come after the entries themselves.
+                key = patient, bytes(each.is_sure for each in pairs), *records
                 with suppress(Denied):
-                    found[key] = await self._medicines(key[0])
+                    known = self._found.get(key)
+                    found[key] = await self._medicines(patient, since) if known is None else known
         return found
 
-    async def _medicines(self, patient: bytes) -> list[Row]:
+    async def _records(self, since: int) -> dict[bytes, list[bytes]]:
+        """By person, the recent entries of those whom several laptops may have treated."""
+        node, prescribed = self._node, await self._prescriptions(since)
+        linked = {key[:16] for key, _ in LINKED.scan(node.state())}
+        rows = node.views.query(self._view, _TREATED, (since, b"".join({*linked, *prescribed})))
+        rows += [(who, each) for who, some in prescribed.items() for each in some]
+        found, names = dict[bytes, list[bytes]](), dict[bytes, bytes]()
+        for who, record in rows:
+            person = person_of(node.state(), who)[0] if who in linked else who
+            found.setdefault(names.setdefault(person, who), []).append(record)
+        return found
+
+    async def _prescriptions(self, since: int) -> dict[bytes, list[bytes]]:
+        """Those of the patients who were treated during a cut. No index can say whose one is."""
+        node, found = self._node, dict[tuple[bytes, int], list[bytes]]()
+        cuts = sorted(times_apart(node, since))
+        last = {
+            who: e[1] for e in cuts for (who,) in node.views.query(self._view, _TREATED_BETWEEN, e)
+        }
+        async for key in node.desk.paced(last.items(), 8):
+            if key not in self._prescribed:
+                entries = filter(None, map(node.find, node.timelines.names(key[0])))
+                self._prescribed[key] = [e.id for e in entries if e.kind == "prescription.issue"]
+            found[key] = self._prescribed[key]
+        self._prescribed = found
+        return {who: some for (who, _), some in found.items() if some}
+
+    async def _medicines(self, patient: bytes, since: int) -> list[Row]:
         opened = await self._node.charts.open(patient)
         chart = await self._node.charts.build(opened)
-        barred = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
-        taken = {e.record: e for e in (*chart.medicines.items, *barred, *chart.given_today)}
-        allergies = (each.record for each in chart.must_not_have.items)
-        found = dict[bytes, Row]()
-        for earlier, later in self._apart([*dict.fromkeys((*taken, *allergies))]):
-            if await self._is_clash(patient, opened, taken, earlier, later):
-                text = say("A medicine clashes with an allergy or another medicine")
-                found[later.record] = _row(later, text)
-        return [*found.values()][-1:]
+        # A short course may be over when the laptops meet; only a recorded stop is an answer.
+        past = (each for each in chart.medicines.past if each.ended is not Ended.RECORD)
+        taken = {e.record: e for e in (*past, *chart.medicines.items, *chart.given_today)}
+        records = [*dict.fromkeys((*taken, *(each.record for each in chart.must_not_have.items)))]
+        for pair in reversed(unseen_pairs(self._node, records[-ENTRIES_MAX:])):
+            if pair.later.hlc >> 16 >= since and await self._is_clash(patient, opened, taken, pair):
+                return [_row(pair.later, _clash_text(opened, taken, pair))]
+        return []
 
     async def _is_clash(
-        self, patient: bytes, opened: Opened, taken: dict[bytes, Item], *pair: _Written
+        self, patient: bytes, opened: Opened, taken: dict[bytes, Item], pair: UnseenPair
     ) -> bool:
         """Whether the check says more against one of two entries if it has the other."""
-        earlier, later = pair
-        medicine, other = (later, earlier) if later.record in taken else pair
+        earlier, later, is_sure = pair
+        medicine, other = (later, earlier) if later.record in taken else (earlier, later)
         item, is_ours = taken.get(medicine.record), self._node.visits.agenda.is_ours
-        if item is None or not (is_ours(earlier.author) and is_ours(later.author)):
+        if item is None or not all(is_ours(each.entry.author) for each in (earlier, later)):
             return False
-        may_be_answered = medicine is later and (item.is_order or "note" in item.resource)
-        if may_be_answered and not later.missed(earlier, LATE_MS):
-            return False  # within a minute, its writer may have seen the warning
-        found = await self._against(patient, opened, item)
-        found -= await self._against(patient, opened, item, other.record) if found else set()
+        # In doubt, only a medicine without any answer to a warning shows that there was none.
+        if not is_sure and (medicine is earlier or item.is_order or "note" in item.resource):
+            return False
+        against = partial(self._against, patient, opened, item, local(later.hlc >> 16).date())
+        found = await against()
+        found -= await against(other.record) if found else set()
         return any(each not in str(item.resource.get("note")) for each in sorted(found))
 
     async def _against(
-        self, patient: bytes, opened: Opened, item: Item, gone: bytes = b""
+        self, patient: bytes, opened: Opened, item: Item, day: date, gone: bytes = b""
     ) -> set[str]:
-        rest = tuple(each for each in opened.items if each.id not in (item.record, gone))
-        screen = self._node.medicines.screen
-        return {*(await screen(patient, item.name, opened=replace(opened, items=rest))).against}
+        rest = replace(
+            opened, items=tuple(e for e in opened.items if e.id not in (item.record, gone))
+        )
+        return {
+            *(await self._node.medicines.screen(patient, item.name, day=day, opened=rest)).against
+        }
 
     async def _registered(self, since: int) -> dict[tuple[bytes, ...], list[Row]]:
         node, found = self._node, dict[tuple[bytes, ...], list[Row]]()
@@ -163,22 +169,30 @@ class Clashes:
         if len({author for _, author in rows}) < 2:
             return found
         whose = {row.entry: who for who, _ in rows if (row := patient_row(node.state(), who))}
-        unseen = dict[_Written, list[bytes]]()
-        for earlier, later in self._apart([*whose]):
+        unseen = dict[TimedRecord, list[bytes]]()
+        for earlier, later, _ in (each for each in unseen_pairs(node, [*whose]) if each.is_sure):
             unseen.setdefault(later, []).append(whose[earlier.record])
         for later, others in unseen.items():
             key = whose[later.record], *others
             found[key] = self._found[key] if key in self._found else await self._twice(later, *key)
         return found
 
-    async def _twice(self, written: _Written, patient: bytes, *others: bytes) -> list[Row]:
+    async def _twice(self, written: TimedRecord, patient: bytes, *others: bytes) -> list[Row]:
         raw, _ = await self._node.people.details_and_death(patient)
         alike = [each.patient for each in await namesakes(self._node, raw)] if raw else []
         row = _row(written, say("Perhaps registered twice"))
         return [replace(row, other=each) for each in alike if each in others][:1]
 
 
-def _row(written: _Written, text: str) -> Row:
-    """It names no medicine: others see the screen."""
+def _clash_text(opened: Opened, taken: dict[bytes, Item], pair: UnseenPair) -> str:
+    """It names the medicines, unless one entry is restricted: others see the screen."""
+    text = say("A medicine clashes with an allergy or another medicine")
+    records = pair.earlier.record, pair.later.record
+    if any(each.is_restricted for each in opened.items if each.id in records):
+        return text
+    return say("{0}: {1}", text, " + ".join(taken[e].name for e in records if e in taken))
+
+
+def _row(written: TimedRecord, text: str) -> Row:
     day = (local(written.hlc >> 16).date() - EPOCH).days
     return Row(on=DayList.CLASH, record=written.record, day=day, text=text)

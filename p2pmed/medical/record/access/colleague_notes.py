@@ -19,6 +19,7 @@ from p2pmed.medical.record.facility_notes import (
     opened_note,
     sealed_note,
 )
+from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.values import replace
@@ -31,6 +32,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
 ENTRIES_AT_ONCE: Final = 200
+DISPENSING_BYTES_MIN: Final = 448
+"""No record of a dispensing is shorter when it is sealed."""
 
 
 class _Position(Wire):
@@ -87,10 +90,19 @@ async def submit_noted(
         staged()
         return rows
 
-    notes = node.hooks.shelf_notes(rows, len(drafts)) if drafts and node.desk.knows(NOTE, 1) else []
+    beside = sum(map(_may_move_stock, drafts))
+    is_noted = drafts and (beside or rows) and node.desk.knows(NOTE, 1)
+    notes = node.hooks.shelf_notes(rows, beside) if is_noted else []
     every = [*notes, *(_behind(each, len(notes)) for each in drafts)]
     receipts = await node.submit_drafts(every, local=local)
     return receipts[len(notes) :]
+
+
+def _may_move_stock(draft: Draft) -> bool:
+    """Whether a draft could be a dispensing or its withdrawal, by what every member sees of it."""
+    if isinstance(draft.body, RecordAdd | RecordAmend):
+        return len(draft.body.sealed.data) >= DISPENSING_BYTES_MIN
+    return True
 
 
 def _behind(draft: Draft, count: int) -> Draft:

@@ -36,6 +36,14 @@ if TYPE_CHECKING:  # what other functions may import
         monthly_use,
         to_order,
     )
+    from p2pmed.medical.supply.drugs.pack_notes import (
+        DroppedPack,
+        PackLine,
+        copy_pack,
+        drop_pack,
+        has_packs,
+        pack_lines,
+    )
     from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
     from p2pmed.medical.supply.drugs.queries import UnitStatus, holders_of_lot, pedigree, shelf_of
     from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code, typed_code
@@ -55,12 +63,17 @@ __all__ = [
     "REACHED",
     "SHIPMENTS",
     "WATCHED_DAYS",
+    "DroppedPack",
     "OrderLine",
     "PackCode",
+    "PackLine",
     "Transfer",
     "UnitStatus",
+    "copy_pack",
     "devices_among",
+    "drop_pack",
     "full_months",
+    "has_packs",
     "holders_of_lot",
     "implant_of",
     "is_hibcc",
@@ -73,6 +86,7 @@ __all__ = [
     "lots_on",
     "monthly_use",
     "one_shelf",
+    "pack_lines",
     "pack_readings",
     "pack_shown",
     "pack_stays",
@@ -122,6 +136,7 @@ FUNCTION: Final = Function(
         *(f"p2pmed.medical.supply.drugs.views:{e}" for e in ("PACKS", "UNDER_WAY", "RECALLED")),
         "p2pmed.medical.supply.drugs.elsewhere:HANDOVERS",
     ),
+    local=("p2pmed.medical.supply.drugs.pack_notes",),
     has_state_views=True,
     timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
     undone="p2pmed.medical.supply.drugs.undoing:is_taken_back",

@@ -106,7 +106,7 @@ class RecallCalls:
         await self._write_waiting(gtin)
         rows = []
         for serial, by in self._given(gtin, lot):
-            entry = self._node.find(by)
+            entry = self._node.find(by) or self._desk.held_back.find(by)  # a colleague's may wait
             patient = shown_patient(self._desk, entry) if entry else None
             rows.append((serial, by, entry.envelope.wall if entry else None, patient))
         left = await self._given_by_closed(gtin, lot)
@@ -167,10 +167,16 @@ class RecallCalls:
         kept = await contacts(self._node, whose.values())
         return {by: (who, kept[who]) for by, who in whose.items() if who in kept}
 
-    async def _write_waiting(self, gtin: str) -> None:
-        """Packs of today's visits enter the log: whoever helps to call must know of them."""
-        body = self._desk.body
-        await self._desk.held_back.release(lambda each: getattr(body(each), "gtin", "") == gtin)
+    async def _write_waiting(self, gtin: str, serial: str = "") -> None:
+        """Packs of today's visits enter the log: whoever helps to call must know of them.
+
+        A colleague writes its own, except the pack ``serial``, to which a call is about to refer.
+        """
+        await self._node.medicines.loose.refresh()
+        body, held = self._desk.body, self._desk.held_back
+        packs = {e.id: body(e) for e in held.entries() if getattr(body(e), "gtin", "") == gtin}
+        called = (name for name, each in packs.items() if getattr(each, "serial", None) == serial)
+        await held.release(lambda each: each.id in packs, called)
 
     def _given(self, gtin: str, lot: str) -> list[tuple[str, bytes]]:
         """Packs and parts of packs that this place gave to patients, or a lost device may have."""
@@ -253,7 +259,7 @@ class RecallCalls:
         self, gtin: str, lot: str, pack: str, digits: str, handed: bytes
     ) -> dict[bytes, bytes]:
         """By transaction, who got some of a pack; ``digits`` and ``handed`` narrow that down."""
-        await self._write_waiting(gtin)
+        await self._write_waiting(gtin, pack)
         given = {by: (each, self._patient(by)) for each, by in self._given(gtin, lot)}
         left = {by: (each, name) for each, by, _, name in await self._given_by_closed(gtin, lot)}
         which = {

@@ -27,7 +27,6 @@ from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import medicine_keys, with_card
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerting import Alerts
 from p2pmed.medical.supply.drugs.answers import (
@@ -107,7 +106,7 @@ from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import Product, product_of
-from p2pmed.medical.supply.stockbook import Orders
+from p2pmed.medical.supply.stockbook import Orders, may_lack_dispensings
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -391,7 +390,7 @@ class Drugs:
             news=self._desk.news_ms(),
             judged_elsewhere=tuple(map(self._desk.describe, elsewhere)),
             perhaps_given=tuple(e.serial for e in late_hand_overs(self._desk, own) if e.is_open),
-            behind=bool(lots) and is_behind(self._desk, "" if own else place or ""),
+            behind=bool(lots) and may_lack_dispensings(self._node, "" if own else place or ""),
             record_incomplete=self._desk.asking.is_foreign(place),
         )
 

@@ -58,7 +58,9 @@ FUNCTION: Final = Function(
     tasks=(
         "p2pmed.medical.supply.medicines.upkeep:keep",
         "p2pmed.medical.supply.medicines.upkeep:follow_notes",
+        "p2pmed.medical.record.access.shared_rows:keep_sending",
     ),
+    hears=("p2pmed.medical.record.access.written_apart:note_arrivals",),
     pages=(
         "p2pmed.medical.supply.medicines.pages:add_medicine_pages",
         "p2pmed.medical.supply.medicines.rulebook.pages:add_rule_pages",

@@ -43,7 +43,6 @@ from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
-from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.drugs import OrderLine
 from p2pmed.medical.supply.medicines import (
     fhir,
@@ -142,7 +141,7 @@ from p2pmed.medical.supply.stockbook import (
     usable_stock,
 )
 from p2pmed.medical.supply.stockbook.packs import pack_of
-from p2pmed.medical.supply.stockbook.shelf_notes import notes_for
+from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings, notes_for
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.sentences import say
@@ -242,7 +241,7 @@ class Medicines:
             for row in rows
         ]
         found.sort(key=lambda each: (not (each.stock or each.packs), each.shown.casefold()))
-        behind = any(each.stock for each in found) and is_behind(self._node.desk)
+        behind = any(each.stock for each in found) and may_lack_dispensings(self._node)
         return MedicinesFound(tuple(found), behind=behind)
 
     def row_of(self, text: str, unit: Unit | None = None) -> Medicine | None:

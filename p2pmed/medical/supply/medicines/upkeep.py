@@ -14,6 +14,7 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.desk import Desk
 from p2pmed.ledger.lane import logs_beside
 from p2pmed.ledger.partly import partly
+from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
 from p2pmed.medical.supply.stockbook.counts import counted_items, has_timed_counts, settlements
@@ -55,6 +56,7 @@ async def follow_notes(node: MedicinesContext) -> None:
         with suppress(P2pmedError):  # it was locked meanwhile, say
             await read_notes(node)
             await tell_new_readers(node)
+            await send_rows(node)  # a note may have put a count in doubt
 
 
 async def settle(node: MedicinesContext, only: str = "") -> None:
@@ -85,6 +87,7 @@ async def book_earlier_days(node: MedicinesContext) -> None:
         await node.medicines.loose.book(before=day)
         await node.medicines.loose.catch_up()
     await desk.held_back.release(lambda entry: entry.envelope.wall < begun)
+    desk.held_back.forget_written()
     await node.erasure.release_erased()
     await note_undeducted(node)
     await settle(node)

@@ -77,6 +77,7 @@ if TYPE_CHECKING:  # what other functions may import
         is_party,
     )
     from p2pmed.medical.supply.stockbook.sharing import moves_of
+    from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
     from p2pmed.medical.supply.stockbook.short_names import shortened
     from p2pmed.medical.supply.stockbook.signing import Second, Signed, second_signed, who
     from p2pmed.medical.supply.stockbook.undeducted import copy_recorded, supplied_row
@@ -132,6 +133,7 @@ __all__ = [
     "kept_cold",
     "least_of",
     "lot_number",
+    "may_lack_dispensings",
     "moved_lines",
     "moves_of",
     "moves_of_gift",

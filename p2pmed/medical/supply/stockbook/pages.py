@@ -17,7 +17,6 @@ from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.recalls import recall_doubts, recalled_here
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
-from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import words
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
@@ -32,7 +31,7 @@ from p2pmed.medical.supply.stockbook.sheet_pages import (
 )
 from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import not_counted_at
-from p2pmed.medical.supply.stockbook.table import StockLine, in_unit, stock_table
+from p2pmed.medical.supply.stockbook.table import in_unit, stock_table
 from p2pmed.medical.supply.stockbook.words import end_name, late_move, moved
 from p2pmed.web.pages.rights import may_write
 from p2pmed.wire.hashing import digest
@@ -93,19 +92,13 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "never": never,
         "packs": node.drugs.stock(),
         "not_counted": [late_move(each.item, each.lot, each.amount, each.day) for each in late],
-        "is_behind": bool(lines) and _may_be_less(site, lines),
+        "is_behind": bool(lines) and may_lack_dispensings(site.node),
         "alerts": node.drugs.alerts().packs,
         "recalled": recalled_here(node),
         "recall_doubts": recall_doubts(node),
         "steps": node.stock.book(steps=STEPS).steps,
         "end_name": end_name,
     }
-
-
-def _may_be_less(site: Site, lines: list[StockLine]) -> bool:
-    """Colleagues tell each other of loose goods at once, and of packs only after midnight."""
-    has_packs = any(each.gtins for each in lines)
-    return is_behind(site.node.desk) if has_packs else may_lack_dispensings(site.node)
 
 
 async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
@@ -124,7 +117,7 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "is_medicine": line.code in node.medicines.rows(),
         "offered": node.medicines.find(language=site.language(request)).medicines,
         "is_boxed": line.code in node.medicines.rows() and is_outer_pack(line.figures.unit),
-        "is_behind": _may_be_less(site, [line]),
+        "is_behind": may_lack_dispensings(site.node),
         "may_recall": may_write(node, "drug.recall"),
         "places": sorted(node.desk.adopted()),
         "steps": node.stock.book(line.code, steps=STEPS).steps if is_booked else (),

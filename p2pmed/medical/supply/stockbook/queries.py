@@ -90,7 +90,7 @@ def history(state: Readable, place: str, since: int = 0) -> Iterator[tuple[bytes
 def shelves(state: Readable, place: str, *, below: bool = False, item: str = "") -> list[Shelf]:
     """What lies at a place, and what is on its way there: each lot with its gifts."""
     found: dict[tuple[End, str, str], list[Held]] = {}
-    for each in (e for e in held_in(state, place, below=below) if item in ("", e.item)):
+    for each in held_in(state, place, below=below, item=item):
         if each.end.kind in (*SHELVES, Kept.WAY):
             found.setdefault((each.end, each.item, each.lot), []).append(each)
     late = {

@@ -317,17 +317,21 @@ def read_goods(key: bytes) -> tuple[End, str, str, bytes]:
     return end, item.decode(), lot.decode(), gift
 
 
-def held_in(state: Readable, place: str = "", *, below: bool = False) -> Iterator[Held]:
+def held_in(
+    state: Readable, place: str = "", *, below: bool = False, item: str = ""
+) -> Iterator[Held]:
     """All balances of a place; also of those below it, as a county's. ``""`` with ``below``: all.
 
-    Also those of its waste, losses and patients, and what is on its way there.
+    Also those of its waste, losses and patients, and what is on its way there. ``item`` names one.
     """
+    named = item.encode()
     under = ([f"{place}/"] if place else [""]) if below else []
     own = [] if below and not place else [f"{place}\0"]
     for first in (start.encode() for start in own + under):
-        for key, row in _BALANCES.scan(state, first):
-            end, item, lot, gift = read_goods(first + key)
-            yield Held(end, item, lot, gift, row.quantity)
+        for key, row in (each for each in _BALANCES.scan(state, first) if named in each[0]):
+            held = Held(*read_goods(first + key), row.quantity)
+            if item in ("", held.item):
+                yield held
 
 
 def lot_balance(state: Readable, end: End, item: str, lot: str) -> int:

@@ -1,13 +1,13 @@
 """Share the dispensings and returns that wait for the book with a clinic's other computers.
 
-Rule: where a stock book is kept, each visit and each retraction has a note, also an empty one.
-Otherwise a note would show who got medicine. Reading a note opens no record, and reading it twice
-changes nothing.
+Rule: where stock is kept, whatever could be a dispensing or its retraction has a note, also an
+empty one. Otherwise a note would show who got medicine. Reading a note opens no record, and reading
+it twice changes nothing.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -27,8 +27,17 @@ from p2pmed.medical.record.access.colleague_notes import (
     note_readers,
 )
 from p2pmed.medical.record.access.parties import are_colleagues
+from p2pmed.medical.record.access.shared_rows import read_rows, share_row
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.supply.behind import other_givers
+from p2pmed.medical.supply.drugs import (
+    DroppedPack,
+    PackLine,
+    copy_pack,
+    drop_pack,
+    has_packs,
+    pack_lines,
+)
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, handed_at
 from p2pmed.medical.supply.stockbook.patients import tell_place, told_patient
@@ -42,24 +51,24 @@ from p2pmed.medical.supply.stockbook.rules import (
     Kept,
     Name,
     Quantity,
-    goods_key,
 )
 from p2pmed.medical.supply.stockbook.views import bookings, has_book
 from p2pmed.medical.supply.stockbook.waiting import (
     BACK,
-    RECOUNT,
     UNBOOKED,
     Dispensing,
     LotPart,
     Return,
     dispensings,
     last_count,
+    recount_key,
 )
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
+    from p2pmed.node.desk import NodeDesk
 
 TOPIC: Final = "shelf"
 POSITIONS: Final = LocalTable(b"med.notes", erased="never")
@@ -67,7 +76,8 @@ READERS: Final = LocalTable(b"med.readers", erased="never")
 """The keys for which the notes of the waiting dispensings were sealed."""
 LINES_MAX: Final = 50
 """Dispensings in one note, and returns too."""
-ENTRY_BYTES: Final = 80
+HEAD_BYTES: Final = 64
+ENTRY_BYTES: Final = 96
 """Room for one medicine with its lot."""
 BATCHES_AT_ONCE: Final = 8
 NEAR_MS: Final = 3_600_000
@@ -96,48 +106,79 @@ class _ShelfNote(Wire):
     patient: _Short
     given: Annotated[tuple[_NotedLine, ...], msgspec.Meta(max_length=LINES_MAX)]
     returned: Annotated[tuple[_Short, ...], msgspec.Meta(max_length=LINES_MAX)]
+    packs: Annotated[tuple[PackLine, ...], msgspec.Meta(max_length=LINES_MAX)]
 
 
 def notes_for(
-    desk: Desk, rows: Sequence[tuple[bytes, bytes | None]], beside: int = 0
+    desk: NodeDesk, rows: Sequence[tuple[bytes, bytes | None]], beside: int = 1
 ) -> list[Draft]:
     """The notes for the local rows of a submission about one patient.
 
-    Their size follows from the number of entries ``beside`` them, which every member sees anyway.
+    Their size follows from the number of entries ``beside`` them that may move stock, which every
+    member sees anyway.
     """
-    given, returned = _under(UNBOOKED, rows), tuple(_under(BACK, rows))
-    if not desk.knows(NOTE, 1) or not (given or has_book(desk, own_place(desk))):
+    if not desk.knows(NOTE, 1):
         return []
-    if not UNBOOKED.first(desk.disk, 1):
+    whole = _note_of(desk, rows)
+    lists = whole.given, whole.returned, whole.packs
+    if not _is_due(desk, whole, beside):
+        return []
+    if not _has_waiting(desk):
         READERS.put(desk.disk, b"", b"".join(note_readers(desk)))
-    times, lines, patient = _under(HANDED, rows), list[_NotedLine](), b""
-    for number, raw in given.items():
+    cuts = (slice(at, at + LINES_MAX) for at in range(0, max(1, *map(len, lists)), LINES_MAX))
+    notes = (
+        _ShelfNote(whole.patient, whole.given[e], whole.returned[e], whole.packs[e]) for e in cuts
+    )
+    size = HEAD_BYTES + ENTRY_BYTES * min(max(beside, 1), 12)
+    return note_drafts(desk, TOPIC, [*map(codec.encode, notes)], size)
+
+
+def _note_of(desk: NodeDesk, rows: Sequence[tuple[bytes, bytes | None]]) -> _ShelfNote:
+    times, packs, lines = _under(HANDED, rows), dict(pack_lines(desk, rows)), list[_NotedLine]()
+    patient = max(packs.values(), default=b"")
+    for number, raw in _under(UNBOOKED, rows).items():
         row = codec.decode(raw, Dispensing)
         patient = patient or told_patient(desk, row.told, desk.key) or b""
         lines.append(_line(number, row, codec.decode(times[number], HandedAt)))
-    notes = (
-        _ShelfNote(patient, tuple(lines[at : at + LINES_MAX]), returned[at : at + LINES_MAX])
-        for at in range(0, max(len(lines), len(returned), 1), LINES_MAX)
-    )
-    return note_drafts(
-        desk, TOPIC, [*map(codec.encode, notes)], ENTRY_BYTES * min(max(beside, 2), 12)
-    )
+    return _ShelfNote(patient, tuple(lines), tuple(_under(BACK, rows)), tuple(packs))
+
+
+def _is_due(desk: NodeDesk, note: _ShelfNote, beside: int) -> bool:
+    if note.given or not all(isinstance(each, DroppedPack) for each in note.packs):
+        return True
+    # Every member can see whether this place keeps loose goods or packs.
+    return bool(beside or note.returned) and (has_book(desk, own_place(desk)) or has_packs(desk))
+
+
+def _has_waiting(desk: NodeDesk) -> bool:
+    return bool(UNBOOKED.first(desk.disk, 1) or desk.held_back.entries())
 
 
 async def tell_new_readers(node: Records) -> None:
     """Write this computer's waiting dispensings again, if its clinic has other keys by now."""
     desk = node.desk
-    if not (UNBOOKED.first(desk.disk, 1) and node.sessions.unlocked and desk.knows(NOTE, 1)):
+    if not (_has_waiting(desk) and node.sessions.unlocked and desk.knows(NOTE, 1)):
         return
     if READERS.get(desk.disk) == (readers := b"".join(note_readers(desk))):
         return
-    for number, row in dispensings(desk):
-        # It may have been taken back while the last note was written.
-        if (handed := handed_at(desk, number)) and UNBOOKED.get(desk.disk, number):
-            rows = UNBOOKED.row(number, codec.encode(row)), HANDED.row(number, codec.encode(handed))
-            if handed.by == desk.key and (notes := notes_for(desk, rows)):
-                await node.submit_drafts(notes)
+    for rows in _own_rows(desk):
+        if notes := notes_for(desk, rows, 0):
+            await node.submit_drafts(notes)
     READERS.put(desk.disk, b"", readers)
+
+
+def _own_rows(desk: NodeDesk) -> Iterator[list[tuple[bytes, bytes | None]]]:
+    """Each is looked up again, since it may be taken back while the last one's note is written."""
+    for number, row in dispensings(desk):
+        handed = handed_at(desk, number)
+        if handed and handed.by == desk.key and UNBOOKED.get(desk.disk, number):
+            yield [
+                UNBOOKED.row(number, codec.encode(row)),
+                HANDED.row(number, codec.encode(handed)),
+            ]
+    for entry in desk.held_back.own():
+        if desk.held_back.find(entry.id):
+            yield [(desk.held_back.dropped(entry)[0], entry.raw)]
 
 
 def _under(table: LocalTable, rows: Sequence[tuple[bytes, bytes | None]]) -> Mapping[bytes, bytes]:
@@ -170,17 +211,23 @@ async def read_notes(node: Records) -> None:
     """Copy all new notes, and let other tasks run meanwhile."""
     while read_some_notes(node):
         await node.desk.give_way()
+    await read_rows(node)
 
 
-def _copy(desk: Desk, entry: Entry, note: _ShelfNote) -> None:
+def _copy(desk: NodeDesk, entry: Entry, note: _ShelfNote) -> None:
     for line in note.given:
         _copy_dispensing(desk, line, note.patient, entry.author)
     for number in note.returned:
         _copy_return(desk, number, entry.envelope.wall)
+    for pack in note.packs:
+        if not isinstance(pack, DroppedPack):
+            copy_pack(desk, entry, pack, note.patient)
+        elif drop_pack(desk, entry, pack.number):
+            READERS.put(desk.disk, b"", None)  # so that colleagues are told of the return
 
 
 def may_lack_dispensings(node: Records, place: str = "") -> bool:
-    """Whether another computer may have handed out loose goods of which this one knows nothing."""
+    """Whether another computer may have handed out goods of which this one knows nothing."""
     desk, others = node.desk, other_givers(node.desk, place)
     if not (others and node.sessions.unlocked and desk.knows(NOTE, 1)):
         return bool(others)
@@ -217,7 +264,7 @@ def _doubt_near_counts(desk: Desk, shelf: End, line: _NotedLine) -> None:
             continue
         entry = MOVED.get(desk.state(), count.id)
         if entry and entry.by == desk.key and abs(count.moment - line.moment) >> 16 < NEAR_MS:
-            RECOUNT.put(desk.disk, goods_key(shelf, line.item, lot), count.id)
+            share_row(desk, recount_key(count.id, shelf, line.item, lot), b"")
 
 
 def _copy_return(desk: Desk, number: bytes, at_ms: int) -> None:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import Final, Self, TypeAlias
 
 from p2pmed.functions.desk import Desk
@@ -20,12 +21,14 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.record.access.shared_rows import SHARED_ROWS
 from p2pmed.medical.record.telling import Told
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.counts import (
     RECENT_DAYS,
     WaitingMove,
     book_excess,
+    counted_items,
     handed_at,
     has_timed_counts,
 )
@@ -41,7 +44,6 @@ from p2pmed.medical.supply.stockbook.rules import (
     Move,
     Quantity,
     goods_key,
-    read_goods,
 )
 from p2pmed.medical.supply.stockbook.sharing import there
 from p2pmed.medical.supply.stockbook.views import booked_twice, bookings, number_of
@@ -49,11 +51,11 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
+from p2pmed.wire.hashing import digest
 
 UNBOOKED: Final = LocalTable(b"med.out", erased="never")
 BACK: Final = LocalTable(b"med.back", erased="never")
-RECOUNT: Final = LocalTable(b"med.recount", erased="never")
-"""By ``goods_key``, a count of which nobody knows whether it came before a dispensing."""
+RECOUNT: Final = b"recount."
 DAY_BYTES: Final = 4
 ID_BYTES: Final = 32
 
@@ -128,7 +130,7 @@ def is_written_off(state: Readable, row: Dispensing, part: LotPart) -> bool:
 def dispensings(desk: Desk, item: str = "") -> list[tuple[bytes, Dispensing]]:
     """The dispensings that wait for the stock book, each with its number; of one item, or all."""
     stored = (each for each in UNBOOKED.rows(desk.disk) if item.encode() in each[1])
-    decoded = ((number, codec.decode(raw, Dispensing)) for number, raw in stored)
+    decoded = ((number, _decoded(raw)) for number, raw in stored)
     place = own_place(desk)
     # A computer that has joined another clinic leaves its former colleagues' rows to them.
     rows = {
@@ -137,6 +139,12 @@ def dispensings(desk: Desk, item: str = "") -> list[tuple[bytes, Dispensing]]:
     for number in _booked(desk, rows):
         del rows[number]
     return [each for each in rows.items() if item in ("", each[1].item)]
+
+
+@lru_cache(maxsize=1_024)
+def _decoded(raw: bytes) -> Dispensing:
+    """Each visit adds up the day's earlier dispensings of its medicine."""
+    return codec.decode(raw, Dispensing)
 
 
 def _booked(desk: Desk, numbers: Iterable[bytes]) -> list[bytes]:
@@ -246,7 +254,7 @@ def shelves_now(
     }
     # The book has no row for a balance of zero, to which goods may have come back.
     here = (e for e in waiting if (covers(place, e[0].place) if below else place == e[0].place))
-    unsure = _to_recount(desk)
+    unsure = lots_to_recount(desk, item)
     for goods in dict.fromkeys((*booked, *here)):
         shelf = booked.get(goods) or empty_shelf(state, *goods)
         left = shelf.quantity - waiting.get(goods, 0)
@@ -254,6 +262,14 @@ def shelves_now(
         yield replace(shelf, quantity=left, to_count="negative" if left < 0 else doubt)
 
 
-def _to_recount(desk: Desk) -> set[tuple[End, str, str]]:
-    rows = ((read_goods(key)[:3], count) for key, count in RECOUNT.rows(desk.disk))
-    return {goods for goods, count in rows if last_count(desk.state(), *goods) == count}
+def recount_key(count: bytes, shelf: End, item: str, lot: str) -> bytes:
+    """The key of the shared row which says that a count of a lot is in doubt."""
+    return RECOUNT + digest("name", goods_key(shelf, item, lot, count))
+
+
+def lots_to_recount(desk: Desk, item: str = "") -> set[tuple[End, str, str]]:
+    """The lots of whose last count nobody knows whether it came before a dispensing."""
+    if not (doubted := {RECOUNT + key for key, _ in SHARED_ROWS.rows(desk.disk, RECOUNT)}):
+        return set()
+    lots = (goods for some in counted_items(desk, item).values() for goods in some)
+    return {e for e in lots if recount_key(last_count(desk.state(), *e), *e) in doubted}

@@ -6,7 +6,10 @@ import re
 import pytest
 from served_pages import pages_of
 
+from p2pmed.aio.clock import SystemClock
+from p2pmed.errors import ConfigError
 from p2pmed.medical import (
+    AllergyIntolerance,
     ClinicVisit,
     LabTest,
     Measurements,
@@ -17,6 +20,7 @@ from p2pmed.medical import (
 from p2pmed.medical.care.visits.field_pages import visit_fields
 from p2pmed.medical.care.visits.merge_pages import merged_visit
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.record.person import Correction
 from p2pmed.web.pages.edits import as_shown, merged_ticks
 
@@ -73,6 +77,49 @@ async def test_a_patient_goes_from_desk_to_desk_in_one_visit(two, meet):
     assert (await desk.visits.today()).waiting == ()
 
 
+async def test_a_check_in_asks_before_it_replaces_what_it_did_not_show(two):
+    desk, _, patient = two
+    async with pages_of(desk) as site:
+        form = f"{await site.find('Khin')}/arrive"
+        page = await site.get(form)
+        theirs = {"temperature": "38.4", "upper": "150", "lower": "95", "pulse": "71"}
+        await desk.visits.arrive(
+            patient, reasons=["Cough"], tests=["Malaria test: positive"], **theirs
+        )
+        typed = {"temperature": "36.6", "pulse": "71", "test": "Malaria test: negative"}
+        *_, page = await site.post(form, **hidden(page), **typed, weight="57", reason="Pain")
+        asked = page.partition("A colleague has changed")[2].partition("Which is right")[0]
+        assert [e in asked for e in ("38.4", "positive", "Cough", "71")] == [True] * 3 + [False]
+        await site.post(form, **hidden(page), temperature="36.6", upper="155")
+        saved = await desk.visits.record(patient, diagnoses=["Cough"])
+        *_, page = await site.post(form, **hidden(page), height="160")
+        assert ("saved already" in page, 'value="160"' in page) == (True, True)
+    assert (await desk.visits.today()).waiting == ()
+    visit = (await desk.visits.read(saved.receipt.id)).visit
+    assert [each.result for each in visit.tests] == ["positive"]
+    assert visit.measurements == Measurements(
+        systolic=155, diastolic=95, temperature=36.6, pulse=71, weight=57
+    )
+    with pytest.raises(ConfigError, match="stands"):
+        await desk.visits.leave(patient)
+
+
+async def test_only_a_colleagues_result_is_under_new_results(two, meet):
+    desk, doctor, patient = two
+    record = (await doctor.visits.record(patient, tests=["Malaria test"])).receipt.id
+    tests = LabTest("Hb", "12"), LabTest("Malaria test", "positive")
+    for node, count in ((doctor, 0), (desk, 1)):
+        stored = await node.visits.read(record)
+        done = await node.visits.amend(
+            stored.record, replace(stored.visit, tests=tests[: count + 1])
+        )
+        await meet(desk, doctor)
+        assert (len(results := (await doctor.visits.today()).results), done.to_do) == (count, ())
+    assert "positive" in results[0].text
+    record = done.receipt.id
+    assert not (await doctor.visits.amend(record, (await doctor.visits.read(record)).visit)).removed
+
+
 async def test_a_dangerous_number_at_the_door_puts_her_first(two):
     desk, _, patient = two
     await desk.visits.arrive(patient, oxygen="82", sure=True)
@@ -112,6 +159,59 @@ async def test_her_details_change_only_where_they_were_edited(two):
         assert (status, "1956-04-05" in asked, 'value="0922"' in asked) == (409, True, True)
         await site.post(form, **typed, **hidden(asked), phone="0922")
     assert json.loads(await desk.people.known(patient))["birthDate"] == "1966-04-05"
+
+
+WORDS = "seven plain words open this page"
+
+
+async def test_two_drafts_of_one_patient_do_not_overwrite_each_other(two):
+    desk = two[0]
+    for name in ("Hla", "Tun"):
+        await desk.service("staff").add(name, words=WORDS)
+    async with pages_of(desk, WORDS, "Hla") as site:
+
+        async def form_of(name):
+            await site.post("/signin", person=name, words=WORDS, to="/find")
+            return f"{await site.find('Khin')}/visit"
+
+        for name in ("Hla", "Tun"):
+            headers = {"Origin": site.origin, "P2pmed-Draft": "Visit"}
+            await site.client.post(
+                await form_of(name), data={"note": f"by {name}"}, headers=headers
+            )
+        for name in ("Hla", "Tun"):
+            assert f">by {name}</textarea>" in await site.get(await form_of(name))
+
+
+async def test_open_settings_undo_nothing_that_a_colleague_saved(two):
+    staff = two[0].service("staff")
+    await staff.add("Hla", words=WORDS)
+    await staff.add("Tun", words=WORDS, roles=["nurse", "prescriber"])
+    async with pages_of(two[0], WORDS, "Hla") as site:
+        form = (await site.get("/staff")).partition('value="Tun"')[2].partition("</form>")[0]
+        for more in ({}, {"prescriber": "1", "reception": "1"}):
+            await site.post("/staff", **hidden(form), name="Tun", act="role", nurse="1", **more)
+        [tun] = (each for each in staff.list().staff if each["name"] == "Tun")
+        assert {*tun["roles"]} == {"nurse", "reception"}
+
+        def ticked(page):
+            return re.findall(r'name="(\w+)"[^>]* checked', page)
+
+        before = ticked(page := await site.get("/functions"))
+        for ticks in (before[1:], before[:-1]):
+            await site.post("/functions", **hidden(page), **dict.fromkeys(ticks, "1"))
+        assert ticked(await site.get("/functions")) == before[1:-1]
+
+
+async def test_an_open_consent_form_does_not_renew_what_she_has_withdrawn(two):
+    desk, number = two[0], "13800138000"
+    made = await desk.registration.receive(family="Zhao", birth_date="1980", phones=[number])
+    await desk.messages.agree(made.patient, "en")
+    async with pages_of(desk) as site:
+        page = await site.get(form := f"{await site.find('Zhao')}/messages")
+        await desk.messages.stop(made.patient)
+        status, *_ = await site.post(form, **hidden(page), number=number, tongue="zh")
+    assert (status, (await desk.messages.show(made.patient)).number) == (409, "")
 
 
 async def test_a_correction_keeps_a_colleagues_result_and_asks_about_her_note(two):
@@ -195,6 +295,34 @@ async def test_a_patient_whom_both_registered_is_asked_about_once(two, meet, ans
     await meet(desk, doctor)
     assert [(await each.visits.today()).clashes for each in (desk, doctor)] == [(), ()]
     assert len(desk.linking.person(made.patient)) == 1 + (answer == "other")
+
+
+async def clashes_after_meeting(meet, *nodes):
+    await meet(*nodes)
+    for each in nodes:
+        await send_rows(each)
+    await meet(*nodes)
+    return [len((await each.visits.today()).clashes) for each in nodes]
+
+
+@pytest.mark.parametrize("how", ["prescribed", "linked", "over"])
+async def test_an_allergy_clashes_however_the_medicine_came(two, meet, monkeypatch, how):
+    desk, doctor, patient = two
+    await desk.patients.add(AllergyIntolerance(patient=patient, substance="Amoxicillin"))
+    twin = (await doctor.registration.receive(family="Okafor", birth_date="1971")).patient
+    give = doctor.prescriptions.issue if how == "prescribed" else doctor.medicines.give
+    await give(twin if how == "linked" else patient, "Amoxicillin 500 mg", "1", times=3, days=3)
+    if how == "linked":
+        assert await clashes_after_meeting(meet, desk, doctor) == [0, 0]
+        await desk.linking.link(twin, patient, reason="same-person")
+    if how == "over":
+        real = SystemClock.wall_ms
+        monkeypatch.setattr(SystemClock, "wall_ms", lambda clock: real(clock) + 10 * 86_400_000)
+    assert await clashes_after_meeting(meet, desk, doctor) == [1, 1]
+    async with pages_of(desk) as site:
+        page = (await site.get("/today")).partition('id="clashes"')[2].partition("</section>")[0]
+        await site.post("/today", **dict(re.findall(r'name="(who|seen)" value="(\w+)"', page)))
+    assert await clashes_after_meeting(meet, desk, doctor) == [0, 0]
 
 
 async def test_a_report_names_a_laptop_that_is_not_heard_from(two, monkeypatch):

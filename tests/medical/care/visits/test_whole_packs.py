@@ -104,10 +104,13 @@ async def test_a_move_carries_no_finding_of_the_wrong_patient(mu: Any) -> None:
     assert not any(b"rash" in each.resource for each in await mu.timelines.of(right))
 
 
-async def test_another_computer_undoes_a_pack_only_when_it_is_booked(
-    mu: Any, opened_at: Any, meet: Any
+@pytest.mark.parametrize("has_note", [True, False])
+async def test_another_computer_undoes_a_pack_only_when_it_is_noted_or_booked(
+    mu: Any, opened_at: Any, meet: Any, monkeypatch: Any, has_note: bool
 ) -> None:
     """Else the first would book it for the wrong patient at night."""
+    if not has_note:
+        monkeypatch.setattr("p2pmed.medical.supply.stockbook.shelf_notes._copy", lambda *_: None)
     other = await opened_at("other")
     await meet(mu, other)
     wrong, right = await register(mu), await register(mu)
@@ -115,10 +118,11 @@ async def test_another_computer_undoes_a_pack_only_when_it_is_booked(
         await mu.patients.grant(patient, other.consent.own_key())
     record = await visit(mu, wrong)
     await meet(mu, other)
-    with pytest.raises(ConfigError, match="not booked yet"):
-        await other.visits.move(record, right)
-    await mu.medicines.book()
-    await meet(mu, other)
+    if not has_note:
+        with pytest.raises(ConfigError, match="not booked yet"):
+            await other.visits.move(record, right)
+        await mu.medicines.book()
+        await meet(mu, other)
     await other.visits.move(record, right)
     await other.medicines.book()
     await meet(mu, other)

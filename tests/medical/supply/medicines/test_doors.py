@@ -335,6 +335,7 @@ async def test_without_the_fact_every_door_gives(node: Any, door: str) -> None:
 # --- no other door -------------------------------------------------------------------------
 
 WRITERS = {
+    "supply/drugs/pack_notes.py": "copies a pack that has passed the gate on another computer",
     "care/prescriptions/fhir.py": "shows what prescription.issue and prescription.give wrote",
     "care/prescriptions/origins.py": "asks which restriction an order inherits, and writes nothing",
     "care/prescriptions/service.py": "prescription.issue, prescription.give",

@@ -4,101 +4,37 @@ The model is the real shelf: a list of what happened, in the order in which it d
 """
 
 import random
-from contextlib import AsyncExitStack
-from datetime import datetime, timedelta
 
 import pytest
+from cut_laptops import CODE, MINUTE, ZINC, clinic_of
+from served_pages import pages_of
 
-from p2pmed import open_node
-from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import ConfigError
 from p2pmed.medical import ClinicVisit, Demographics, LabTest, MedicationOrder, PatientName
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.supply.stockbook import End, Kept, balance
-from p2pmed.node.home.backup import back_up_stopped, restore_home
-from p2pmed.testing import PASSPHRASE, local_network
+from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
+from p2pmed.medical.supply.stockbook import Kept
+from p2pmed.testing import PASSPHRASE
 
-ZINC, CODE, PLACE = "Zinc 20 mg tablet", "zinc-20-mg-tablet", "shan/mu"
-MINUTE = 60_000
-
-
-class Clinic:
-    """Laptops that hear of each other only when they meet."""
-
-    def __init__(self, network, meet):
-        self.network, self._meet = network, meet
-        self.nodes, self.homes, self.stacks, self.skews = {}, {}, {}, {}
-        morning = (datetime.now() + timedelta(1)).replace(hour=8, minute=0)
-        self.ahead = int((morning - datetime.now()).total_seconds() * 1_000)
-
-    async def open(self, at, home=None):
-        self.homes[at] = home or self.network.home("clinic", name=f"pc{at}", place=PLACE)
-        self.stacks[at] = AsyncExitStack()
-        opening = open_node(self.homes[at], passphrase=PASSPHRASE, network=False)
-        self.nodes[at] = await self.stacks[at].enter_async_context(opening)
-        self.skews[id(self.nodes[at].desk.clock)] = (0, -4, 3)[at] * MINUTE
-
-    async def begin(self, laptops, **lots):
-        for at in range(laptops):
-            await self.open(at)
-        await self.meet()
-        first = self.nodes[0]
-        await first.consent.renew()
-        await first.medicines.adopt()
-        for year, (lot, quantity) in enumerate(lots.items(), 2090):
-            await first.stock.receive(ZINC, str(quantity), lot=lot, expiry=f"{year}-01")
-        await self.meet()
-        return self.nodes.values()
-
-    async def meet(self, *nodes):
-        await self._meet(*(nodes or self.nodes.values()))
-
-    async def back_up(self, at):
-        await self.stacks[at].aclose()
-        back_up_stopped(self.homes[at], path := self.homes[at].with_name(f"{self.ahead}.backup"))
-        await self.open(at, self.homes[at])
-        return path
-
-    async def restore(self, at, path):
-        await self.stacks[at].aclose()
-        restore_home(path, home := path.with_suffix(".home"))
-        await self.open(at, home)
-
-    async def book(self):
-        for _ in range(2):
-            for each in self.nodes.values():
-                await each.medicines.book()
-            await self.meet()
-
-    def shelves(self):
-        return {sum(e.quantity for e in each.stock.show().lying) for each in self.nodes.values()}
-
-    def books(self, kind=Kept.STORE):
-        return {balance(each.state(), End(PLACE, kind), CODE) for each in self.nodes.values()}
+GTIN = "09506000134352"
 
 
 @pytest.fixture
 async def clinic(meet, monkeypatch):
-    async with local_network() as network:
-        made, real = Clinic(network, meet), SystemClock.wall_ms
-        monkeypatch.setattr(
-            SystemClock, "wall_ms", lambda e: real(e) + made.ahead + made.skews.get(id(e), 0)
-        )
+    async with clinic_of(meet, monkeypatch) as made:
         yield made
-        for each in made.stacks.values():
-            await each.aclose()
 
 
-def visit(amount):
+def visit(amount, **more):
     orders = (MedicationOrder(medicine=ZINC, amount=amount),) if amount else ()
     instead = () if amount else (LabTest("Hb", "12"),)
-    return ClinicVisit(complaints=("Cough",), orders=orders, tests=instead)
+    return ClinicVisit(complaints=("Cough",), orders=orders, tests=instead, **more)
 
 
-async def give(node, amount):
+async def give(node, amount, **more):
     patient, names = node.patients.new_pseudonym(), (PatientName(text="Li"),)
     await node.patients.register(Demographics(patient=patient, names=names, birth_date="1970"))
-    return (await node.visits.save(patient, visit(amount), because="needed")).receipt.id
+    return (await node.visits.save(patient, visit(amount, **more), because="needed")).receipt.id
 
 
 class Story:
@@ -187,14 +123,16 @@ async def test_every_laptop_ends_with_the_real_shelf(clinic, seed):
 
 async def test_a_colleague_takes_the_next_lot_and_no_note_tells_who_got_some(clinic):
     one, two = await clinic.begin(2, OLD=30, NEW=500)
-    for amount in (30, 0):
-        await give(one, amount)
+    await give(one, 30)
+    await give(one, 0)
+    await give(one, 0, note=random.Random(0).randbytes(300).hex())
     await clinic.meet()
     await give(two, 30)
     await clinic.meet()
     assert {e.lot: e.quantity for e in one.stock.show().lying if e.quantity} == {"NEW": 470}
     assert clinic.books() == {530}
     notes = one.desk.logs.of_kinds(one.desk.own_log, 0, 999, ("facility.note",))
+    # Every member sees that the second visit's entries are too short for a medicine.
     full, empty = (one.desk.body(each).sealed for each in notes)
     assert len(full) == len(empty)
     assert CODE.encode() not in full
@@ -222,12 +160,41 @@ async def test_only_work_that_was_done_apart_near_a_count_asks_for_another(clini
         for each in steps:
             await each
         await clinic.meet()
-        return [(each.quantity, each.to_count) for each in one.stock.show().lying]
+        return [
+            *{(e.quantity, e.to_count) for node in (one, slow) for e in node.stock.show().lying}
+        ]
 
     assert await after(one.stock.count(ZINC, "90"), clinic.meet(), give(slow, 5)) == [(85, "")]
     assert await after(give(one, 5), clinic.meet(), slow.stock.count(ZINC, "79")) == [(79, "")]
     assert await after(one.stock.count(ZINC, "78"), give(slow, 5)) == [(78, "late")]
     assert await after(one.stock.count(ZINC, "73")) == [(73, "")]
+
+
+async def test_today_asks_to_count_a_lot_that_two_laptops_emptied_apart(clinic):
+    one, two = await clinic.begin(2, OLD=30, NEW=500)
+    async with pages_of(two, PASSPHRASE) as site:
+        for node in (one, two):
+            await give(node, 30)
+        assert ZINC not in await site.get("/today")
+        await clinic.meet()
+        assert ZINC in await site.get("/today")
+        await one.stock.count(ZINC, "0", lot="OLD")
+        await clinic.meet()
+        assert ZINC not in await site.get("/today")
+
+
+async def test_the_shortest_dispensings_are_as_long_as_any_entry_that_gets_a_note(clinic):
+    """Else a note beside short entries would show a medicine."""
+    [node] = await clinic.begin(1, A=100)
+    await node.medicines.add("Zz", unit="tablet")
+    await node.stock.receive("Zz", "9")
+    await node.drugs.commission(GTIN, "P", "2099-12-31", ("1",))
+    patient = node.find(await give(node, 0)).envelope.subject
+    await node.medicines.give(patient, "Zz", "1", times=1, days=1, because="x")
+    await node.visits.record(patient, packs=(f"(01){GTIN}(10)P(21)1",), because="x")
+    given = [e.id for e in await node.timelines.of(patient) if e.kind == "MedicationDispense"]
+    loose, packed = (len(node.body(node.find(each)).sealed.data) for each in given)
+    assert min(loose, packed) >= DISPENSING_BYTES_MIN
 
 
 async def test_a_stock_take_that_is_loaded_later_keeps_what_happened_since(clinic):

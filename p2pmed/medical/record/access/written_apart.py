@@ -1,0 +1,76 @@
+"""Store which of a colleague's entries a computer lacked when it wrote its own.
+
+Only the later writer can know that, and only once the earlier entry arrives. It then shares a row:
+its log, the colleague's log, and its own next position -> the first position that it had lacked.
+No wall clock is compared, so a cut of a second counts, and a laptop that was merely off does not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.desk import Desk
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+CLINICAL: Final = frozenset(
+    {"record.add", "record.amend", "patient.register", "prescription.issue"}
+)
+_LACKED: Final = b"lacked."
+LOOK_BACK: Final = 32
+"""With more own entries since a colleague's, one of them is taken to be clinical."""
+
+
+def note_arrivals(node: Records, entries: Sequence[Entry]) -> None:
+    """Hook for new entries: note those of a colleague that are older than an own one."""
+    desk = node.desk
+    firsts = {each.lane: each for each in reversed(entries) if each.kind in CLINICAL}
+    for log, entry in firsts.items():
+        if _is_neighbour(node, log.author) and _has_written_since(node, entry):
+            end = desk.logs.next_seq(desk.own_log).to_bytes(8)
+            share_row(desk, _prefix(desk.own_log, log) + end, entry.seq.to_bytes(8))
+
+
+def _is_neighbour(node: Records, device: bytes) -> bool:
+    if device == node.key:
+        return False
+    # The whole state may take long to catch up, and a hook cannot wait.
+    me, other = (member(node.desk.so_far, each) for each in (node.key, device))
+    return not (me and other) or me.place == other.place
+
+
+def _has_written_since(node: Records, entry: Entry) -> bool:
+    logs, own = node.desk.logs, node.desk.own_log
+    for seq in range(logs.next_seq(own))[: -LOOK_BACK - 1 : -1]:
+        written = logs.entry(own, seq)
+        if written is None or written.envelope.hlc < entry.envelope.hlc:
+            return False
+        if written.kind in CLINICAL:
+            return True
+    return logs.next_seq(own) > LOOK_BACK
+
+
+def first_lacked(desk: Desk, later: Entry, log: LaneKey) -> int | None:
+    """The position from which the writer of ``later`` lacked a log, if it has said so."""
+    rows = SHARED_ROWS.first(desk.disk, 1, _prefix(later.lane, log), later.seq.to_bytes(8))
+    return int.from_bytes(rows[0][1]) if rows else None
+
+
+def times_apart(node: Records, since_ms: int) -> Iterator[tuple[int, int]]:
+    """Yield the first and last time of each stretch in which two computers wrote apart."""
+    logs = node.desk.logs
+    for key, first in SHARED_ROWS.rows(node.desk.disk, _LACKED):
+        last = logs.entry(LaneKey.from_bytes(key[:48]), int.from_bytes(key[96:]) - 1)
+        if last is None or last.envelope.wall < since_ms:
+            continue
+        if lacked := logs.entry(LaneKey.from_bytes(key[48:96]), int.from_bytes(first)):
+            yield lacked.envelope.hlc >> 16, last.envelope.hlc >> 16
+
+
+def _prefix(own: LaneKey, other: LaneKey) -> bytes:
+    return _LACKED + own.to_bytes() + other.to_bytes()
