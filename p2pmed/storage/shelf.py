@@ -128,7 +128,7 @@ class Shelf:
 
     def read(self, file: bytes, offset: int, length: int) -> bytes:
         """Bytes of a file, whole or in parts; fewer or none where there are none."""
-        for suffix in ("", PART):
+        for suffix in ("", PART, ""):  # a part may become whole between two tries
             path = self._path(file, suffix)
             try:
                 handle = when_free(os.open, path, os.O_RDONLY | PRIVATELY)

@@ -80,6 +80,7 @@ from p2pmed.sync.attachments import neighbours as shelves
 from p2pmed.sync.attachments.engine import LOOK_MAX, ROOM_REQUESTS_MAX
 from p2pmed.sync.attachments.fetching import FETCHES_MAX
 from p2pmed.sync.attachments.releasing import RELEASES_MAX, RESTING_MAX
+from p2pmed.sync.attachments.window import PIECES_MAX
 from p2pmed.sync.chains import LOOSE_BLOCKS_MAX, UNKNOWN_MAX
 from p2pmed.sync.founding import OFFERS_MAX
 from p2pmed.sync.gathering import PARTS_MAX
@@ -151,8 +152,9 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.ordering.followers.Followers _links
         node.core.network.urgent.Urgent _given
         node.core.network.urgent._Wish peers
-        sync.attachments.fetching.Fetching _asks _piece _rest_ms _tired
-        sync.attachments.fetching._Fetch refused
+        sync.attachments.fetching.Fetching _sources _rest_ms _tired
+        sync.attachments.engine.AttachmentEngine _relayed
+        sync.attachments.fetching._Fetch refused no_relays
         sync.attachments.giving.Giving _serving
         sync.attachments.releasing.Releasing _answering
         consensus.catch_up.AnswerTimeouts _asked_at _timeouts
@@ -422,7 +424,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (2 * LOOK_MAX, "sync.attachments.engine.AttachmentEngine _look _news"),
     (FETCHES_MAX, "sync.attachments.fetching.Fetching _fetches"),
     (CHUNKS_MAX * HASH_BYTES, "sync.attachments.fetching._Ask buffer"),
-    (CHUNKS_MAX, "sync.attachments.fetching._Fetch leaves missing"),
+    (CHUNKS_MAX, "sync.attachments.fetching._Fetch leaves missing unwritten"),
+    (PIECES_MAX, "sync.attachments.fetching._Source asks pieces"),
+    (PIECES_MAX + 1, "sync.attachments.fetching._Ask gaps"),
+    (PIECES_MAX, "sync.attachments.engine.AttachmentEngine _relayed[]"),
     (FILE_JOBS_MAX, "sync.attachments.fetching._Fetch requests"),
     (LANES_MAX, "sync.attachments.copies.Copies _by_author"),
     (shelves.REMEMBERED_MAX, "sync.attachments.neighbours.Neighbours _nodes"),

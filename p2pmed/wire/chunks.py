@@ -18,6 +18,8 @@ from p2pmed.wire.hashing import HASH_BYTES, digest, hash_bytes, hash_each
 
 CHUNK_BYTES: Final = 64 * 1024
 """A quarter of a message, and at most this is sent again after a cut."""
+PAD_BYTES: Final = 4_096
+"""An encrypted file is as long as a multiple of this: a size tells little."""
 FILE_BYTES_MAX: Final = 2**31
 """Of sealed bytes: FHIR counts an attachment's size in 31 bits."""
 

@@ -15,10 +15,10 @@ from p2pmed.testing import Simulation
 from p2pmed.testing.simulation import SimNode
 
 
-def attach(simulation: Simulation, node: SimNode, dice: Random) -> bytes:
+def attach(simulation: Simulation, node: SimNode, dice: Random, size: int = 0) -> bytes:
     """As ``node.attachments.add`` does it: the file first, then the word about it."""
     assert node.files is not None
-    file, size = node.files.put(dice.randbytes(dice.randint(1, 150_000)))
+    file, size = node.files.put(dice.randbytes(size or dice.randint(1, 150_000)))
     simulation.inject(node, AboutFiles(Added(file, size)))
     simulation.submit(node, Draft(body=AttachmentAdd(file=file, size=size, copies=3)))
     return file

@@ -229,6 +229,20 @@ def test_a_village_is_not_told_of_the_others_attachments() -> None:
     assert list(replica_of(mine).attachment_driver.engine.neighbours[county.key].files) == [ours]
 
 
+def test_a_far_line_carries_no_encrypted_file_of_another_place() -> None:
+    """The village's own go to the county, and a program's plain file is copied as it asks."""
+    story = formed(attachments=AttachmentPolicy(store_mb=4))
+    simulation, (county,), (mine, mate) = story.simulation, story.seats, story.villages[0]
+    for village, _ in story.villages:
+        replica_of(village).gossip.note_far(county.key)
+        replica_of(county).gossip.note_far(village.key)
+    scan, plain = (attach(simulation, county, Random(1), size) for size in (8_192, 8_000))
+    own = attach(simulation, mate, Random(2), 8_192)
+    simulation.run_for(20_000)
+    assert county.files.whole.keys() == {scan, plain, own}
+    assert mine.files.whole.keys() == {plain, own}
+
+
 FORGERIES = {
     "anchor": lambda p: changed(p, entry=p.entry[:-70] + b"\x01" + p.entry[-69:]),
     "verdict": lambda p: changed(p, placed=changed(p.placed, code="anchor_stale")),

@@ -38,7 +38,7 @@ from p2pmed.medical.record.typed_fields import (
 )
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
-from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX, chunk_count
+from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX, PAD_BYTES, chunk_count
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.fragments import FRAGMENTS_MAX, Layout, fragment_size
 
@@ -47,8 +47,6 @@ VERSION, FRAGMENTS_VERSION = 1, 2
 NONCE_BYTES: Final = 24
 PLAIN_BYTES: Final = CHUNK_BYTES - NONCE_BYTES - sealing.TAG_BYTES
 """Plaintext of a full chunk."""
-PAD_BYTES: Final = 4_096
-"""The last chunk is as long as a multiple of this: a size tells little."""
 ATTACHMENT_BYTES_MAX: Final = chunk_count(FILE_BYTES_MAX) * PLAIN_BYTES
 """Of plaintext: two gigabytes less a thousandth."""
 SCHEME: Final = "p2pmed:file:"

@@ -14,6 +14,7 @@ from p2pmed.node.admin.awaited_records import replacement_findings
 from p2pmed.node.admin.county_line import line_findings
 from p2pmed.node.admin.county_refusals import late_findings, refusal_findings
 from p2pmed.node.admin.rival_successors import rival_findings
+from p2pmed.node.admin.single_copies import single_copy_findings
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.maintenance.damage import wanted_rows
@@ -94,9 +95,11 @@ class Findings:
         if not isinstance(disk, SqliteDisk):
             return facts
         facts = replace(facts, refuses_records=disk.low)
-        return with_machine(
+        facts = with_machine(
             facts, disk.path.parent, practice=node.inner.core.identity.manifest.is_practice
         )
+        single = single_copy_findings(node, disk.path.parent, facts)
+        return replace(facts, reported=(*facts.reported, *single))
 
     def _network(self) -> Iterator[Finding]:
         """What is wrong with the way to the county, or with the neighbours."""

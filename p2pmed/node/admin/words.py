@@ -339,7 +339,7 @@ def _attachment_lines(answer: Mapping[str, Any]) -> list[str]:
     if answer["attachments"]:
         lines.append(
             say(
-                "with {0} that only this device holds",
+                "with {0}",
                 say_count(answer["attachments"], "attachment"),
             )
         )

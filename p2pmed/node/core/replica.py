@@ -63,6 +63,7 @@ from p2pmed.node.core.network.attachments import AttachmentDriver
 from p2pmed.node.core.network.authentication import Trust
 from p2pmed.node.core.network.dispatch import Dispatcher
 from p2pmed.node.core.network.gossip import GossipDriver
+from p2pmed.node.core.network.sites import MemberSites
 from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.local_ledger import LocalLedger
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
@@ -209,6 +210,7 @@ class Replica:
             policy=attachments,
             files=files,
             is_far=self.gossip.is_far,
+            sites=MemberSites(self),
             final=lambda: self.home.chain.state if self.home else None,
             provisional=self._provisional,
         )

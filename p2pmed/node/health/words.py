@@ -11,6 +11,7 @@ from p2pmed.sentences import joined, say, say_as
 REFUSED: Final = say("a laptop from a revoked kit was refused")
 _BY_CODE: Final = {
     "kit_revoked": say("it has not heard yet that it was admitted"),
+    "files_single": say("attached files without a second copy"),
     "backup_none": say("never backed up"),
     "backup_old": say("its last backup is old"),
     "backup_failed": say("its backup fails"),

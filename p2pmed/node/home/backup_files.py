@@ -1,4 +1,4 @@
-"""Attachments in a backup: those that, as far as this device knows, nobody else holds.
+"""Attachments in a backup: those that nobody else is known to hold, and all of a county's own.
 
 The others' copies are the better backup of all the rest, which may be a hundred times as long as
 the database. Which node holds what is read from the copied database, where the running node
@@ -16,10 +16,11 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator
 from functools import partial
+from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
-from p2pmed.node.core.network.attachments import WANTED
+from p2pmed.node.core.network.attachments import AUTHOR, BACKED_UP, PROGRAM, WANTED
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.shelf import FOLDER, Shelf, held_in
@@ -43,7 +44,7 @@ class Choice(Value):
     """Which attachments of a home go into a backup."""
 
     here: dict[bytes, int]
-    """Names and sizes of those that nobody else is known to hold."""
+    """Names and sizes of those that go in."""
     elsewhere: int
     """How many are left out, for others hold them."""
 
@@ -54,14 +55,16 @@ class Choice(Value):
 
 
 def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
-    """What only the ``home`` has, by its ``database``. Raises ``OSError`` or ``sqlite3.Error``."""
+    """Choose the files of ``home`` by its ``database``. Raises ``OSError`` or ``sqlite3.Error``."""
     database.execute("BEGIN")
     rows, elsewhere = Reader(database), names_in(Scratch(), b"e")
     elsewhere.update((name, None) for name in _names(rows, HELD))
     held = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
     here, count = {}, 0
-    for name in _names(rows, WANTED):
-        if name in elsewhere:
+    devices, programs = set(_names(rows, BACKED_UP)), set(_names(rows, PROGRAM))
+    own = {name for name, author in _rows(rows, AUTHOR) if author in devices and name in held}
+    for name in filterfalse(programs.__contains__, _names(rows, WANTED)):
+        if name in elsewhere and name not in own:
             count += 1
         elif name in held:
             here[name] = held[name]
@@ -103,7 +106,11 @@ def put_files(source: sqlite3.Connection, home: Path) -> int:
 
 def _names(rows: Reader, prefix: bytes) -> Iterator[bytes]:
     """Names of files that rows under ``prefix`` end with."""
+    return (name for name, _ in _rows(rows, prefix))
+
+
+def _rows(rows: Reader, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:
     start, end = prefix, prefix + b"\xff" * 65
     while found := rows.scan_unchecked(Space.LOCAL, start, end, limit=ROWS_A_PAGE):
-        yield from (key[-HASH_BYTES:] for key, _, _ in found)
+        yield from ((key[-HASH_BYTES:], value) for key, value, _ in found)
         start = found[-1][0] + b"\x00"

@@ -19,6 +19,7 @@ from p2pmed.sync.attachments.by_name import ByName, names_in
 from p2pmed.sync.attachments.events import Wanted
 from p2pmed.sync.attachments.neighbours import Neighbours
 from p2pmed.sync.attachments.placement import AttachmentPolicy, rank, takers
+from p2pmed.sync.attachments.routes import Need, Routes, Sites
 from p2pmed.sync.attachments.shares import Shares, Wish
 from p2pmed.wire.chunks import stored_bytes
 from p2pmed.wire.fragments import is_fragment
@@ -41,6 +42,8 @@ class Copies:
         scratch: Disk,
         wall_ms: Callable[[], int],
         policy: AttachmentPolicy,
+        is_far: Callable[[bytes], bool],
+        sites: Sites,
     ) -> None:
         self._me, self._held, self._scratch = me, held, scratch
         self.wanted = ByName(scratch, b"w", Wish.packed, Wish.unpacked)
@@ -52,6 +55,7 @@ class Copies:
         self.neighbours = Neighbours(
             disk, wall_ms, patience_ms, self.shares, scratch=scratch, wanted=self.wanted
         )
+        self.routes = Routes(me, self.neighbours, self.wanted, is_far, sites)
         self._by_author: dict[bytes, ByName[None]] = {}
         """The files here that are wanted."""
         self.leaves_out: frozenset[bytes] = frozenset()
@@ -122,10 +126,19 @@ class Copies:
 
     def may_take(self, file: bytes, room: int) -> bool:
         """Whether a copy could be made here, with ``room`` bytes left."""
+        return self.has_room(file, room) and any(self.routes.choices(file, Need.COPY))
+
+    def has_room(self, file: bytes, room: int) -> bool:
+        """Whether a wanted file is missing here, and fits its author's share of ``room``."""
         wish = self.wanted.get(file, NO_WISH)
-        if not wish.size or file in self._held or not self._takes(self._me, wish, room):
+        return bool(wish.size) and file not in self._held and self._takes(self._me, wish, room)
+
+    def is_only_here(self, file: bytes, now: Instant) -> bool:
+        """Whether this node has the one known copy of a file that should have more."""
+        if file not in self._held or self.neighbours.holders(file, now):
             return False
-        return bool(self.neighbours.sources(file))
+        wish = self.wanted.get(file, NO_WISH)
+        return wish.copies > 1 or is_fragment(wish.size)
 
     def _with_room(self, wish: Wish, holders: Collection[bytes]) -> list[bytes]:
         others = (peer for peer in self.neighbours.linked() if peer not in holders)
@@ -136,6 +149,13 @@ class Copies:
         wish, neighbours = self.wanted[file], self.neighbours
         known = neighbours.holders(file, now)
         holders = [peer for peer in known if self._follows(peer, wish.author)]
+        # However many copies a village has, they are all in one house.
+        if wish.copies > 1 and self.routes.leads_to_county(holders):
+            return True
+        return self._is_next(file, known, holders)
+
+    def _is_next(self, file: bytes, known: list[bytes], holders: list[bytes]) -> bool:
+        wish, neighbours = self.wanted[file], self.neighbours
         # The maker of fragments has them all: each is for the device that ranks first.
         maker = wish.author if is_fragment(wish.size) else None
         # Those who rank before this node could not fetch it, and then nobody would.
@@ -198,5 +218,7 @@ class Copies:
 
     def _takes(self, node: bytes, wish: Wish, room: int) -> bool:
         """Whether a copy of such a file is for ``node``, which has ``room`` bytes left."""
+        if self.routes.is_far(node) and self.routes.sites.is_foreign(node, wish):
+            return False
         size = stored_bytes(wish.size)
         return self._follows(node, wish.author) and self.shares.takes(node, wish.author, size, room)

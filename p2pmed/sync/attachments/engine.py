@@ -29,7 +29,7 @@ from typing import Any, Final
 from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
 from p2pmed.errors import LocalProtocolError
 from p2pmed.sync.attachments import events
-from p2pmed.sync.attachments.by_name import ByName, sizes_in
+from p2pmed.sync.attachments.by_name import ByName, names_in, sizes_in
 from p2pmed.sync.attachments.copies import Copies
 from p2pmed.sync.attachments.events import (
     Answer,
@@ -53,8 +53,10 @@ from p2pmed.sync.attachments.messages import (
 )
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.attachments.releasing import Releasing
+from p2pmed.sync.attachments.routes import Sites
 from p2pmed.sync.attachments.shares import SPARE, Wish
 from p2pmed.sync.attachments.step import Jobs, Step
+from p2pmed.sync.attachments.window import PIECES_MAX
 from p2pmed.wire.chunks import stored_bytes
 from p2pmed.world import Disk
 
@@ -69,6 +71,8 @@ REPEAT_MS, RELOOK_MS = 60_000, 600_000
 ROOM_MS: Final = 30_000
 """How long somebody who adds a file waits for others to take some over."""
 ROOM_REQUESTS_MAX: Final = 64
+RELAYS_MAX: Final = FETCHES_MAX - 2
+"""No file is relayed while so many are fetched: the rest is for readers here."""
 
 
 class AttachmentEngine:
@@ -92,6 +96,7 @@ class AttachmentEngine:
         wanted: Iterable[tuple[bytes, Wish]],
         disk_room: int,
         is_far: Callable[[bytes], bool] = lambda _: False,
+        sites: Sites | None = None,
     ) -> None:
         self.me, self._is_far = me, is_far
         self.policy = policy
@@ -111,9 +116,15 @@ class AttachmentEngine:
             scratch=scratch,
             wall_ms=wall_ms,
             policy=policy,
+            is_far=is_far,
+            sites=sites or Sites(),
         )
         self.neighbours, self.wanted = self.copies.neighbours, self.copies.wanted
-        self.fetching = Fetching(self.neighbours, self._jobs, self._hold)
+        self.fetching = Fetching(self.neighbours, self.copies.routes, self._jobs, self._hold)
+        self.only_here = names_in(scratch, b"o")
+        """Files that should have several copies, and had only this one when last looked at."""
+        self._relayed: dict[bytes, list[AskBytes]] = {}
+        """By peer: its requests for pieces that are still on their way here."""
         self.releasing = Releasing(
             me=me, held=self.held, jobs=self._jobs, entropy=entropy, let_go=self._let_go
         )
@@ -174,6 +185,7 @@ class AttachmentEngine:
         if self.neighbours.started is None:
             self.neighbours.started = now
             self._repeat_at = Instant(now + REPEAT_MS)
+            self._look_again(step, None)
         match event:
             case events.Received(peer, message):
                 self._hear(step, peer, message)
@@ -188,6 +200,7 @@ class AttachmentEngine:
             case events.PeerDown(peer):
                 self.neighbours.down(step, peer)
                 self.fetching.peer_gone(step, peer)
+                self._relayed.pop(peer, None)
             case events.Wanted(file):
                 self.copies.want(event)
                 self._look_again(step, (file,))
@@ -207,6 +220,7 @@ class AttachmentEngine:
                 self.fetching.prefer(file, first)
             case events.MakeRoom(request, size):
                 self._make_room(step, request, size)
+        self._pass_on(step)
         return step.effects
 
     def _on_deadline(self, step: Step) -> None:
@@ -251,6 +265,7 @@ class AttachmentEngine:
 
     def _lose(self, step: Step, file: bytes) -> None:
         self.releasing.forget(file)
+        self.only_here.pop(file, None)
         size = self.held.pop(file, None)
         if size is not None:
             self.used -= stored_bytes(size)
@@ -339,13 +354,36 @@ class AttachmentEngine:
                 self._look_again(step, self.neighbours.on_page(step, peer, message))
                 self.fetching.pump(step)
             case AskBytes():
-                self._giving.on_ask(step, peer, message)
+                self._on_ask(step, peer, message)
             case FileBytes():
                 self.fetching.on_bytes(step, peer, message)
             case AskKeep():
                 self.releasing.on_ask(step, peer, message)
             case Keep():
                 self.releasing.on_keep(step, peer, message)
+
+    def _on_ask(self, step: Step, peer: bytes, ask: AskBytes) -> None:
+        """Give a piece, or fetch its file for a peer that has no other way to it."""
+        file, fetching = ask.file, self.fetching
+        if file in fetching:
+            fits = file in self.wanted
+        else:
+            fits = len(fetching) < RELAYS_MAX and self.copies.has_room(file, self.room)
+        if fits and fetching.relay(step, file, self.wanted[file].size, ask.offset):
+            self._relayed[peer] = [*self._relayed.get(peer, ()), ask][-PIECES_MAX:]
+        else:
+            self._giving.on_ask(step, peer, ask)
+
+    def _pass_on(self, step: Step) -> None:
+        """Answer the relayed requests whose piece has come, or never will."""
+        waiting, self._relayed = self._relayed, {}
+        for peer, asks in waiting.items():
+            for ask in asks:
+                is_coming = ask.file in self.fetching
+                if is_coming and not self.fetching.has_piece(ask.file, ask.offset, ask.length):
+                    self._relayed.setdefault(peer, []).append(ask)
+                else:
+                    self._giving.on_ask(step, peer, ask, is_written=is_coming)
 
     # --- copies -------------------------------------------------------------------------------
 
@@ -362,12 +400,17 @@ class AttachmentEngine:
         """Look at some files; the others wait for the next time."""
         if self._sweeps and len(self._look) < LOOK_FILES:
             files = list(islice(self.wanted.after(self._swept), LOOK_FILES))
-            self._look.update((file, None) for file in files if file not in self.held)
+            self._look.update(dict.fromkeys(files))
             self._swept = files[-1] if len(files) == LOOK_FILES else b""
             self._sweeps -= not self._swept
         for file in list(self._look)[:LOOK_FILES]:
             del self._look[file]
-            self._consider(step, file)
+            if file not in self.held:
+                self._consider(step, file)
+            elif self.copies.is_only_here(file, step.now):
+                self.only_here[file] = None
+            else:
+                self.only_here.pop(file, None)
         seeks = self._sheds and self._seek_release(step)
         goes_on = self._look or self._sweeps or seeks
         self._look_at = Instant(step.now + LOOK_MS) if goes_on else None
@@ -375,7 +418,7 @@ class AttachmentEngine:
     def _consider(self, step: Step, file: bytes) -> None:
         """Take a copy of ``file`` if this is the node that should."""
         if self._for_room or file in self.fetching or not self.copies.may_take(file, self.room):
-            if self.policy.cached and file not in self.held and self.neighbours.sources(file):
+            if self.policy.cached and self.neighbours.sources(file):
                 self._has_passed = True
             return
         if len(self.fetching) >= FETCHES_MAX // 2:  # the other half is for people

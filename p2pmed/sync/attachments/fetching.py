@@ -3,11 +3,10 @@
 Rules:
 
 * The tail comes first; it proves itself by the file's name, and every chunk by the tail.
-* One piece is under way from each peer. Its length follows the line: what takes over a second
-  is halved, down to 4 KiB, so that a record that is written meanwhile hardly waits.
-* Chunks come from all who hold the file at once, those that a reader waits for first.
-* After a cut, a kill or a lost line the part is checked and gone on with. A peer is asked for the
-  next chunk when the last is written, so at most one from each is sent again.
+* A few pieces are under way from each peer, as many bytes as fill its line (``window.py``).
+* Chunks come from all of the best holders at once (``routes.py``), a reader's chunks first.
+* After a cut, a kill or a lost line the part is checked and gone on with. Only unwritten chunks
+  are sent again: one from each peer on a LAN, and up to four on a slow line.
 
 Failure table: a sender of what does not fit its hash is not asked for that file again in this
 fetch; a silent one is left alone for a while; where nobody is left, the caller is told.
@@ -17,15 +16,26 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import filterfalse
 from typing import Any, Final
 
 from p2pmed.engine import Instant, earliest
 from p2pmed.errors import LocalProtocolError
+from p2pmed.limits import FAR_BULK_MS
+from p2pmed.sentences import say
 from p2pmed.sync.attachments.events import Answer, Blame, Grown
 from p2pmed.sync.attachments.messages import AskBytes, FileBytes
 from p2pmed.sync.attachments.neighbours import Neighbours
+from p2pmed.sync.attachments.routes import Need, Routes
 from p2pmed.sync.attachments.step import Jobs, Step
-from p2pmed.values import Mutable, field
+from p2pmed.sync.attachments.window import (
+    FIRST_WINDOW_BYTES,
+    PIECE_BYTES_MIN,
+    PIECES_MAX,
+    WINDOW_BYTES_MAX,
+    Window,
+)
+from p2pmed.values import Mutable, Value, field
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
     chunk_count,
@@ -38,28 +48,65 @@ from p2pmed.wire.chunks import (
 from p2pmed.wire.hashing import HASH_BYTES
 
 FETCHES_MAX: Final = 8
-PIECE_BYTES: Final = (4 * 1024, CHUNK_BYTES)
-FIRST_PIECE_BYTES: Final = 16 * 1024
-SLOW_MS, FAST_MS = 1_000, 250
-"""An answer that takes longer halves the next piece; a quicker one doubles it."""
 TIMEOUT_MS: Final = 20_000
-"""Four kilobytes behind a full queue of records on a bad line."""
+"""For a near holder's next answer, which may wait behind a full queue of records."""
 TIRED_MS_MIN: Final = 1_000
 TIRED_MS_MAX: Final = 300_000
 NOBODY_MS: Final = 5_000
 """How long somebody who holds the file may be gone before who waits is told."""
+NOBODY: Final = say("nobody in reach can give this attachment whole")
 TAIL: Final = -1
 
 
-class _Ask(Mutable):
+class _Ask(Mutable, eq=False):
     """A chunk, or the tail, that comes from one peer in pieces."""
 
     file: bytes
     index: int
     offset: int
     length: int
+    buffer: bytearray
+    gaps: list[tuple[int, int]]
+    """Offsets and lengths that are still to be requested."""
+    is_relayed: bool
+    """Whether the peer has to fetch it first."""
+    received: int = 0
+
+
+class _Piece(Value):
+    """A request that is not answered yet."""
+
+    ask: _Ask
+    length: int
     at: Instant
-    buffer: bytearray = field(default_factory=bytearray)
+    requested: int
+    """Bytes that were on request from the peer then, with these."""
+
+
+class _Source(Mutable):
+    """What is under way from one peer."""
+
+    active_at: Instant
+    """Its last answer, or the first request after a pause."""
+    window: Window = field(default_factory=Window)
+    asks: list[_Ask] = field(default_factory=list)
+    """Until they are written."""
+    pieces: dict[tuple[bytes, int], _Piece] = field(default_factory=dict)
+    """By file and offset."""
+
+    @property
+    def requested(self) -> int:
+        return sum(piece.length for piece in self.pieces.values())
+
+    @property
+    def is_full(self) -> bool:
+        free = self.window.bytes - self.requested
+        return len(self.pieces) >= PIECES_MAX or free < PIECE_BYTES_MIN
+
+    @property
+    def takes_chunk(self) -> bool:
+        fits = self.requested + self.window.piece(CHUNK_BYTES) <= WINDOW_BYTES_MAX
+        return fits and not self.is_full and len(self.asks) < self.window.chunks
 
 
 class _Fetch(Mutable):
@@ -78,8 +125,11 @@ class _Fetch(Mutable):
     """Chunks that are neither here nor asked for."""
     refused: dict[bytes, None] = field(default_factory=dict)
     """Peers that gave what does not fit."""
+    no_relays: dict[bytes, None] = field(default_factory=dict)
+    """Peers that do not hold it, and could not get it."""
+    unwritten: set[int] = field(default_factory=set)
+    need: Need = Need.COPY
     open: bool = False
-    writing: int = 0
 
     def next_index(self) -> int:
         """The missing chunk that serves a reader best."""
@@ -93,13 +143,15 @@ class Fetching:
     """All files on their way to this node. ``whole(step, file, size)`` is told of each."""
 
     def __init__(
-        self, neighbours: Neighbours, jobs: Jobs, whole: Callable[[Step, bytes, int], None]
+        self,
+        neighbours: Neighbours,
+        routes: Routes,
+        jobs: Jobs,
+        whole: Callable[[Step, bytes, int], None],
     ) -> None:
-        self._neighbours, self._jobs, self._whole = neighbours, jobs, whole
+        self._neighbours, self._routes, self._jobs, self._whole = neighbours, routes, jobs, whole
         self._fetches: dict[bytes, _Fetch] = {}
-        self._asks: dict[bytes, _Ask] = {}
-        """By peer."""
-        self._piece: dict[bytes, int] = {}
+        self._sources: dict[bytes, _Source] = {}
         self._tired: dict[bytes, Instant] = {}
         """Peers that did not answer, and until when they are left alone."""
         self._rest_ms: dict[bytes, int] = {}
@@ -119,10 +171,10 @@ class Fetching:
     @property
     def deadline(self) -> Instant | None:
         """When an answer is overdue, a peer may be asked again, or waiting ends."""
-        if not self._asks and not self._fetches:
+        if not self._fetches:
             return None
-        overdue = [Instant(ask.at + TIMEOUT_MS) for ask in self._asks.values()]
-        rested = self._tired.values() if self._fetches else ()
+        overdue = self._overdue_at().values()
+        rested = self._tired.values()
         alone = [Instant(fetch.since + NOBODY_MS) for fetch in self._fetches.values()]
         return earliest(*overdue, *rested, *alone)
 
@@ -132,8 +184,24 @@ class Fetching:
         if fetch is None:
             return None
         total = chunk_count(fetch.size)
-        under_way = sum(1 for ask in self._asks.values() if ask.file == file and ask.index != TAIL)
-        return (total - len(fetch.missing) - under_way if fetch.leaves else 0), total
+        return (total - len(fetch.unwritten) if fetch.leaves else 0), total
+
+    def has_piece(self, file: bytes, offset: int, length: int) -> bool:
+        """Whether these bytes of a file that is on its way are checked and written."""
+        fetch = self._fetches[file]
+        if not fetch.open or not fetch.leaves:
+            return False
+        ends = {offset // CHUNK_BYTES, (offset + length - 1) // CHUNK_BYTES}
+        return offset >= fetch.size or fetch.unwritten.isdisjoint(ends)
+
+    def _overdue_at(self) -> dict[bytes, Instant]:
+        """When each peer that owes an answer counts as silent."""
+        found = {}
+        for peer, source in self._sources.items():
+            if source.pieces:
+                is_slow = self._routes.is_far(peer) or any(e.is_relayed for e in source.asks)
+                found[peer] = Instant(source.active_at + (FAR_BULK_MS if is_slow else TIMEOUT_MS))
+        return found
 
     # --- beginning and ending -----------------------------------------------------------------
 
@@ -149,7 +217,21 @@ class Fetching:
             self._begin(step, fetch)
         if request is not None:
             fetch.requests.append(request)
-            fetch.first = first
+            fetch.first, fetch.need = first, max(fetch.need, Need.READER)
+
+    def relay(self, step: Step, file: bytes, size: int, offset: int) -> bool:
+        """Fetch a file for a peer that waits at ``offset``; whether there is a way to it."""
+        fetch = self._fetches.get(file) or _Fetch(file=file, size=size, since=step.now)
+        if not self._best(fetch, Need.RELAY):
+            if fetch.requests:  # a neighbour may have a way for the reader here
+                fetch.need = Need.READER
+            return False
+        self.start(step, file, size)
+        fetch = self._fetches[file]
+        fetch.need = Need.RELAY
+        if offset < size and not fetch.requests:
+            fetch.first = offset // CHUNK_BYTES
+        return True
 
     def prefer(self, file: bytes, first: int) -> None:
         """Ask for chunk ``first`` and what follows it before others."""
@@ -166,7 +248,7 @@ class Fetching:
         tail, missing = result
         fetch.leaves = split_tail(tail)
         fetch.missing = dict.fromkeys(missing if tail else (TAIL,))
-        fetch.open = True
+        fetch.unwritten, fetch.open = set(fetch.missing), True
         step.effects.append(Grown(fetch.file))
         self._end_or_go_on(step, fetch)
 
@@ -181,18 +263,17 @@ class Fetching:
 
     def stop(self, step: Step, file: bytes, error: Exception | None) -> None:
         """Give a file up, or say that it is whole; what is here of it stays for the next time."""
-        fetch = self._fetches.pop(file, None)
-        if fetch is None:
+        if file not in self._fetches:
             return
-        for peer in [peer for peer, ask in self._asks.items() if ask.file == file]:
-            del self._asks[peer]
+        for peer in self._sources:
+            self._give_back(peer, file)
+        fetch = self._fetches.pop(file)
         step.effects += [Answer(request, error) for request in fetch.requests]
         step.effects.append(Grown(file))
 
     def _end_or_go_on(self, step: Step, fetch: _Fetch) -> None:
-        under_way = any(ask.file == fetch.file for ask in self._asks.values())
-        if fetch.missing or fetch.writing or under_way:
-            self.pump(step)
+        self.pump(step)
+        if fetch.unwritten:
             return
         fetch.open = False
         file = fetch.file
@@ -206,23 +287,32 @@ class Fetching:
     # --- asking -------------------------------------------------------------------------------
 
     def pump(self, step: Step) -> None:
-        """Ask every peer that has something for us and nothing to do."""
-        for fetch in sorted(self._fetches.values(), key=lambda each: not each.requests):
-            if not fetch.open:
+        """Fill the window of every peer that has something for us."""
+        for peer in self._sources:
+            self._ask_pieces(step, peer)
+        for fetch in sorted(self._fetches.values(), key=lambda each: each.need is Need.COPY):
+            peers = self._best(fetch, fetch.need) if fetch.open else []
+            if peers or not fetch.open:
                 fetch.since = step.now
-                continue
-            sources = self._sources(fetch)
-            if sources:
-                fetch.since = step.now
-            for peer in sources:
-                if not fetch.missing:
-                    break
-                if peer not in self._asks and peer not in self._tired:
+            for peer in filterfalse(self._tired.__contains__, peers):
+                source = self._sources.setdefault(peer, _Source(step.now))
+                while fetch.missing and source.takes_chunk:
                     self._ask(step, fetch, peer)
 
-    def _sources(self, fetch: _Fetch) -> list[bytes]:
-        holders = self._neighbours.sources(fetch.file)
-        return [peer for peer in holders if peer not in fetch.refused]
+    def _best(self, fetch: _Fetch, need: Need) -> list[bytes]:
+        """The best peers that may still give the file; silent ones only if there is no other."""
+        silent: list[bytes] = []
+        for group in self._routes.choices(fetch.file, need):
+            peers = [peer for peer in group if self._may_give(fetch, peer)]
+            if any(peer not in self._tired for peer in peers):
+                return peers
+            silent += peers
+        return silent
+
+    def _may_give(self, fetch: _Fetch, peer: bytes) -> bool:
+        if peer in fetch.refused:
+            return False
+        return peer not in fetch.no_relays or fetch.file in self._neighbours[peer].files
 
     def _ask(self, step: Step, fetch: _Fetch, peer: bytes) -> None:
         index = fetch.next_index() if fetch.leaves else TAIL
@@ -231,44 +321,56 @@ class Fetching:
             offset, length = fetch.size, HASH_BYTES * chunk_count(fetch.size)
         else:
             offset, length = span(fetch.size, index)
-        self._asks[peer] = _Ask(fetch.file, index, offset, length, step.now)
-        self._ask_piece(step, peer)
+        is_relayed = fetch.file not in self._neighbours[peer].files
+        gaps = [(offset, length)]
+        ask = _Ask(fetch.file, index, offset, length, bytearray(length), gaps, is_relayed)
+        self._sources[peer].asks.append(ask)
+        self._ask_pieces(step, peer)
 
-    def _ask_piece(self, step: Step, peer: bytes) -> None:
-        ask = self._asks[peer]
-        ask.at = step.now
-        done = len(ask.buffer)
-        length = min(self._piece.get(peer, FIRST_PIECE_BYTES), ask.length - done)
-        step.say(peer, AskBytes(file=ask.file, offset=ask.offset + done, length=length))
+    def _ask_pieces(self, step: Step, peer: bytes) -> None:
+        source = self._sources[peer]
+        if not source.pieces:
+            source.active_at = step.now
+        for ask in source.asks:
+            while ask.gaps and not source.is_full:
+                offset, left = ask.gaps.pop()
+                length = source.window.piece(min(left, CHUNK_BYTES))
+                if length < left:
+                    ask.gaps.append((offset + length, left - length))
+                piece = _Piece(ask, length, step.now, source.requested + length)
+                source.pieces[ask.file, offset] = piece
+                step.say(peer, AskBytes(file=ask.file, offset=offset, length=length))
 
     # --- what comes ---------------------------------------------------------------------------
 
     def on_bytes(self, step: Step, peer: bytes, answer: FileBytes) -> None:
         """A piece came; one that nobody waits for any more is forgotten."""
-        ask = self._asks.get(peer)
-        if ask is None or (ask.file, ask.offset + len(ask.buffer)) != (answer.file, answer.offset):
+        source, key = self._sources.get(peer), (answer.file, answer.offset)
+        if source is None or key not in source.pieces:
             return
-        fetch = self._fetches[ask.file]
-        if len(answer.data) > ask.length - len(ask.buffer):
+        piece, fetch = source.pieces[key], self._fetches[answer.file]
+        ask, start = piece.ask, answer.offset - piece.ask.offset
+        if start + len(answer.data) > ask.length:
             step.effects.append(Blame(peer, "more of an attachment than was asked for"))
             return
         if not answer.data:
-            self._refuse(step, fetch, peer)
+            (fetch.no_relays if ask.is_relayed else fetch.refused)[peer] = None
+            self._give_back(peer, ask.file)
+            self.pump(step)
             return
+        del source.pieces[key]
         self._rest_ms.pop(peer, None)
-        self._measure(peer, step.now - ask.at)
-        ask.buffer += answer.data
-        if len(ask.buffer) < ask.length:
-            self._ask_piece(step, peer)
-        else:
+        source.active_at = step.now
+        source.window.answered(step.now - piece.at, piece.requested)
+        # The late answer to a request that was given up may have another length.
+        data = answer.data[: piece.length]
+        if len(data) < piece.length:
+            ask.gaps.append((answer.offset + len(data), piece.length - len(data)))
+        ask.buffer[start : start + len(data)] = data
+        ask.received += len(data)
+        if ask.received == ask.length:
             self._check(step, fetch, peer, ask)
-
-    def _measure(self, peer: bytes, took_ms: int) -> None:
-        piece, (least, most) = self._piece.get(peer, FIRST_PIECE_BYTES), PIECE_BYTES
-        if took_ms > SLOW_MS:
-            self._piece[peer] = max(least, piece // 2)
-        elif took_ms < FAST_MS:
-            self._piece[peer] = min(most, piece * 2)
+        self.pump(step)
 
     def _check(self, step: Step, fetch: _Fetch, peer: bytes, ask: _Ask) -> None:
         content = bytes(ask.buffer)
@@ -277,10 +379,9 @@ class Fetching:
         else:
             good = chunk_hash(content) == fetch.leaves[ask.index]
         if not good:
-            self._refuse(step, fetch, peer)
+            fetch.refused[peer] = fetch.missing[ask.index] = None
+            self._give_back(peer, ask.file)
             return
-        ask.at = step.now
-        fetch.writing += 1
         file, offset = fetch.file, ask.offset
         self._jobs.ask(
             step,
@@ -289,13 +390,11 @@ class Fetching:
         )
 
     def _written(self, fetch: _Fetch, peer: bytes, ask: _Ask, step: Step, result: Any) -> None:
-        """Only now ``peer`` is asked for more: what a kill can lose of it is one chunk."""
         if self._failed(step, fetch, result):
             return
-        fetch.writing -= 1
-        fetch.missing.pop(ask.index, None)  # given back meanwhile: the disk is slow
-        if self._asks.get(peer) is ask:
-            del self._asks[peer]
+        fetch.unwritten.discard(ask.index)
+        if peer in self._sources and ask in self._sources[peer].asks:
+            self._sources[peer].asks.remove(ask)
         if ask.index == TAIL:
             fetch.open = False
             self._begin(step, fetch)  # it tells which chunks an earlier try left here
@@ -303,33 +402,35 @@ class Fetching:
         step.effects.append(Grown(fetch.file))
         self._end_or_go_on(step, fetch)
 
-    def _refuse(self, step: Step, fetch: _Fetch, peer: bytes) -> None:
-        """``peer`` does not have the file, or not as it was."""
-        fetch.refused[peer] = None
-        self._give_back(peer)
-        self.pump(step)
-
-    def _give_back(self, peer: bytes) -> None:
-        ask = self._asks.pop(peer, None)
-        if ask is not None:
-            self._fetches[ask.file].missing[ask.index] = None
+    def _give_back(self, peer: bytes, file: bytes | None = None) -> None:
+        """Expect no more of ``file``, or of any file, from ``peer``."""
+        source = self._sources[peer]
+        for ask in [each for each in source.asks if file in (None, each.file)]:
+            source.asks.remove(ask)
+            if ask.received < ask.length:  # else it is being written
+                self._fetches[ask.file].missing[ask.index] = None
+        source.pieces = {key: e for key, e in source.pieces.items() if e.ask in source.asks}
 
     # --- time ---------------------------------------------------------------------------------
 
     def peer_gone(self, step: Step, peer: bytes) -> None:
         """What it was asked for is asked of others."""
-        self._give_back(peer)
-        for table in (self._tired, self._rest_ms, self._piece):
+        if peer in self._sources:
+            self._give_back(peer)
+        for table in (self._tired, self._rest_ms, self._sources):
             table.pop(peer, None)
         self.pump(step)
 
     def on_deadline(self, step: Step) -> None:
         """Go on without who does not answer; end what nobody can give."""
-        for peer in [peer for peer, ask in self._asks.items() if step.now - ask.at >= TIMEOUT_MS]:
+        for peer in [peer for peer, at in self._overdue_at().items() if at <= step.now]:
+            for ask in self._sources[peer].asks:
+                self._fetches[ask.file].no_relays[peer] = None
             self._give_back(peer)
             rest = min(2 * self._rest_ms.get(peer, TIRED_MS_MIN), TIRED_MS_MAX)
             self._rest_ms[peer], self._tired[peer] = rest, Instant(step.now + rest)
-            self._piece[peer] = PIECE_BYTES[0]
+            window = self._sources[peer].window
+            window.bytes = min(window.bytes, FIRST_WINDOW_BYTES)
         for peer in [peer for peer, until in self._tired.items() if until <= step.now]:
             del self._tired[peer]
         self.pump(step)
@@ -339,7 +440,7 @@ class Fetching:
         for fetch in fetches:
             if step.now - fetch.since >= NOBODY_MS:
                 error = LocalProtocolError(
-                    "nobody in reach can give this attachment whole",
+                    NOBODY,
                     hint="it is fetched when who holds it is connected: `p2pmed attach status`",
                 )
                 self.stop(step, fetch.file, error)

@@ -1,7 +1,7 @@
 """What a node gives of its files: their names, their bytes; and whether they are still good.
 
-Rule: nothing is given that is not whole here. What is given is not checked first: who gets it
-checks it anyhow, and the scrub finds here what has rotted, a few chunks at a time.
+Rule: only whole files are given, and the written chunks of one that is relayed. What is given is
+not checked first: its receiver does that, and the scrub finds here what has rotted.
 """
 
 from __future__ import annotations
@@ -49,10 +49,10 @@ class Giving:
         names = list(islice(files, PAGE_FILES_MAX + 1))
         return ShelfPage(files=tuple(names[:PAGE_FILES_MAX]), more=len(names) > PAGE_FILES_MAX)
 
-    def on_ask(self, step: Step, peer: bytes, ask: AskBytes) -> None:
+    def on_ask(self, step: Step, peer: bytes, ask: AskBytes, *, is_written: bool = False) -> None:
         """Read a piece and send it; a peer that asks for much at once is not answered."""
         file, offset, length = ask.file, ask.offset, ask.length
-        if file not in self._held:
+        if not is_written and file not in self._held:
             step.say(peer, FileBytes(file, offset, b""))
         elif self._serving.get(peer, 0) < SERVING_MAX:
             self._serving[peer] = self._serving.get(peer, 0) + 1

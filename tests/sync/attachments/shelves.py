@@ -15,6 +15,7 @@ from p2pmed.storage.memory import MemoryDisk
 from p2pmed.sync.attachments import events
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.placement import AttachmentPolicy
+from p2pmed.sync.attachments.routes import Sites
 from p2pmed.testing.clock import Agenda, SimEntropy
 from p2pmed.testing.files import SimFiles
 from p2pmed.wire import codec
@@ -29,10 +30,14 @@ class Node:
     disk: MemoryDisk = field(default_factory=MemoryDisk)
     engine: AttachmentEngine | None = None
     life: int = 0
+    armed: tuple[int, int] | None = None
+    """The life and the deadline of its newest timer."""
+    place: str = ""
+    """Lines between two places are far."""
     answers: dict[int, Exception | None] = field(default_factory=dict)
 
 
-class Shelves:
+class Shelves(Sites):
     """Some nodes, all linked unless cut."""
 
     def __init__(self, seed: int, count: int, **policy: int) -> None:
@@ -48,17 +53,30 @@ class Shelves:
         self.cut: set[tuple[bytes, bytes]] = set()
         self.coming: dict[int, tuple[int, int]] = {}
         self.drops = 0
+        self.kbit, self.round_trip_ms = 10_000, 40
+        """Of far lines."""
+        self.busy_until: dict[tuple[str, str], float] = {}
+        self.queued_ms: list[float] = []
         self.entropy = SimEntropy(seed.to_bytes(8, "big"))
         self.nodes: list[Node] = []
         for _ in range(count):
             self.add(**policy)
 
-    def add(self, **policy: int) -> Node:
+    def add(self, place: str = "", **policy: int) -> Node:
         key = self.entropy.token(32)
-        node = Node(key, AttachmentPolicy(**policy), SimFiles())
+        node = Node(key, AttachmentPolicy(**policy), SimFiles(), place=place)
         self.nodes.append(node)
         self.start(node)
         return node
+
+    def place_of(self, device: bytes) -> str:
+        return next((node.place for node in self.nodes if node.key == device), "")
+
+    def is_county(self, device: bytes) -> bool:
+        return self.place_of(device) == "county"
+
+    def is_foreign(self, device: bytes, wish) -> bool:
+        return self.place_of(device) not in ("county", self.place_of(wish.author))
 
     # --- life -------------------------------------------------------------------------------
 
@@ -74,6 +92,8 @@ class Shelves:
             held=node.files.each_held(),
             wanted=(),
             disk_room=node.files.room(),
+            is_far=lambda peer: self.place_of(peer) != node.place,
+            sites=self,
         )
         for file, copies in self.wanted.items():
             size = next(n.files.whole[file][0] for n in self.nodes if file in n.files.whole)
@@ -151,7 +171,14 @@ class Shelves:
         if self.dice.randint(1, 100) <= self.loss or self.is_cut(source, target):
             return
         event = events.Received(source.key, codec.decode(raw, type(message)))
-        self.later(target, self.dice.randint(1, 10), lambda: self.step(target, event))
+        delay, now = self.dice.randint(1, 10), self.agenda.now
+        if source.place != target.place:
+            way = source.place, target.place
+            start = max(now, self.busy_until.get(way, 0))
+            self.queued_ms.append(start - now)
+            self.busy_until[way] = start + len(raw) * 8 / self.kbit
+            delay += int(self.busy_until[way]) - now + self.round_trip_ms // 2
+        self.later(target, delay, lambda: self.step(target, event))
 
     def later(self, node: Node, delay_ms: int, action: Callable[[], None]) -> None:
         life = node.life
@@ -159,12 +186,14 @@ class Shelves:
 
     def arm(self, node: Node) -> None:
         deadline = node.engine.deadline if node.engine else None
-        if deadline is not None:
+        if deadline is not None and node.armed != (node.life, deadline):
+            node.armed = node.life, deadline
             delay = max(0, deadline - self.agenda.now)
             self.later(node, delay, lambda: self.wake(node, deadline))
 
     def wake(self, node: Node, deadline: Instant) -> None:
         if node.engine and node.engine.deadline == deadline:
+            node.armed = None
             self.step(node, DeadlineReached())
 
     def run(self, ms: int) -> None:

@@ -109,6 +109,8 @@ class AttachmentStatus(AttributeDict):
     """How many of them have too few copies on this device and its neighbours."""
     held_by_nobody_known: int
     """How many of them are on none of those."""
+    only_copy_here: int
+    """How many of them should have several copies, and are on this disk alone."""
     on_their_way: int
     """How many are being fetched."""
     rotten_since_start: int

@@ -460,11 +460,12 @@ class Attachments:
     def status(self) -> AttachmentStatus:
         """Show disk space, copies and transfers of attachments."""
         engine, now = self._engine, self._node.desk.clock.now()
-        lacking = unreachable = 0
+        lacking = unreachable = single = 0
         for file, wish in islice(engine.wanted.pairs(), COUNTED_MAX):
             holders = len(engine.neighbours.holders(file, now)) + (file in engine.held)
             lacking += 0 < holders < wish.copies
             unreachable += not holders
+            single += engine.copies.is_only_here(file, now)
         found = {
             "held": len(engine.held),
             "held_bytes": engine.used,
@@ -472,6 +473,7 @@ class Attachments:
             "known": len(engine.wanted),
             "fewer_copies_than_wanted": lacking,
             "held_by_nobody_known": unreachable,
+            "only_copy_here": single,
             "on_their_way": len(engine.fetching),
             "rotten_since_start": engine.rotten,
         } | ({"copies_counted_of": COUNTED_MAX} if len(engine.wanted) > COUNTED_MAX else {})

@@ -35,6 +35,7 @@ from p2pmed.sync.attachments.messages import (
     ShelfPage,
 )
 from p2pmed.sync.attachments.placement import AttachmentPolicy
+from p2pmed.sync.attachments.routes import Sites
 from p2pmed.sync.attachments.shares import Wish
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Count, Wire
@@ -46,6 +47,10 @@ AUTHOR: Final = b"files.author"
 """Before a file's name: the device that added it. Homes of version 0.1 lack it."""
 DROPPED: Final = b"files.dropped"
 """Before a file's name: an entry drops it, and no start has found it gone yet."""
+BACKED_UP: Final = b"files.backed"
+"""Before a device's key: backups here include its files, whoever else holds them."""
+PROGRAM: Final = b"files.program"
+"""Before a file's name: it is part of an update, which no backup includes."""
 ADD, DROP = "attachment.add", "attachment.drop"
 WALK_MS: Final = 1_000
 WALK_PAUSE_MS: Final = 3_600_000
@@ -88,7 +93,9 @@ class AttachmentDriver(Component):
         final: Callable[[], Readable | None],
         provisional: Callable[[], Readable],
         is_far: Callable[[bytes], bool],
+        sites: Sites,
     ) -> None:
+        self._sites = sites
         self._me, self._disk, self._registry = me, world.disk, registry
         self._final, self._provisional = final, provisional
         self._walked = 0
@@ -107,6 +114,7 @@ class AttachmentDriver(Component):
             wanted=self._read(),
             disk_room=files.room(),
             is_far=is_far,
+            sites=sites,
         )
         self._walk_at = Instant(world.clock.now() + WALK_MS)
 
@@ -129,6 +137,17 @@ class AttachmentDriver(Component):
     def peer_up(self, turn: Turn, up: LinkUp) -> None:
         """Tell the engine."""
         self.run(turn, attached.PeerUp(up.peer))
+        self._note_for_backups(turn, self._me)
+        self._note_for_backups(turn, up.peer)
+
+    def _note_for_backups(self, turn: Turn, device: bytes) -> None:
+        """A county backs up its devices' files, unless a store has them: no village keeps them."""
+        if self.engine is None or not self._sites.is_county(self._me):
+            return
+        row = b"" if self._sites.is_county(device) and not self.engine.policy.cached else None
+        if self._disk.get(Space.LOCAL, BACKED_UP + device) != row:
+            self._disk.stage(Space.LOCAL, BACKED_UP + device, row)
+            turn.staged = True
 
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """Tell the engine."""
@@ -203,6 +222,8 @@ class AttachmentDriver(Component):
         """Finish the deletions that a stop or a power cut interrupted."""
         if self.engine is None:
             return
+        if self.engine.held:
+            self._note_for_backups(turn, self._me)
         for file, _ in list(rows_under(self._disk, Space.LOCAL, DROPPED)):
             is_here = file in self.engine.held or file in self.engine.wanted
             if not (is_here and self._delete_if_dropped(turn, file)):
@@ -219,6 +240,7 @@ class AttachmentDriver(Component):
     def _unwant(self, turn: Turn, file: bytes) -> None:
         self._disk.stage(Space.LOCAL, WANTED + file, None)
         self._disk.stage(Space.LOCAL, AUTHOR + file, None)
+        self._disk.stage(Space.LOCAL, PROGRAM + file, None)
         turn.staged = True
         self.run(turn, attached.Unwanted(file))
 
