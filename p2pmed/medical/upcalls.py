@@ -69,11 +69,17 @@ class Hooks(Protocol):
     async def note_lot_call(self, code: str, lot: str, patient: bytes, outcome: str) -> None:
         """Store what came of the call to somebody whom ``lot_calls`` lists."""
 
-    async def implanted(self, gtin: str, lot: str) -> dict[bytes, Implant]:
-        """Find the surgically recorded implants of a GTIN and lot, by patient."""
+    async def lot_implants(self, gtin: str, lot: str) -> dict[bytes, Implant]:
+        """Find the implants of a GTIN and lot, by patient."""
 
     async def implants_of(self, surgery: bytes) -> list[bytes]:
         """List the ids of a surgery's valid implant records; empty if the id is not a surgery's."""
+
+    def own_prices(self, visit: Any, charges: Sequence[Any], currency: str) -> list[int | None]:
+        """What each ``ListedCharge`` of a ``ChargedVisit`` costs without insurers' lists."""
+
+    def substance_of(self, name: str) -> str:
+        """The code of the substance that has exactly this name, in any language; else empty."""
 
     def insurance_keys(self, patient: bytes) -> Sequence[RecordKey]:
         """Return the encryption keys that a referral's receiver needs to file insurance claims."""

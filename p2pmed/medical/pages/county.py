@@ -25,6 +25,7 @@ from p2pmed.medical.supply.drugs.answers import RecalledLot
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
 from p2pmed.medical.supply.drugs.views import recalled_lots
+from p2pmed.medical.supply.medicines.recalls import is_a_name
 from p2pmed.medical.supply.medicines.rules import MedicineRecall, loose_recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.node.health.arrival import places_without
@@ -107,7 +108,8 @@ async def _recall(site: Site, request: web.Request, typed: Mapping[str, str]) ->
     node, named = site.node, typed.get("pack", "").strip()
     recall = named, typed["lot"].strip(), typed.get("reason") or "other"
     try:
-        if (row := node.medicines.row_of(named)) and not row.code.isdecimal():
+        row = node.medicines.row_of(named)
+        if not row.code.isdecimal() if row else is_a_name(named):
             receipt = await node.medicines.recall(*recall)
             said = [receipt.request_notes.no_match if receipt.verdict.applied else receipt.meaning]
             return _page(site, request, refused=[*filter(None, said)])

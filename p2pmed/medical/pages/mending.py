@@ -24,6 +24,7 @@ from p2pmed.medical.patient.chart import HANDED_OUT
 from p2pmed.medical.patient.disputes.service import Dispute
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.opening import parsed
+from p2pmed.medical.supply.medicines.fhir import booking_of
 from p2pmed.web.pages.rights import may_write
 
 REASONS: Final = ("wrong-patient", "written-twice", "never-happened", "typing-error")
@@ -60,7 +61,7 @@ async def take_back(node: Node, item: TimelineItem, reason: str) -> None:
         raise Invalid("why was it an error?", hint="choose a reason")
     if item.kind == "Encounter":
         receipt = (await node.visits.withdraw(item.id, reason=reason)).receipt
-    elif item.kind == HANDED_OUT and item.resource:
+    elif item.resource and (item.kind == HANDED_OUT or booking_of(await parsed(item.resource))):
         dispense = await parsed(item.resource)
         receipt = await node.medicines.withdraw(item.patient, item.id, dispense, reason=reason)
     else:

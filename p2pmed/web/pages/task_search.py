@@ -6,6 +6,7 @@ import re
 import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
+from inspect import unwrap
 from itertools import pairwise
 from operator import itemgetter
 from pathlib import Path
@@ -127,4 +128,5 @@ def _pairs(run: str, text: str) -> list[bool]:
 
 def is_patient(parameter: Parameter) -> bool:
     """Whether a field names one patient."""
-    return parameter.says.find is get_args(Patient)[1].find and not parameter.many
+    find = parameter.says.find
+    return find is not None and unwrap(find) is get_args(Patient)[1].find and not parameter.many

@@ -53,6 +53,8 @@ class Reminder(Discreet, kw_only=True):
     """Why somebody must call."""
     lot: str = ""
     """The recalled lot of loose goods; else empty."""
+    product: str = ""
+    """What she got of that lot; empty if it is restricted, or the user reads no records."""
 
 
 class Reminders(NotedAnswer, Discreet, kw_only=True):

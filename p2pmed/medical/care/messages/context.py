@@ -10,9 +10,12 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.appointments.service import Appointments
     from p2pmed.medical.care.messages.service import Messages
     from p2pmed.medical.care.monitoring.service import Monitoring
+    from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.patient.linking.service import Linking
+    from p2pmed.medical.patient.search.service import Search
+    from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.medicines.service import Medicines
 
@@ -26,5 +29,8 @@ class MessagesContext(Records, Protocol):
     medicines: Medicines
     messages: Messages
     monitoring: Monitoring
+    prescriptions: Prescriptions
+    search: Search
+    timelines: Timelines
     vaccines: Vaccines
     visits: Visits

@@ -6,14 +6,16 @@ all its computers.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterator
-from functools import cache
+from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.messages.call_notes import noted_outcome, read_calls
+from p2pmed.medical.care.messages.lots_apart import LotsApart
+from p2pmed.medical.care.messages.recipients import LotRecipient, recipients
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import CALL, KEY_BYTES, OUT, Fate, modem_of
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
@@ -21,12 +23,8 @@ from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_s
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.clinic_time import local_time
-from p2pmed.medical.record.access.ended import has_ended
-from p2pmed.medical.record.access.recall_contacts import kept_lots
-from p2pmed.medical.record.shredding import is_erased
-from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, is_pack_of, shelf_of
+from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, shelf_of
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
-from p2pmed.medical.supply.stockbook import lot_number
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
 
@@ -38,8 +36,6 @@ AHEAD_DAYS: Final = 3
 LATE_DAYS: Final = 30
 """What was missed or answered longer ago is not reminded of."""
 CHILDREN_MAX: Final = 500
-LOT_DAYS: Final = 365
-"""Who got loose goods longer ago is not called after a recall."""
 CLOCKS_MS: Final = 3_600_000
 """So far the network's clock may be behind ours."""
 TOLD: Final = "told"
@@ -65,6 +61,8 @@ class Due(Discreet):
     lot: str = ""
     outcome: str = ""
     """What came of the call about a lot; empty if nobody has called."""
+    code: str = ""
+    """Of the lot's product."""
 
 
 class Agreed(Discreet, kw_only=True):
@@ -82,7 +80,7 @@ class Occasions:
     """Asks the other functions for their lists."""
 
     def __init__(self, node: MessagesContext) -> None:
-        self._node = node
+        self._node, self._apart = node, LotsApart(node)
 
     def key(self, *parts: object) -> bytes:
         """A keyed hash, which is the same on this device after a restore."""
@@ -243,50 +241,31 @@ class Occasions:
         query, since = self._node.views.query, self._node.desk.now_ms() - LATE_DAYS * DAY_MS
         return max(len(query(TEXTED, sql, [each, since])) for each in self.names(child))
 
+    async def refresh(self, patience_s: float | None, *, is_asked: bool = False) -> int:
+        """Read what is new; returns how many patients are still unread.
+
+        Lots outside the records are read only after a recall, or if one ``is_asked`` for.
+        """
+        unread = 0
+        if is_asked or self.has_recalls():
+            unread = await self._apart.refresh(patience_s)
+            await read_calls(self._node, self.key)
+        return max(unread, await self._node.views.refresh(TEXTED, patience_s=patience_s))
+
     def of_lots(self, asked: tuple[str, str] | None = None) -> Iterator[Due]:
-        """Who got loose goods or an implant: of a lot that is recalled, or of the ``asked`` one."""
-        recalls = Recalls(self._node.desk)
+        """Who got a medicine or an implant: of a lot that is recalled, or of the ``asked`` one."""
+        return map(self.call_to, recipients(self._node, asked))
 
-        @cache
-        def is_meant(code: str, lot: str) -> bool:
-            if asked is None:
-                return bool(recalls.of(code, lot))
-            # An implant whose lot nobody wrote down may be of any.
-            is_open = not lot and code.isdecimal()
-            return recalls.is_same_lot((code, asked[1] if is_open else lot), asked)
-
-        got = (*self._got_loose(is_meant, recalls), *self._implanted())
-        meant = ((who, code, lot_number(lot)) for who, code, lot in got if is_meant(code, lot))
-        for patient, code, lot in dict.fromkeys(meant):
-            yield self._with_call(replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot))
-
-    def _got_loose(
-        self, is_meant: Callable[[str, str], bool], recalls: Recalls
-    ) -> Iterator[tuple[bytes, str, str]]:
-        """Patient, code and lot. Those whose record does not say so count only after a recall."""
-        query, since = self._node.views.query, self._node.desk.now_ms() - LOT_DAYS * DAY_MS
-        lots = "SELECT DISTINCT code, lot FROM text_lot WHERE written > ?"
-        got = "SELECT DISTINCT patient FROM text_lot WHERE code = ? AND lot = ? AND written > ?"
-        for code, lot in (each for each in query(TEXTED, lots, [since]) if is_meant(*each)):
-            yield from (
-                (patient, code, lot) for (patient,) in query(TEXTED, got, [code, lot, since])
-            )
-        left = [(who, code, lot) for who, code, lot, at in kept_lots(self._node) if at > since]
-        left += self._in_stock_book() if self.has_recalls() else ()
-        yield from (each for each in left if recalls.of(*each[1:]))
-
-    def _implanted(self) -> Iterator[tuple[bytes, str, str]]:
-        """Patient, GTIN and lot, however long ago. A pack of this shelf is on the packs' list."""
-        state, sql = self._node.state(), "SELECT patient, gtin, lot, serial FROM text_implant"
-        rows = self._node.views.query(TEXTED, sql)
-        shelf = shelf_of(state, self._node.key) if rows else ()
-        for patient, gtin, lot, serial in rows:
-            if not is_pack_of(state, shelf, gtin, serial):
-                yield patient, gtin, lot
+    def call_to(self, got: LotRecipient) -> Due:
+        """The reminder for somebody who got a lot."""
+        due = self._due(got.patient, Occasion.LOT, (got.code, got.lot))
+        return self._with_call(replace(due, code=got.code, lot=got.lot))
 
     def _with_call(self, due: Due) -> Due:
         """What came of the last call decides whether the patient is still to be reached."""
-        said = CALL.get(self._node.desk.disk, due.patient + due.key)
+        said = noted_outcome(self._node, due.patient, self.key(due.name)) or CALL.get(
+            self._node.desk.disk, due.patient + due.key
+        )
         outcome = said.decode() if said else TOLD * (due.fate is Fate.CALLED)
         is_reached = outcome in (TOLD, *(each.value for each in REACHED))
         unreached = None if due.fate is Fate.CALLED else due.fate
@@ -295,13 +274,6 @@ class Occasions:
     def has_recalls(self) -> bool:
         """Whether any lot is recalled: of loose goods, of packs or of devices."""
         return Recalls(self._node.desk).has_any
-
-    def _in_stock_book(self) -> Iterator[tuple[bytes, str, str]]:
-        """Patient, code and lot of recalled stock, except for erased and closed records."""
-        desk, loose = self._node.desk, self._node.medicines.loose
-        for patient, code, lot in loose.recalled_recipients(desk.days.this_day() - LOT_DAYS):
-            if not (is_erased(desk.state(), patient) or has_ended(desk, patient)):
-                yield patient, code, lot
 
     def _of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:
         """A visit's reminder or cancellation; a day that is planned again gets new ones."""

@@ -16,9 +16,9 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import MESSAGES
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.record.access.recall_contacts import loose_lots
 from p2pmed.medical.record.implants import DEVICE_TYPES, implants_in
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
+from p2pmed.medical.supply.medicines.handed import lots_in
 
 BY_TEXT: Final = Coding("SMSWRIT", TERMINOLOGY + "v3-ParticipationMode", "Text message")
 BY_PHONE: Final = Coding("PHONE", TERMINOLOGY + "v3-ParticipationMode", "Telephone")
@@ -89,12 +89,15 @@ def _phones(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[tuple[
 
 
 def _lots(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
-    """A village also calls for what a hospital has implanted: it is the one that sees her."""
-    if record.type == "MedicationDispense" and (record.ours or record.taken_over):
-        yield from (("text_lot", *lot, record.written_ms) for lot in loose_lots(record.raw))
+    """A clinic also calls for what another place gave: it is the one that sees her."""
+    if record.type == "MedicationDispense":
+        is_own = record.ours or record.taken_over
+        for each in lots_in(parse(record.raw, "record")):
+            if not (is_own and each.is_pack):  # those are on the list of this shelf's packs
+                yield "text_lot", each.code, each.name, each.lot, record.written_ms
     elif record.type in DEVICE_TYPES:
         implants = implants_in([parse(record.raw, "record")])
-        yield from (("text_implant", e.gtin, e.lot, e.serial) for e in implants if e.gtin)
+        yield from (("text_implant", e.gtin, e.name, e.lot, e.serial) for e in implants if e.gtin)
 
 
 def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
@@ -138,7 +141,7 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
 
 TEXTED: Final = View(
     name="texted",
-    version=6,
+    version=7,
     tables={
         "text_phone": "tail TEXT, number TEXT, died INT, since INT, lacked INT",
         "text_consent": "number TEXT, language TEXT, written INT",
@@ -146,8 +149,8 @@ TEXTED: Final = View(
         "text_answer": "question TEXT, written INT",
         "text_came": "name TEXT",
         "text_wrong": "name TEXT",
-        "text_lot": "code TEXT, lot TEXT, written INT",
-        "text_implant": "gtin TEXT, lot TEXT, serial TEXT",
+        "text_lot": "code TEXT, name TEXT, lot TEXT, written INT",
+        "text_implant": "gtin TEXT, name TEXT, lot TEXT, serial TEXT",
     },
     indexes=(
         *("text_phone (tail)", "text_told (name)", "text_told (written)", "text_answer (written)"),

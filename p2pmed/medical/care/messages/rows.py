@@ -7,6 +7,8 @@ sms.m                               ``Modem``
 sms.o   patient (16) + key (10)     its ``Fate`` (1), and since when (8). The key is a keyed hash
                                     of the occasion, and stands in the name of the spool's file
 sms.c   the same                    what came of the call after a recall; it is kept for good
+sms.k   patient (16) + key (10)     the same from the clinic's newest note, after its time (8)
+sms.p   a log                       how far its notes are read
 sms.i   keyed hash (10)             a message that came and is in no record, wrapped to the device
 sms.w   the same hash               that this message has suspended the consents of its number
 sms.b   the same hash               that it came without the headers that show a missing part
@@ -31,6 +33,8 @@ from p2pmed.world import Disk
 MODEM: Final = LocalTable(b"sms.m", erased="never")
 OUT: Final = LocalTable(b"sms.o", erased="patient")
 CALL: Final = LocalTable(b"sms.c", erased="patient")
+NOTED_CALL: Final = LocalTable(b"sms.k", erased="patient")
+POSITIONS: Final = LocalTable(b"sms.p", erased="never")
 IN: Final = LocalTable(b"sms.i", erased="hook")
 HEEDED: Final = LocalTable(b"sms.w", erased="hook")
 BARE: Final = LocalTable(b"sms.b", erased="hook")

@@ -32,8 +32,10 @@ from p2pmed.medical.care.messages.answers import (
     UnsortedMessage,
     WhyCall,
 )
+from p2pmed.medical.care.messages.call_notes import tell_call
 from p2pmed.medical.care.messages.due import MUST_SPEAK, TOLD, Agreed, Due, Occasions
 from p2pmed.medical.care.messages.inbox import NO_HEADERS, Inbox
+from p2pmed.medical.care.messages.recipients import customers, product_name, recipients
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
 from p2pmed.medical.care.messages.spool import STAGED, Spool
@@ -45,6 +47,7 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.recall_contacts import contacts
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.implants import Implant
 from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
@@ -323,6 +326,7 @@ class Messages:
         key, row = rows.OUT.prefix + due.patient + due.key, self._row(fate)
         if due.occasion is Occasion.LOT and fate is Fate.CALLED:
             rows.CALL.put(self._node.desk.disk, due.patient + due.key, TOLD.encode())
+            await tell_call(self._node, due.patient, due.name, TOLD)
         if due.occasion in NAMELESS:
             await self._set(key, row)
             return
@@ -339,8 +343,7 @@ class Messages:
 
     async def _pending(self, *, stays: tuple[Occasion, ...] = ()) -> list[Due]:
         """Reminders of which the patient has not been told."""
-        node = self._node
-        await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
+        await self._occasions.refresh(PATIENCE_S)
         with reads_to("select"):
             every = await self._occasions.all()
         done = (Fate.SENT, Fate.CALLED)
@@ -350,7 +353,7 @@ class Messages:
     async def due(self) -> Reminders:
         """List who is to be reminded or called back, and has got no message."""
         node = self._node
-        unread = await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
+        unread = await self._occasions.refresh(PATIENCE_S)
         unread = max(unread, await node.visits.agenda.refresh())
         pending = await self._pending(stays=MUST_SPEAK)
         with reads_to("select"):
@@ -365,6 +368,7 @@ class Messages:
                 day=each.day,
                 why=self._why(each),
                 lot=each.lot,
+                product=await self._product(each),
             )
             for each in pending
             if each.occasion is not Occasion.WELCOME
@@ -377,12 +381,14 @@ class Messages:
         )
         return Reminders(people=tuple(found), unread=unread)
 
+    async def _product(self, due: Due) -> str:
+        return await product_name(self._node, due.patient, due.code, due.lot) if due.code else ""
+
     async def recalled_lots(self) -> list[str]:
         """The recalled lots of loose goods and implants of which somebody is still to be told."""
-        node = self._node
         if not self._occasions.has_recalls():
             return []
-        await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
+        await self._occasions.refresh(PATIENCE_S)
         with reads_to("select"):
             due = filter(self._occasions.is_wanted, self._occasions.of_lots())
             return sorted({each.lot or "?" for each in due if each.fate is not Fate.CALLED})
@@ -395,15 +401,24 @@ class Messages:
         """Who got loose goods or an implant of a lot, each with what came of the call."""
         return {each.patient: each.outcome for each in await self._got(code, lot)}
 
+    async def lot_implants(self, gtin: str, lot: str) -> dict[bytes, Implant]:
+        """By patient, the implants of a GTIN and lot."""
+        await self._occasions.refresh(None, is_asked=True)
+        with reads_to("select"):
+            found = recipients(self._node, (gtin, lot), with_own_packs=True)
+        return {each.patient: each.implant for each in found if each.implant}
+
     async def note_lot_call(self, code: str, lot: str, patient: bytes, outcome: str) -> None:
         """Store what came of the call to somebody whom ``lot_calls`` lists."""
         for due in (each for each in await self._got(code, lot) if each.patient == patient):
             await self._set(rows.CALL.prefix + due.patient + due.key, outcome.encode())
+            await tell_call(self._node, due.patient, due.name, outcome)
 
     async def _got(self, code: str, lot: str) -> list[Due]:
-        await self._node.views.refresh(TEXTED)
+        await self._occasions.refresh(None, is_asked=True)
         with reads_to("select"):
-            return [*self._occasions.of_lots((code, lot))]
+            others = map(self._occasions.call_to, await customers(self._node, (code, lot)))
+            return [*dict.fromkeys((*self._occasions.of_lots((code, lot)), *others))]
 
     def _why(self, due: Due) -> WhyCall:
         if (modem := self._modem()) is None:

@@ -47,6 +47,7 @@ def reminders(answer: Mapping[str, Any]) -> list[str]:
             OCCASIONS[e["occasion"]],
             e["day"],
             e.get("lot"),
+            e.get("product"),
             WHY[e["why"]],
         )
         for e in answer["people"]

@@ -19,6 +19,13 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.prescriptions.answers import Line
     from p2pmed.medical.care.prescriptions.fhir import is_own_request
     from p2pmed.medical.care.prescriptions.from_visit import VisitOrder
+    from p2pmed.medical.care.prescriptions.hand_overs import (
+        HAND_OVERS,
+        Fill,
+        fill_of,
+        owners_of,
+        written_here,
+    )
     from p2pmed.medical.care.prescriptions.in_records import prescribed_here, prescriptions_of
     from p2pmed.medical.care.prescriptions.paper import (
         Paper,
@@ -32,19 +39,24 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = [
     "FUNCTION",
+    "HAND_OVERS",
+    "Fill",
     "Line",
     "Paper",
     "PaperLine",
     "State",
     "VisitOrder",
+    "fill_of",
     "is_own_request",
     "line_of",
     "number_of",
     "open_papers",
+    "owners_of",
     "papers_of",
     "prescribed_here",
     "prescriptions_of",
     "was_given",
+    "written_here",
 ]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
@@ -62,6 +74,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.prescriptions.pages:add_prescribing",
         "p2pmed.medical.care.prescriptions.dispense_pages:add_dispensing",
     ),
+    views=("p2pmed.medical.care.prescriptions.hand_overs:HAND_OVERS",),
     tasks=("keep",),
     woken_by=("p2pmed.medical.care.prescriptions.voiding:VOIDED_HERE",),
     timeline="p2pmed.medical.care.prescriptions.in_records:TIMELINE",

@@ -200,6 +200,10 @@ class Gave(Written, kw_only=True):
     """How what was handed over is taken, for the label."""
     directions: str = ""
     """The label's further directions."""
+    lots: tuple[str, ...] = ()
+    """The lots from which it was taken."""
+    warnings: tuple[str, ...] = ()
+    """What to look out for on the shelf, such as a recalled lot beside them."""
 
 
 class Ended(Written, kw_only=True):

@@ -57,6 +57,7 @@ async def _do(page: FormPage) -> Done:
             medicine=page.typed["medicine"],
             reason=page.typed["reason"],
             because=page.typed["because"],
+            lot=page.typed["lot"].strip(),
             box_empty="empty" in page.typed,
             scan=tuple(filter(None, map(str.strip, page.typed["packs"].splitlines()))),
         )

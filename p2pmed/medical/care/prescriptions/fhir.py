@@ -12,6 +12,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
+from p2pmed.medical.care.prescriptions.goods import FilledGoods, after_goods, goods_in
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GivenRow, State
 from p2pmed.medical.care.prescriptions.sentences import how_taken
@@ -38,7 +39,8 @@ from p2pmed.medical.supply.medicines.dosage import (
     dosages_json,
     order_from,
 )
-from p2pmed.medical.supply.medicines.fhir import order_extensions, pack_words
+from p2pmed.medical.supply.medicines.fhir import LIST, LOT, order_extensions, pack_words
+from p2pmed.medical.supply.medicines.handed import GTIN_SYSTEM, bill_json
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.repeats import marks_json
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -187,31 +189,48 @@ def dispense_json(
     *,
     wall: int,
     secret: Category | None = None,
+    bill: bytes = b"",
 ) -> bytes:
     """What was handed over of it."""
     said, terms = found.prescribed, found.terms
     assert said is not None
-    count, unit = count_in(handed) or (row.quantity, said.unit)
-    packs = handed.packs[:-1] if count_in(handed) else handed.packs
     own = None if handed.medicine else noted  # a substitute has its own strength and dose
-    text = handed.medicine or said.medicine
-    text = pack_words(text, *(read(each, "packed") for each in packs)) if packs else text
     other = {"wasSubstituted": True, "reason": [{"text": handed.reason}]}
     return fhir_json(
         resourceType=DISPENSE,
         meta=meta_of(secret or secret_in(said)),
         extension=_extensions(own) or course_json(prescribed_order(said, noted)),
         status="entered-in-error" if row.undone else "completed",
-        medicationCodeableConcept={"text": text},
+        **_handed_members(said, row, handed, bill),
         subject=reference(patient),
         performer=[{"actor": {"display": handed.pharmacy or row.place}}],
         authorizingPrescription=[{"identifier": _identifier(found.id)}],
-        quantity=amount_json(count, unit),
         daysSupply=_days(terms.days * row.quantity // terms.quantity) if terms.days else None,
         whenHandedOver=instant_of(wall),
         note=[{"text": handed.reason}] if handed.reason and not handed.medicine else None,
         dosageInstruction=_given_dosages(said, handed.medicine, own),
         substitution=other if handed.medicine else None,
+    )
+
+
+def _handed_members(said: Prescribed, row: GivenRow, handed: Handed, bill: bytes) -> dict[str, Any]:
+    packs = after_goods(handed)[:-1] if count_in(handed) else after_goods(handed)
+    text = handed.medicine or said.medicine
+    text = pack_words(text, *(read(each, "packed") for each in packs)) if packs else text
+    if goods := goods_in(handed):
+        return goods_members(goods, text, bill)
+    count, unit = count_in(handed) or (row.quantity, said.unit)
+    return goods_members(FilledGoods(count=count, unit=unit), text, b"")
+
+
+def goods_members(goods: FilledGoods, text: str, bill: bytes) -> dict[str, Any]:
+    """The elements of a MedicationDispense that say its product, amount, lots and bill."""
+    codes = (LIST, goods.code), (GTIN_SYSTEM, goods.gtin)
+    coding = [{"system": system, "code": code} for system, code in codes if code]
+    return filled(
+        identifier=[*({"system": LOT, "value": each} for each in goods.lots), *bill_json(bill)],
+        medicationCodeableConcept=filled(coding=coding, text=text),
+        quantity=amount_json(goods.count, goods.unit),
     )
 
 

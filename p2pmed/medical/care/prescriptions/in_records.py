@@ -25,6 +25,7 @@ from p2pmed.medical.care.prescriptions.fhir import (
     request_json,
 )
 from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened, void_tag
+from p2pmed.medical.care.prescriptions.goods import bill_of_supply
 from p2pmed.medical.care.prescriptions.origins import origin_of
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN, PRESCRIPTIONS, VOIDED
@@ -242,7 +243,11 @@ def _note(
         handed = handed_of(node.desk, entry.id, found.key)
         if row is None or handed is None:
             return None
-        resource = dispense_json(found, patient, row, handed, noted, wall=wall, secret=secret)
+        assert found.key is not None  # it has opened
+        bill = bill_of_supply(found.key, entry.id)
+        resource = dispense_json(
+            found, patient, row, handed, noted, wall=wall, secret=secret, bill=bill
+        )
     return Result(id=entry.id, author=entry.author, resource=resource, kind=kind, occurred_ms=wall)
 
 

@@ -1,7 +1,8 @@
-"""Loose goods that fill a prescription: what the stock book is told."""
+"""Take the goods for a prescription from the shelf."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from fractions import Fraction
 from math import ceil
 from typing import TYPE_CHECKING, Final
@@ -9,18 +10,21 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found, written_at
+from p2pmed.medical.care.prescriptions.goods import FilledGoods
 from p2pmed.medical.care.prescriptions.in_records import patient_of
+from p2pmed.medical.care.prescriptions.packs import in_packs
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, lowers_stock
 from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
+from p2pmed.medical.supply.medicines.counter_lots import barred, checked_lots
 from p2pmed.medical.supply.medicines.forms import Dose, DoseUnit
-from p2pmed.medical.supply.medicines.gate import Against, quoted
-from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit
+from p2pmed.medical.supply.medicines.quantities import SWALLOWED
 from p2pmed.medical.supply.medicines.reading import product_of
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.stockbook import supplied_row
+from p2pmed.medical.supply.stockbook import supplied_row, unfit
 from p2pmed.sentences import say
+from p2pmed.values import Discreet, replace
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
 
@@ -31,33 +35,69 @@ if TYPE_CHECKING:
 NOT_IN_STOCK: Final = say("stock: the book has none of it, so it is not lowered")
 
 
-async def loose_rows(
-    node: PrescriptionsContext, found: Found, said: Prescribed, count: int, lot: str
-) -> tuple[list[tuple[bytes, bytes]], tuple[str, ...]]:
-    """The row that lowers the loose stock; or else one that says it was not, and the reason.
+class FromShelf(Discreet, kw_only=True):
+    """What one supply takes from the shelf."""
 
-    Raises ``Against`` if it would come from a lot that is recalled, set aside or expired.
+    goods: FilledGoods
+    rows: Sequence[tuple[bytes, bytes]] = ()
+    """They lower the loose stock, or else say that it was not lowered."""
+    unchecked: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+
+
+async def from_shelf(
+    node: PrescriptionsContext,
+    found: Found,
+    said: Prescribed,
+    count: int,
+    scans: Sequence[str],
+    lot: str,
+    *,
+    is_answered: bool,
+) -> FromShelf:
+    """Find the goods for ``count`` units: the packs of ``scans``, or else loose lots.
+
+    Raises ``Against`` if they would come from a loose lot that is recalled, set aside or expired.
     """
-    medicines, day = node.medicines, node.desk.days.this_day()
+    medicines, patient = node.medicines, await patient_of(node, found) or b""
+    goods = FilledGoods(
+        count=count, unit=said.unit, name=said.medicine, is_for_customer=not patient
+    )
+    if scans:
+        return FromShelf(goods=in_packs(node.desk, goods, scans))
     row = medicines.row_of(said.medicine, said.unit) or medicines.row_of(said.medicine)
     await medicines.loose.refresh()
-    store = medicines.loose.store
-    lying = medicines.loose.lying(store)
-    item = row.code if row and not secret_in(said) else ""
-    undeducted = [supplied_row(booking_of(node, found), item, day)]
-    if row is None or row.code not in lying:
-        return undeducted if medicines.loose.is_kept else [], (NOT_IN_STOCK,) if lying else ()
-    units = _in_stock_units(row, said.unit, count)
-    count = units or count
-    lots, against = medicines.loose.pick(
-        row.code, count, unit=row.unit, lot=typed_code(lot), source=store, day=day, days=0
+    store, day, lot = medicines.loose.store, node.desk.days.this_day(), typed_code(lot)
+    goods, number = _as_listed(goods, row), booking_of(node, found)
+    undeducted = [supplied_row(number, row.code if row and not secret_in(said) else "", day)]
+    if row is None or row.code not in medicines.loose.lying(store, item=row.code):
+        return _unbooked(node, goods, lot, undeducted)
+    lots, warnings = checked_lots(
+        *(node.desk, medicines.loose, row.code, goods.count),
+        unit=row.unit,
+        lot=lot,
+        is_answered=is_answered,
     )
-    if told := quoted(against):
-        raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
-    if not (units and lowers_stock(lots)):  # bottles, say, for millilitres
-        return undeducted, (OTHER_STOCK_UNIT,)
-    number, who = booking_of(node, found), await patient_of(node, found) or b""
-    return medicines.loose.rows(number, row.code, lots, source=store, day=day, patient=who), ()
+    goods = replace(goods, lots=tuple(filter(None, dict(lots))))
+    taken = FromShelf(goods=goods, warnings=tuple(warnings))
+    if not (goods.code and lowers_stock(lots)):  # bottles, say, for millilitres
+        return replace(taken, rows=undeducted, unchecked=(OTHER_STOCK_UNIT,))
+    rows = medicines.loose.rows(number, row.code, lots, source=store, day=day, patient=patient)
+    return replace(taken, rows=rows)
+
+
+def _unbooked(
+    node: PrescriptionsContext, goods: FilledGoods, lot: str, rows: Sequence[tuple[bytes, bytes]]
+) -> FromShelf:
+    """Of goods that the stock book lacks, a typed lot is still checked and recorded."""
+    loose = node.medicines.loose
+    if lot and (why := unfit(node.desk, goods.code or goods.name, lot)):
+        raise barred(say("Lot {0}. {1}", lot, why))
+    return FromShelf(
+        goods=replace(goods, lots=(lot,) if lot else ()),
+        rows=rows if loose.is_kept else (),
+        unchecked=(NOT_IN_STOCK,) if loose.lying(loose.store) else (),
+    )
 
 
 def booking_of(node: Records, found: Found, before: int = 2**64) -> bytes:
@@ -68,8 +108,11 @@ def booking_of(node: Records, found: Found, before: int = 2**64) -> bytes:
     return digest("booking", cbor.encode([found.key or b"", here, earlier]))[:NUMBER_BYTES]
 
 
-def _in_stock_units(row: Medicine, unit: Unit, count: int) -> int:
-    """So many prescribed units as the stock counts them: puffs as inhalers. 0 if nothing says."""
-    if unit is row.unit or {unit, row.unit} <= {*SWALLOWED}:
-        return count
-    return ceil(product_of(row, row.name).units(Dose(Fraction(count), DoseUnit(unit.value))) or 0)
+def _as_listed(goods: FilledGoods, row: Medicine | None) -> FilledGoods:
+    """The goods as stock and prices count them, such as puffs as inhalers, if the list says how."""
+    if row is None:
+        return goods
+    if goods.unit is row.unit or {goods.unit, row.unit} <= {*SWALLOWED}:
+        return replace(goods, code=row.code)
+    units = product_of(row, row.name).units(Dose(Fraction(goods.count), DoseUnit(goods.unit.value)))
+    return replace(goods, code=row.code, count=ceil(units), unit=row.unit) if units else goods

@@ -10,8 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict, Invalid
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.care.prescriptions.finding import Found, written_at
+from p2pmed.medical.care.prescriptions.goods import FilledGoods, after_goods
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.care.prescriptions.showing import handed_of
 from p2pmed.medical.stored_english import value_in
@@ -25,6 +27,7 @@ from p2pmed.medical.supply.medicines.quantities import strength_of
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.functions.ports import Ledger
@@ -58,6 +61,13 @@ async def hand_out(
         if not given.receipt.verdict.applied:
             raise Conflict(say("a pack cannot be handed out: {0}", given.receipt.meaning))
     return tuple(f"pack {code.serial}" for code in codes)
+
+
+def in_packs(desk: Desk, goods: FilledGoods, scans: Sequence[str]) -> FilledGoods:
+    """The goods with the GTIN and the lots of scanned packs. A recall goes by their substances."""
+    codes = [read_code(desk, scan, needed=("serial",)) for scan in scans]
+    rows = filter(None, (UNITS.get(desk.state(), unit_key(e.gtin, e.serial)) for e in codes))
+    return replace(goods, gtin=codes[0].gtin, lots=tuple(dict.fromkeys(e.lot for e in rows)))
 
 
 def _check(node: Ledger, found: Found, code: PackCode) -> None:
@@ -138,7 +148,7 @@ async def take_back(node: PrescriptionsContext, found: Found, given: bytes) -> N
     handed, until = handed_of(node.desk, given), written_at(node.desk, given)
     others = [written_at(node.desk, each) for each, _ in found.facts.written]
     since = max((each for each in others if each < until), default=0)
-    serials = {value_in(e, "packed", "pack") or e for e in handed.packs} if handed else set()
+    serials = {value_in(e, "packed", "pack") or e for e in after_goods(handed)} if handed else set()
     state, shelf = node.state(), shelf_of(node.state(), node.key)
     back = []
     for pack, _ in [

@@ -52,11 +52,9 @@ from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionUndo,
 )
 from p2pmed.medical.care.prescriptions.contents import (
-    Handed,
     Prescribed,
     key_of,
     names_of,
-    seal_handed,
     seal_prescribed,
     tell_key,
 )
@@ -87,7 +85,7 @@ from p2pmed.medical.care.prescriptions.in_records import (
     prescriptions_of,
     revoked,
 )
-from p2pmed.medical.care.prescriptions.loose import booking_of, loose_rows
+from p2pmed.medical.care.prescriptions.loose import FromShelf, booking_of, from_shelf
 from p2pmed.medical.care.prescriptions.origins import outside_a_visit, restriction_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
@@ -106,6 +104,7 @@ from p2pmed.medical.care.prescriptions.questions import (
 from p2pmed.medical.care.prescriptions.readers import readers_of
 from p2pmed.medical.care.prescriptions.renewals import NoteAside, check_prescription
 from p2pmed.medical.care.prescriptions.rows import Terms
+from p2pmed.medical.care.prescriptions.sealing import supply_of, told_here
 from p2pmed.medical.care.prescriptions.sentences import counted, why_not
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, unfinished
@@ -130,7 +129,7 @@ from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
 from p2pmed.medical.record.access.restricting import decide_entry
-from p2pmed.medical.record.keyring import Category, Wrapped
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
@@ -281,7 +280,7 @@ class Prescriptions:
         unchecked = (*ask_about(self._desk, found, medicine, reason), *self._cautions(found))
         assert found.prescribed is not None
         other, left = handed_as(found.prescribed, medicine), left_of(self._desk, found)
-        count = quantity or other.count(left)
+        count = whole = quantity or other.count(left)
         if 0 < count - other.count(left) < pack:
             count = other.count(left)  # the last pack is given whole, and nothing is owed
         wanted = other.booked(count, left)
@@ -289,15 +288,11 @@ class Prescriptions:
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
 
-        async def from_shelf() -> tuple[list[tuple[bytes, bytes]], tuple[str, ...]]:
-            now = renewed(self._desk, found)
-            return (
-                ([], ())
-                if scan
-                else await loose_rows(self._node, now, other.prescribed, count, lot)
-            )
+        async def take() -> FromShelf:
+            asked = renewed(self._desk, found), other.prescribed, whole, scan, lot
+            return await from_shelf(self._node, *asked, is_answered=bool(because.strip()))
 
-        await from_shelf()  # a barred lot refuses it before it is reserved
+        await take()  # a barred lot refuses it before it is reserved
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
@@ -306,12 +301,13 @@ class Prescriptions:
             self._must_be_qualified(found)
         alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
         reached(say("the prescription's reservation"), say("give it again, or release it"))
-        loose, more = await from_shelf()  # others had their turns while it was being reserved
+        taken = await take()  # others had their turns while it was being reserved
         as_given = replace(found, prescribed=other.prescribed)
         packs = await hand_out(self._node, as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
-        body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
-        receipt = await self._supply(found, body, loose)
+        packs = (*taken.goods.lines()[: PACKS_MAX - len(packs)], *packs)
+        body = supply_of(self._desk, found, wanted, medicine=medicine, reason=reason, packs=packs)
+        receipt = await self._supply(found, body, taken.rows)
         after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
         return Gave(
             receipt=receipt,
@@ -319,9 +315,11 @@ class Prescriptions:
             owed=other.counted(after.left) if after.left else "",
             due=day_text(after.due) if after.due is not None else None,
             alone=alone,
-            unchecked=(*unchecked, *gaps, *more, *label_doubts(other)),
+            unchecked=(*unchecked, *gaps, *taken.unchecked, *label_doubts(other)),
             dose=label_of(other)[0],
             directions=label_of(other)[1],
+            lots=taken.goods.lots,
+            warnings=taken.warnings,
         )
 
     def _cautions(self, found: Found) -> tuple[str, ...]:
@@ -342,31 +340,6 @@ class Prescriptions:
             await self._let_go(found)
             raise
         return alone
-
-    def _written(
-        self, found: Found, quantity: int, *, medicine: str, reason: str, packs: tuple[str, ...]
-    ) -> PrescriptionGive:
-        said = found.prescribed
-        assert said is not None  # ``ask_about`` has seen it
-        assert found.key is not None
-        handed = Handed(
-            patient=said.patient,
-            birth=said.birth,
-            reach=said.reach,
-            medicine=medicine,
-            reason=reason,
-            packs=packs,
-            pharmacy=self._desk.clinic_name(),
-        )
-        check_body(handed)
-        place = Place(network=self._desk.network, patient=found.name, author=self._desk.key)
-        return PrescriptionGive(
-            prescription=found.id,
-            day=self._desk.days.this_day(),
-            quantity=quantity,
-            told=self._told(found),
-            sealed=seal_handed(handed, key=found.key, place=place, entropy=self._desk.entropy),
-        )
 
     @act(COUNTER, example="3f2a91c7", reads_to="decide")
     async def undo(self, prescription: Prescription) -> Receipt:
@@ -454,16 +427,9 @@ class Prescriptions:
                 raise Conflict(self._desk.meaning(code), code="refused")
 
     async def _hold(self, found: Found) -> Receipt:
-        day, told = self._desk.days.this_day(), self._told(found)
+        day, told = self._desk.days.this_day(), told_here(self._desk, found)
         body = PrescriptionHold(prescription=found.id, day=day, told=told)
         return await self._step(found, body)
-
-    def _told(self, found: Found) -> tuple[Wrapped, ...]:
-        """The key for each till of this place: the sheet goes home with the patient."""
-        if found.key is None:
-            return ()
-        readers = self._desk.readers_at(own_place(self._desk))
-        return tell_key(found.key, readers, network=self._desk.network, name=found.name)
 
     async def _may_give_all(self, found: Found) -> bool:
         """Whether nobody else can be giving it: raises ``ConfigError`` if somebody is."""

@@ -113,6 +113,10 @@ def gave(answer: Mapping[str, Any]) -> list[str]:
     """What was handed over, and what is still to come."""
     lines = [say("given: {0}", answer["gave"])]
     lines += filter(None, [_joined(answer.get("dose", ""), answer.get("directions", ""))])
+    lines += [
+        *(say("lot {0}", each) for each in answer.get("lots", ())),
+        *answer.get("warnings", ()),
+    ]
     lines += [say("owed: {0}", answer["owed"])] if answer["owed"] else []
     lines += [say("the next supply is due from {0}", answer["due"])] if answer["due"] else []
     lines += [say_check("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]]

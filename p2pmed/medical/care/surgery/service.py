@@ -71,7 +71,7 @@ from p2pmed.medical.care.surgery.checklist import (
     Phase,
     TeamRole,
 )
-from p2pmed.medical.care.surgery.in_records import IMPLANTED
+from p2pmed.medical.care.surgery.loose_implants import take_loose
 from p2pmed.medical.care.surgery.report import (
     is_still_planned,
     note_words,
@@ -126,7 +126,6 @@ from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.medical.record.sealed import OpenedBody, commitment
 from p2pmed.medical.record.typed_fields import DIED, record_named
 from p2pmed.medical.supply.drugs import (
-    devices_among,
     implant_of,
     is_recalled,
     read_code,
@@ -425,17 +424,7 @@ class Surgery:
 
     async def implanted(self, gtin: str, lot: str) -> dict[bytes, Implant]:
         """Find the surgically implanted devices with a product code (GTIN) and lot, by patient."""
-        node, found = self._node, {}
-        sql = "SELECT DISTINCT surgery FROM surgery_implant"
-        rows = (
-            surgery_row(node.state(), name) for (name,) in node.desk.views.query(IMPLANTED, sql)
-        )
-        for patient in dict.fromkeys(row.patient for row in rows if row):
-            with suppress(Denied), reads_to("select"):
-                for each in await devices_among(await node.timelines.of(patient)):
-                    if each.gtin == gtin and each.lot in (lot, ""):
-                        found[patient] = each
-        return found
+        return await self._node.hooks.lot_implants(gtin, lot)
 
     async def implants_of(self, surgery: bytes) -> list[bytes]:
         """List the ids of a surgery's valid implant records; empty if the id is not a surgery's."""
@@ -671,8 +660,8 @@ class Surgery:
     ) -> Implanted:
         """Record an implant: a step of the operation, and a device in the patient's record.
 
-        A pack that is on this shelf leaves it. A recalled or expired implant is recorded too, with
-        a warning. The receipt is that of the record.
+        It leaves this shelf, as a pack or from its lot in the stock book. A recalled or expired
+        implant is recorded too, with a warning. The receipt is that of the record.
         """
         node, patient, at = self._node, self._operated(surgery), self._at(occurred_ms)
         if not (scan.strip() or name.strip()):
@@ -681,7 +670,8 @@ class Surgery:
         named = Implant(name=name.strip(), lot=lot.strip())
         implant = implant_of(node.state(), code, named.name) if code else named
         records = Together(node, patient)
-        records.add(implant_record(patient, implant, at, surgery), about=surgery)
+        raw = implant_record(patient, implant, at, surgery)
+        records.add(await take_loose(node, records, implant, raw, at), about=surgery)
         warnings = [RECALLED_IMPLANT] if is_recalled(node.desk, implant) else []
         if code is None:
             warnings.append(say("Without its code, no recall will find this implant."))

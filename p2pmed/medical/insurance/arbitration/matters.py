@@ -181,7 +181,7 @@ def at_provider(node: Records, file: DisputeFile, copy: Copy, shown: CopiedRecor
 
 def check_sought(claim: Judged, sought: int, *, is_less: bool) -> None:
     """Raises ``ConfigError`` unless the insurer seeks to pay less, or the others more."""
-    asked = sum(each.units * each.asked for each in claim.lines)
+    asked = sum(each.total_asked for each in claim.lines)
     low, high = (0, claim.insurer_pays - 1) if is_less else (claim.insurer_pays + 1, asked)
     if not low <= sought <= high:
         sums = (money(each, claim.currency) for each in (claim.insurer_pays, asked))
@@ -207,7 +207,7 @@ def claim_facts(claim: Judged | None, opened_day: int) -> Iterator[str]:
     )
     for line in claim.lines:
         what = f"{line.units} × {line.name or line.item}"
-        sums = amount(line.units * line.asked), amount(line.insurer), amount(line.patient)
+        sums = amount(line.total_asked), amount(line.insurer), amount(line.patient)
         yield joined(
             " ", (say("{0}: asked {1}, insurer {2}, patient {3}.", what, *sums), *line.why)
         )

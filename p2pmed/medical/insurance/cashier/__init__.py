@@ -2,7 +2,8 @@
 
 ``rules.py`` keeps receipts in the ledger, encrypted, and ``receipts.py`` writes and opens them.
 ``bills.py`` gathers a visit's charges, claim and receipts, ``prices.py`` proposes prices, and
-``visit_bill.py`` sets them against each other. ``service.py`` is ``node.cashier``.
+``visit_bill.py`` sets them against each other. ``debts.py`` finds the open bills, and
+``counter.py`` takes a sale's goods from the shelf. ``service.py`` is ``node.cashier``.
 """
 
 from __future__ import annotations
@@ -20,10 +21,14 @@ FUNCTION: Final = Function(
     attribute="cashier",
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
     context="records",
-    needs=("codes", "scheme"),
-    hooks=("money_to_settle",),
+    needs=("codes", "medicines", "prescriptions", "scheme", "search"),
+    hooks=("money_to_settle", "own_prices"),
     kinds=("p2pmed.medical.insurance.cashier.rules",),
-    views=("p2pmed.medical.insurance.cashier.views:ISSUED",),
+    views=(
+        "p2pmed.medical.insurance.cashier.views:ISSUED",
+        "p2pmed.medical.insurance.cashier.views:CHARGED",
+    ),
+    local=("p2pmed.medical.insurance.cashier.debts",),
     has_state_views=True,
     pages=("p2pmed.medical.insurance.cashier.pages:add_cashier",),
     switch=Switch(places=tuple(Role)),

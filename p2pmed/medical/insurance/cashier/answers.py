@@ -94,6 +94,8 @@ class Issued(Written, kw_only=True):
     """Beside a claim's receipt, that for what the claim lacks. The insurer cannot read it."""
     to_do: tuple[str, ...] = ()
     """Why the visit is not settled by it: the record has changed, or a price is missing."""
+    goods: tuple[str, ...] = ()
+    """Of a sale: the lots to hand over, and warnings about the stock."""
 
 
 class BillLine(Discreet, kw_only=True):
@@ -144,6 +146,7 @@ class VisitBill(Discreet, kw_only=True):
     """A visit's charges, with its claim and its receipts."""
 
     patient: bytes
+    """For a pharmacy's customer, whose record does not open here, a name of the prescription."""
     patient_name: str
     visit: bytes
     """The record of the Encounter, or of the first thing that was given on a day without one."""
@@ -174,6 +177,8 @@ class VisitBill(Discreet, kw_only=True):
     """Whether a policy covers the visit."""
     is_withdrawn: bool
     """Whether the visit was withdrawn."""
+    is_hand_over: bool = False
+    """Whether it is only for medicines that were handed over without a visit."""
     methods: ClassVar = METHODS
 
     @property

@@ -4,44 +4,33 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from fractions import Fraction
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import Denied
 from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, own_place
+from p2pmed.medical.care.prescriptions import Fill
 from p2pmed.medical.care.visits import (
-    FEE,
     ChargedVisit,
-    ChargeKind,
     charges_in,
     day_of_care,
 )
-from p2pmed.medical.catalogue.medicines import codes_of
-from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
-from p2pmed.medical.insurance.cashier.prices import (
-    EarlierPrices,
-    UnitPrices,
-    earlier_prices,
-    list_prices,
-)
+from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
-from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, bill_lines, receipt_items
+from p2pmed.medical.insurance.cashier.visit_bill import bill_lines, receipt_items
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.record.operations import SURGERIES
-from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.records import first_version
-from p2pmed.medical.supply.medicines import LIST
-from p2pmed.medical.supply.medicines.listing import medicines_at
-from p2pmed.medical.supply.prices import line_price
+from p2pmed.medical.supply.medicines.handed import bill_name
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -49,18 +38,13 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
     from p2pmed.medical.patient.chart.service import Opened
 
-_OWN: Final = (ChargeKind.FEE, ChargeKind.NIGHTS)
-
 
 class Bills:
     """Builds visit bills during one request, caching the facility's earlier prices."""
 
-    def __init__(self, node: CashierContext, receipts: ReceiptBook, *, many: bool = False) -> None:
+    def __init__(self, node: CashierContext, receipts: ReceiptBook) -> None:
         self._node, self._desk, self._drafts = node, node.desk, node.scheme.drafts
-        self._receipts, self._many = receipts, many
-        self._medicines = [*medicines_at(node.desk.state(), own_place(node.desk)).values()]
-        self._listed: dict[tuple[str, str], UnitPrices] = {}
-        self._earlier: dict[str, EarlierPrices] = {}
+        self._receipts, self._prices = receipts, ChargePrices(node, receipts, node.scheme.book)
 
     def visits(self, patient: bytes, opened: Opened) -> list[ChargedVisit]:
         """This facility's visits of a patient, the newest first; withdrawn ones come last."""
@@ -85,7 +69,7 @@ class Bills:
     def _withdrawn_operations(
         self, opened: Opened, standing: Sequence[ChargedVisit]
     ) -> list[ChargedVisit]:
-        """A bill for each day without a visit of which only withdrawn operations are left."""
+        """A bill for each day without a visit of which only withdrawn entries are left."""
         days = {each.first_day for each in standing if each.at_counter}
         return [
             ChargedVisit(
@@ -101,11 +85,11 @@ class Bills:
         ]
 
     def _operation_names(self, patient: bytes, opened: Opened, visit: ChargedVisit) -> list[bytes]:
-        """The names under which a bill's operations may have been paid, on a bill of their own.
+        """The names under which operations and hand-overs may have been paid on their own.
 
-        A visit that is recorded afterwards takes over the operation, and so its receipts.
+        A visit that is recorded afterwards takes them over, with their receipts.
         """
-        own = [found for _, members in visit.parts if (found := _operation(members))]
+        own = [found for _, members in visit.parts if (found := _own_bill(members))]
         if visit.at_counter:
             own += (e for e in _withdrawn(opened).values() if e[1] == visit.first_day)
             return [name for name, _ in own]
@@ -126,9 +110,43 @@ class Bills:
             )
         first = told.names or (secret,)  # a sale takes the first name, or after a claim the last
         told = replace(told, names=(*first, *operations))
-        former = None if is_withdrawn else self._former(opened, visit, secret)
+        former = None if is_withdrawn else self._former(opened, visit, _secrets(secret, told))
         bill = self._bill(patient, visit, told, secret, former)
         return replace(bill, patient_name=describe_person(opened.registration)["name"])
+
+    def named(self, patient: bytes, opened: Opened, record: bytes) -> VisitBill | None:
+        """Build the bill of a visit, by any version of its record, or by one of its charges."""
+        state, visits = self._desk.state(), self.visits(patient, opened)
+        wanted = first_version(state, origins_of(opened).visit.get(record, record))
+        found = [each for each in visits if first_version(state, each.record) == wanted]
+        found = found or [e for e in visits if record in dict(e.parts) and is_billed(e)]
+        return self.of(patient, opened, found[0]) if found else None
+
+    def last(self, patient: bytes, opened: Opened) -> VisitBill | None:
+        """Build the last visit's bill; once that is settled, that of an unpaid hand-over."""
+        visits = [*filter(is_billed, self.visits(patient, opened))]
+        own = next((each for each in visits if not is_hand_over(each)), None)
+        bill = self.of(patient, opened, own) if own else None
+        if bill and (bill.is_open or bill.to_do):
+            return bill
+        others = [self.of(patient, opened, each) for each in filter(is_hand_over, visits)]
+        return next(filter(None, (*(each for each in others if each.left), bill, *others)), None)
+
+    def of_customer(self, fill: Fill) -> VisitBill:
+        """Build the bill of a prescription's supply to somebody whose record does not open here."""
+        visit = ChargedVisit(
+            record=fill.id,
+            first_day=fill.day,
+            last_day=fill.day,
+            emergency=False,
+            parts=((fill.id, fill.members(self._desk)),),
+            at_counter=True,
+        )
+        charges = charges_in(visit.parts, self._node.codes.catalogue())
+        told = VisitClaim(charges=tuple(ListedCharge(charge=e, name=e.name) for e in charges))
+        former = None if fill.is_undone else set[str]()
+        bill = self._bill(fill.subject, visit, told, fill.bill.hex().encode(), former)
+        return replace(bill, patient_name=fill.patient_name)
 
     def _bill(
         self,
@@ -145,9 +163,14 @@ class Bills:
         receipts = self._receipts.all_of(rows)
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
         shares = sum(total_of(paid) for row, paid in receipts if row.body.claim)
-        found = [each for each in told.charges if each.charge.is_done and not is_withdrawn]
+        found = tuple(each for each in told.charges if each.charge.is_done and not is_withdrawn)
         known = (*(paid.currency for _, paid in receipts), told.currency)
-        currency, charges = self._priced(found, told, secret, next(filter(None, known), ""))
+        currency, charges = self._prices.of(
+            visit,
+            replace(told, charges=found),
+            _secrets(secret, told),
+            next(filter(None, known), ""),
+        )
         lines = bill_lines(
             charges,
             told.claim,
@@ -175,6 +198,7 @@ class Bills:
             void_paid=0 if told.claim else shares,
             is_insured=told.is_covered,
             is_withdrawn=is_withdrawn,
+            is_hand_over=is_hand_over(visit, told.claim),
             claim_differs=bool(told.claim) and (is_withdrawn or told.differs),
         )
         return replace(bill, left=sum(e.left for e in lines) - bill.void_paid, to_do=_to_do(bill))
@@ -184,92 +208,40 @@ class Bills:
         is_open = line.record or line.is_claimed or line.name in named
         return line if is_open else replace(line, name="")
 
-    def _former(self, opened: Opened, visit: ChargedVisit, secret: bytes) -> set[str]:
+    def _former(self, opened: Opened, visit: ChargedVisit, secrets: Sequence[bytes]) -> set[str]:
         """What receipts may call the charges that a correction took out of a visit."""
         visit_of, standing = origins_of(opened).visit, {record for record, _ in opened.records}
         gone = (
-            (record, members)
+            (record, {**members, "status": "completed"} if _is_undone(members) else members)
             for record, members in opened.said.members.items()
-            if record not in standing
+            if record not in standing or _is_undone(members)
             if visit_of.get(record) == visit.record
             or (record not in visit_of and day_of_care(members) == visit.first_day)
         )
         charges = charges_in(gone, self._node.codes.catalogue())
-        return {item for each in charges for item in receipt_items(each, secret)}
+        return {item for each in charges for e in secrets for item in receipt_items(each, e)}
 
-    def _list_prices(self, found: ListedCharge, told: VisitClaim) -> UnitPrices:
-        """The list price of one unit of a charge, by currency."""
-        charge = found.charge
-        if charge.quantity is None:
-            return {}
-        code = next(iter(codes_of(charge.concept, LIST)), "")
-        item = (charge.gtins[0], "") if charge.is_whole_pack else (charge.name, code)
-        if item not in self._listed:
-            book = self._node.scheme.book
-            self._listed[item] = list_prices(self._desk, book, item[0], self._medicines, item[1])[1]
-        asked = told.prices.get(found.item)
-        if self._listed[item] or asked is None or not found.units:
-            return self._listed[item]
-        return {told.currency: asked * found.units // charge.quantity}
-
-    def _priced(
-        self, found: Sequence[ListedCharge], told: VisitClaim, secret: bytes, currency: str
-    ) -> tuple[str, list[PricedCharge]]:
-        listed = [self._list_prices(each, told) for each in found]
-        known = (currency, *(name for e in listed for name in e), country_of(self._desk).currency)
-        currency = next(filter(None, known), "")
-        items = [receipt_items(each.charge, secret) for each in found]
-        if currency not in self._earlier:
-            unlisted = zip(found, items, listed, strict=True)
-            wanted = [
-                item[0] for e, item, prices in unlisted if not (prices or e.charge.kind in _OWN)
-            ]
-            self._earlier[currency] = earlier_prices(
-                self._desk, self._receipts, currency, None if self._many else wanted
-            )
-        earlier = self._earlier[currency]
-        currency = earlier.currency
-        return currency, [
-            self._charge(each, item, prices.get(currency), earlier)
-            for each, item, prices in zip(found, items, listed, strict=True)
-        ]
-
-    def _charge(
-        self,
-        found: ListedCharge,
-        items: tuple[str, ...],
-        listed: int | Fraction | None,
-        earlier: EarlierPrices,
-    ) -> PricedCharge:
-        """Staff who read no records are shown only names that stand on a list of prices."""
-        charge, quantity = found.charge, found.charge.quantity or 1
-        last, much = earlier.lines.get(items[0]), charge.exact
-        proposed = last.paid * quantity // last.quantity if last else None
-        proposed = earlier.fee if charge.name == FEE else proposed
-        is_public = charge.kind in _OWN or found.item or listed is not None or last
-        is_named = not charge.is_restricted and (is_public or self._desk.reads_records())
-        return PricedCharge(
-            found=found,
-            name=items[-2] if is_named else "",
-            items=items if is_named else items[::-1],
-            listed=listed,
-            proposed=proposed if listed is None else line_price(listed, much),
-        )
-
-    def all_of(self, patient: bytes, opened: Opened, since: int) -> Iterator[VisitBill | None]:
+    def all_of(
+        self, patient: bytes, opened: Opened, since: int, *, or_written: bool = False
+    ) -> Iterator[VisitBill | None]:
         """Yield the bills of a patient's visits from the day ``since`` on.
 
+        ``or_written`` adds the earlier ones that were entered here since, but no imported ones.
         Yields ``None`` for a bill with a receipt that this device cannot decrypt.
-        A day without a visit has a bill only with an operation, or once it is claimed: else no
-        receipt can name it.
+        A day without a visit has a bill only if an entry names one, or once it is claimed.
         """
         for visit in self.visits(patient, opened):
-            if visit.last_day >= since:
+            if visit.last_day >= since or (or_written and self._is_late(opened, visit, since)):
                 bill = None
                 with suppress(Denied):
                     bill = self.of(patient, opened, visit)
                 if bill is None or is_billed(visit) or bill.claim or bill.receipts:
                     yield bill
+
+    def _is_late(self, opened: Opened, visit: ChargedVisit, since: int) -> bool:
+        is_own = visit.at_counter or VISIT_ID.fullmatch(event_in(opened.said.members[visit.record]))
+        entry = self._desk.find(first_version(self._desk.state(), visit.record))
+        return bool(is_own and entry and entry.envelope.wall >= self._desk.days.begins_ms(since))
 
 
 def operated_since(desk: Desk, since_ms: int) -> Iterator[bytes]:
@@ -284,13 +256,31 @@ def operated_since(desk: Desk, since_ms: int) -> Iterator[bytes]:
 
 
 def is_billed(visit: ChargedVisit) -> bool:
-    """Whether it has a bill without a claim: a visit does, and so does a day with an operation."""
-    is_withdrawn = not visit.parts  # only an operation leaves such a day behind
-    return not visit.at_counter or is_withdrawn or any(_operation(e) for _, e in visit.parts)
+    """Whether it has a bill without a claim: a visit does, as do operations and hand-overs."""
+    is_withdrawn = not visit.parts  # only those leave such a day behind
+    return not visit.at_counter or is_withdrawn or any(_own_bill(e) for _, e in visit.parts)
 
 
-def _operation(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
-    """The sealed name and the day of an operation that has begun, and names no Encounter."""
+def is_hand_over(visit: ChargedVisit, claim: object = None) -> bool:
+    """Whether it has a bill only for medicines that were handed over without a visit."""
+    named = [members for _, members in visit.parts if _own_bill(members)]
+    return visit.at_counter and not claim and bool(named) and all(map(bill_name, named))
+
+
+def _secrets(secret: bytes, told: VisitClaim) -> list[bytes]:
+    """A restricted item may have been paid on a bill of its own, before this one took it over."""
+    return [secret, *told.names, *(b"alone" + each for each in told.names)]
+
+
+def _is_undone(members: Mapping[str, Any]) -> bool:
+    """Whether it is a supply or a pack that was taken back; no entry retracts those."""
+    return status_of(members) == "entered-in-error" and bool(bill_name(members))
+
+
+def _own_bill(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
+    """The bill's sealed name and the day of a hand-over or a begun operation without a visit."""
+    if (name := bill_name(members)) and (day := day_of_care(members)) is not None:
+        return name.encode(), day
     if members.get("resourceType") != "Procedure" or "encounter" in members:
         return None
     name, day = event_in(members), day_of_care(members)
@@ -299,9 +289,9 @@ def _operation(members: Mapping[str, Any]) -> tuple[bytes, int] | None:
 
 
 def _withdrawn(opened: Opened) -> dict[bytes, tuple[bytes, int]]:
-    """By record, the name and day of each operation that was withdrawn."""
+    """By record, the name and day of each operation or hand-over that was withdrawn."""
     gone = (each.id for each in opened.items if each.retracted and each.id in opened.said.members)
-    return {record: found for record in gone if (found := _operation(opened.said.members[record]))}
+    return {record: found for record in gone if (found := _own_bill(opened.said.members[record]))}
 
 
 def _to_do(bill: VisitBill) -> tuple[str, ...]:

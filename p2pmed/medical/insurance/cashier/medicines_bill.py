@@ -13,7 +13,7 @@ from p2pmed.medical.care.visits import FEE
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.insurance.cashier.answers import PatientReceipt, ReceiptLine
-from p2pmed.medical.insurance.cashier.prices import UnitPrices, earlier_prices, list_prices
+from p2pmed.medical.insurance.cashier.prices import SalePrices, UnitPrices, list_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 from p2pmed.medical.insurance.cashier.visit_bill import ITEM_MAX
 from p2pmed.medical.insurance.cashier.words import METHODS
@@ -86,22 +86,21 @@ def medicines_bill(
     receipts = tuple(book.opened(rows))
     listed = [*_listed(node, (*given, (FEE, "", 1)))]
     known = [*(e.currency for e in receipts), *(name for _, prices, _ in listed for name in prices)]
-    wanted = [charge.item for charge, prices, _ in listed[:-1] if not prices]
-    earlier = earlier_prices(node.desk, book, (*known, country_of(node.desk).currency)[0], wanted)
+    sales, day = SalePrices(node.desk, book), node.desk.days.this_day()
+    currency = (*known, country_of(node.desk).currency)[0] or sales.currency()
     left, charges = [line for each in receipts for line in each.lines], []
     for charge, prices, items in listed:
-        count, last = charge.quantity, earlier.lines.get(charge.item)
-        amount = last.paid * count // last.quantity if last else None
-        amount = earlier.fee if charge.item == FEE else amount
-        amount = (
-            line_price(prices[earlier.currency], count) if earlier.currency in prices else amount
-        )
+        count = charge.quantity
+        if currency in prices:
+            amount: int | None = line_price(prices[currency], count)
+        else:
+            amount = sales.amount(charge.item, count, currency, day)
         if paid := next((e for e in left if e.item in items and e.quantity == count), None):
             left.remove(paid)
         charges.append(replace(charge, amount=paid.paid if paid else amount, is_paid=bool(paid)))
     return MedicinesBill(
         names=names,
-        currency=earlier.currency,
+        currency=currency,
         charges=tuple(charges),
         others=tuple(left),
         receipts=receipts,

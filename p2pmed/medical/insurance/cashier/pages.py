@@ -32,6 +32,7 @@ def add_cashier(site: Site) -> None:
 
     It takes ``?claim=`` for one claim, ``?payer=&visit=`` for a visit's bill, ``?unpaid=`` and
     ``?month=`` for the lists, and ``?receipt=`` to print one again.
+    ``?supply=`` shows the bill of a filled prescription.
     A receipt names nobody; ``payer`` says whose name to print on it.
     """
 
@@ -75,6 +76,8 @@ async def _list(site: Site, asked: Mapping[str, str]) -> dict[str, Any]:
         return {"unpaid": await cashier.unpaid(since=_day(site, asked["unpaid"]))}
     if "month" in asked:
         return {"month": await cashier.month(_day(site, asked["month"]))}
+    if "supply" in asked:
+        return {"bill": await cashier.bill_of_supply(site.handles.patient(asked["supply"]))}
     if "visit" in asked and "payer" in asked:
         patient, visit = (site.handles.patient(asked[each]) for each in ("payer", "visit"))
         return {"bill": await cashier.bill_of(patient, visit)}
@@ -92,7 +95,7 @@ async def _counter(site: Site, request: web.Request) -> dict[str, Any]:
         shares = [] if claim or again else cashier.open_bills()
         waiting = [(day, e, await cashier.bill_of_claim(e.claim or b"")) for day, e in shares]
     return {
-        "payer": (await node.visits.people([payer])).get(payer) if payer else None,
+        "payer": await _payer(site, payer) if payer else None,
         "bill": await cashier.due(claim) if claim else None,
         "visit": await cashier.bill_of_claim(claim) if claim else None,
         "again": cashier.receipt(again) if again else None,
@@ -104,6 +107,12 @@ async def _counter(site: Site, request: web.Request) -> dict[str, Any]:
         "lines": range(LINES),
         "drawn": drawn,
     }
+
+
+async def _payer(site: Site, payer: bytes) -> object:
+    if site.node.patients.is_known(payer):
+        return (await site.node.visits.people([payer])).get(payer)
+    return site.node.prescriptions.patient_named(payer)
 
 
 async def _take(site: Site, typed: Form) -> Told:
@@ -158,8 +167,15 @@ async def _sell(site: Site, typed: Form) -> Told:
     lines = tuple(":".join(row) for row in rows if any(row))
     if not lines:
         raise Invalid(say("line {0} is not whole", 1), hint="what, how many, and the sum")
-    answer = await site.node.cashier.sell(lines=lines, currency=typed["currency"], **_how(typed))
-    return Told(done=True, found=[answer.issued])
+    answer = await site.node.cashier.sell(
+        lines=lines,
+        currency=typed["currency"],
+        from_stock=not typed["given"],
+        lots=tuple(typed[f"lot{n}"].strip() for n, row in enumerate(rows) if any(row)),
+        other_medicine=bool(typed["other_medicine"]),
+        **_how(typed),
+    )
+    return Told(done=True, lines=answer.goods, found=[answer.issued])
 
 
 async def _verify(site: Site, typed: Form) -> Told:

@@ -13,6 +13,7 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.identity import sealing
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.visits import FEE, recorded_visits
 from p2pmed.medical.insurance.cashier.answers import Bill, PatientReceipt, ReceiptLine
 from p2pmed.medical.insurance.cashier.rules import CANCELLED, IssueReceipt, Paid, ReceiptRow
@@ -20,6 +21,7 @@ from p2pmed.medical.insurance.cashier.views import issued
 from p2pmed.medical.insurance.cashier.visit_bill import UNNAMED
 from p2pmed.medical.insurance.parties import Readers, decrypt, encrypt, unwrap_key, wrap_key
 from p2pmed.medical.insurance.scheme import HEADS, Judged
+from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.refiled import closed_since
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.membership import member
@@ -43,6 +45,11 @@ class UnsignedReceipt(Discreet, kw_only=True):
     claim: Judged | None = None
     visit: bytes = b""
     """What a sale calls its visit; empty at the counter."""
+    key: bytes = b""
+    """Of a sale whose goods are numbered by it; else one is drawn."""
+    drafts: Sequence[Draft] = ()
+    rows: Sequence[tuple[bytes, bytes]] = ()
+    """With ``drafts``, what takes its goods from the shelf."""
 
 
 def visit_name(visit: bytes, place: str) -> bytes:
@@ -108,12 +115,18 @@ class ReceiptBook:
             onces[0] = digest("receipt once", f"{own_place(desk)}\n{reference}".encode())[:16]
             if not all(self.is_cancelled(key) for key, _ in issued(desk, "once = ?", onces[0])):
                 raise Conflict("another receipt has this reference", hint=SEE)
-        receipts = await desk.submit_all([*map(self._sealed, payments, onces)])
+        receipts = await self._submit([*map(self._sealed, payments, onces)], payments[0])
         await desk.catch_up()
         for receipt in receipts:
             if not receipt.verdict.applied:
                 raise Conflict(receipt.meaning, code="refused")
         return receipts
+
+    async def _submit(self, bodies: list[IssueReceipt], sale: UnsignedReceipt) -> Sequence[Receipt]:
+        if not (sale.drafts or sale.rows):
+            return await self._desk.submit_all(bodies)
+        drafts = [*(Draft(body=each) for each in bodies), *sale.drafts]
+        return (await submit_noted(self._node, drafts, sale.rows))[: len(bodies)]
 
     def _sealed(self, payment: UnsignedReceipt, once: bytes) -> IssueReceipt:
         desk, claim, salt = self._desk, payment.claim, self._desk.entropy.token(16)
@@ -122,7 +135,8 @@ class ReceiptBook:
             key = _key(self._scheme.book.key(claim.claim) or b"", salt)
             visit = visit_name(claim.visit, claim.provider)
         else:
-            key, own = desk.entropy.token(sealing.KEY_BYTES), member(desk.state(), desk.key)
+            key = payment.key or desk.entropy.token(sealing.KEY_BYTES)
+            own = member(desk.state(), desk.key)
             visit = payment.visit or desk.entropy.token(16)
             boxes = [*([own.box_key] if own else []), *desk.readers_at(own_place(desk))]
             readers = wrap_key(key, boxes)
@@ -160,17 +174,18 @@ class ReceiptBook:
     ) -> Iterator[tuple[ReceiptRow, Paid]]:
         """The valid receipts that this device can decrypt, for totals only."""
         for receipt, row in rows:
-            key = b"" if self.is_cancelled(receipt) else self._key_of(row)
+            key = b"" if self.is_cancelled(receipt) else self.key_of(row)
             if key and (paid := decrypt(key, row.body.sealed, row.author, Paid)):
                 yield row, paid
 
     def opened(self, rows: Iterable[tuple[bytes, ReceiptRow]]) -> Iterator[PatientReceipt]:
         """The receipts that this device can decrypt, for display."""
         for receipt, row in rows:
-            if (key := self._key_of(row)) and (shown := self.shown(receipt, row, key)):
+            if (key := self.key_of(row)) and (shown := self.shown(receipt, row, key)):
                 yield shown
 
-    def _key_of(self, row: ReceiptRow) -> bytes:
+    def key_of(self, row: ReceiptRow) -> bytes:
+        """A receipt's key; empty if it does not open here."""
         if not row.body.claim:
             return unwrap_key(row.body.readers, self._desk.secrets())
         head = HEADS.get(self._desk.state(), row.body.claim)

@@ -7,12 +7,14 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import timedelta
-from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+from fractions import Fraction
+from functools import wraps
+from itertools import chain, repeat
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, get_args
 
-from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
-from p2pmed.functions.asked import Day, Patient, PatientRecord
+from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH, month_days, month_of
 from p2pmed.functions.columns import money
 from p2pmed.functions.dated import IdOrHex, OneOrMore
@@ -22,7 +24,9 @@ from p2pmed.functions.function import Says, act, counts_as, is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_numbers import minor_units, whole_number
-from p2pmed.medical.care.visits import DAYS, FEE, recorded_visits
+from p2pmed.identity.sealing import KEY_BYTES
+from p2pmed.medical.care.prescriptions import Fill, fill_of, owners_of, written_here
+from p2pmed.medical.care.visits import DAYS, FEE, ChargedVisit
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.insurance.cashier import words
@@ -41,7 +45,10 @@ from p2pmed.medical.insurance.cashier.answers import (
     Verified,
     VisitBill,
 )
-from p2pmed.medical.insurance.cashier.bills import Bills, is_billed, operated_since
+from p2pmed.medical.insurance.cashier.bills import Bills
+from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
+from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, cancel_sale, scan_in
+from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
 from p2pmed.medical.insurance.cashier.prices import list_prices, of_line
 from p2pmed.medical.insurance.cashier.receipts import (
@@ -63,12 +70,11 @@ from p2pmed.medical.insurance.cashier.rules import (
 )
 from p2pmed.medical.insurance.cashier.views import has_issued, issued
 from p2pmed.medical.insurance.cashier.visit_bill import sale_lines, spread
-from p2pmed.medical.insurance.scheme import CLAIMS, HEADS, Judged, Status
-from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.insurance.scheme import CLAIMS, HEADS, Judged, ListedCharge, Status, VisitClaim
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.medicines.listing import fitting, meant, medicines_at, unlisted
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.mesh.asks import Thing
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say
@@ -82,8 +88,6 @@ if TYPE_CHECKING:
 __all__ = ["Cashier"]
 
 LATEST: Final = 50
-UNPAID_DAYS: Final = 31
-"""How far back unpaid visits are listed, unless a day is named."""
 VOID: Final = (Status.WITHDRAWN, Status.REVERSED)
 _CODE: Final = re.compile(r"RECEIPT([0-9A-F]{32})([0-9A-F]{64})")
 
@@ -117,10 +121,38 @@ def look_up_receipt(lookup: Lookup, arguments: Sequence[bytes]) -> None:
         lookup.concerns(row.place)
 
 
+def _no_visit() -> NotFound:
+    return NotFound(say("this is no visit of this patient at this facility, or it was undone"))
+
+
+@wraps(get_args(Patient)[1].find, assigned=())  # forms offer their search for a patient
+async def _payer(desk: Desk, text: str) -> bytes:
+    """A patient, or else a customer by the digits that ``cashier unpaid`` shows."""
+    try:
+        return await desk.patient(text)
+    except ConfigError:
+        names = {row[2] for row in written_here(desk, 0) if row[2].hex().startswith(text)}
+        if len(names) != 1:
+            raise
+        return names.pop()
+
+
+def _charged(desk: Desk, text: str, patient: bytes = b"") -> bytes:
+    supplies = (each.id for each in desk.about(patient) if each.kind == "prescription.give")
+    return next((e for e in supplies if e.hex().startswith(text)), b"") or desk.record(
+        text, patient
+    )
+
+
 def _receipt(desk: Desk, text: str) -> bytes:
     return find_row(desk.state(), RECEIPTS, text, "receipt", SEE)
 
 
+Payer: TypeAlias = Annotated[IdOrHex, Says(help="first digits, card number or name", find=_payer)]
+Charged: TypeAlias = Annotated[
+    IdOrHex,
+    Says(help="first digits of the record: `patient timeline`", find=_charged, of="patient"),
+]
 ClaimId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the claim", find=_claim)]
 ReceiptId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the receipt", find=_receipt)]
 Reference: TypeAlias = Annotated[
@@ -149,6 +181,27 @@ def _printed(item: str, name: str) -> tuple[str, str]:
     """
     is_secret = any(hints_at(each) for each in (item, name))
     return ("", "") if is_secret else (item, name or item)
+
+
+def _sold_line(
+    number: int,
+    parts: Sequence[str],
+    name: str,
+    price: int | Fraction | None,
+    currency: str,
+    rows: Sequence[Medicine],
+) -> PaidLine:
+    item, count, amount = (*parts, "", "")[:3]
+    where, is_open = say("line {0}", number), price is None and not amount
+    quantity = whole_number(count or "1", where)
+    if is_open and item and not (name or meant(rows, item)) and fitting(rows, item):
+        raise unlisted(rows, item)
+    if not item or not quantity or is_open:
+        raise Invalid(say("line {0} is not whole", number), hint="what, how many, and the sum")
+    listed, due = of_line(price, quantity)
+    taken = minor_units(amount, currency, where) if amount else due
+    assert taken is not None  # the line is not open
+    return PaidLine(*_printed(item, name), quantity, listed, 0, due, taken)
 
 
 def _visit(claim: Judged) -> bytes:
@@ -229,15 +282,36 @@ class Cashier:
         Pass ``opened`` if the patient's record is open already. Raises ``NotFound``, and
         ``Denied`` if a receipt of the visit does not open here.
         """
+        if fills := self._fills(patient, visit):
+            bills = [await self.bill_of_supply(each.id) for each in fills]
+            return next((each for each in bills if each.is_open), bills[-1])
         opened = opened or await self._scheme.drafts.open(patient)
         await self._desk.catch_up()
-        bills, state = Bills(self._node, self._receipts), self._desk.state()
-        wanted = first_version(state, origins_of(opened).visit.get(visit, visit)) if visit else None
-        for each in bills.visits(patient, opened):
-            if first_version(state, each.record) == wanted or (not wanted and is_billed(each)):
-                self._audit((bill := bills.of(patient, opened, each)).receipts)
-                return bill
-        raise NotFound(say("this is no visit of this patient at this facility, or it was undone"))
+        found = Bills(self._node, self._receipts)
+        bill = found.named(patient, opened, visit) if visit else found.last(patient, opened)
+        if bill is None:
+            raise _no_visit()
+        self._audit(bill.receipts)
+        return bill
+
+    async def bill_of_supply(self, given: bytes) -> VisitBill:
+        """Return the bill that has a supply on a prescription, by the id of its transaction.
+
+        Raises as ``bill_of``.
+        """
+        await self._desk.catch_up()
+        if (fill := fill_of(self._desk, given)) is None:
+            raise _no_visit()
+        if patient := (await owners_of(self._node, [fill])).get(fill.subject):
+            return await self.bill_of(patient, given)
+        return Bills(self._node, self._receipts).of_customer(fill)
+
+    def _fills(self, customer: bytes, given: bytes | None) -> list[Fill]:
+        """The supplies under a prescription's name, which stands for a customer."""
+        entries = () if self._node.patients.is_known(customer) else self._desk.about(customer)
+        return [
+            *filter(None, (fill_of(self._desk, e.id) for e in entries if given in (None, e.id)))
+        ]
 
     async def money_to_settle(self, patient: bytes, record: bytes) -> tuple[str, ...]:
         """List what staff must do about a visit's receipts and claim after the visit changed.
@@ -254,12 +328,20 @@ class Cashier:
         except Denied:
             return (say("an earlier receipt of this visit is closed to this device"),)
 
+    def own_prices(
+        self, visit: ChargedVisit, charges: Sequence[ListedCharge], currency: str
+    ) -> list[int | None]:
+        """Hook: what each charge costs without any insurer's list; ``None`` if that is unknown."""
+        prices = ChargePrices(self._node, self._receipts, None)
+        priced = prices.of(visit, VisitClaim(charges=tuple(charges)), [b""], currency)[1]
+        return [each.proposed for each in priced]
+
     @act(BILLING, example="3f2a --price Dressing:5.00", words=words.issued, reads_to="show")
     async def take(
         self,
-        patient: Patient,
+        patient: Payer,
         *,
-        visit: PatientRecord | None = None,
+        visit: Charged | None = None,
         prices: Prices = (),
         currency: Currency = "",
         method: PaymentMethod = Method.CASH,
@@ -309,33 +391,18 @@ class Cashier:
 
     @act(BILLING, words=words.unpaid, reads_to="list")
     async def unpaid(
-        self, *, since: Annotated[Day | None, Says(help="else the last 31 days")] = None
+        self, *, since: Annotated[Day | None, Says(help="else all that are open")] = None
     ) -> UnpaidVisits:
         """List who has not paid, who gets money back, and claims that no longer fit the record."""
-        desk, drafts = self._desk, self._scheme.drafts
-        since = desk.days.this_day() - UNPAID_DAYS + 1 if since is None else since
-        await desk.views.refresh(DAYS)
-        patients = [each.patient for each in recorded_visits(desk.views, since=since)]
-        patients += operated_since(desk, desk.days.begins_ms(since))
-        patients += drafts.with_retractions(desk.days.begins_ms(since))
-        patients += await drafts.claimed_since(desk.days.begins_ms(since))
-        bills, found = Bills(self._node, self._receipts, many=True), dict[bytes, VisitBill]()
-        closed = 0
-        for patient in dict.fromkeys(patients):
-            await give_way()
-            try:
-                with reads_to("select"):
-                    opened = await drafts.open(patient)
-            except Denied:
-                closed += 1
-                continue
-            for bill in bills.all_of(patient, opened, since):
-                closed += bill is None
-                if bill and (bill.left or bill.to_do or any(e.needs_price for e in bill.lines)):
-                    found.setdefault(bill.visit, bill)  # linked registrations share their visits
-        shown = sorted(found.values(), key=lambda each: (each.day, each.patient_name), reverse=True)
-        await self._node.reader.reading(lines=((e.patient, Category.GENERAL) for e in shown))
-        return UnpaidVisits(since=day_text(since), bills=tuple(shown), closed=closed)
+        await self._desk.catch_up()
+        debts = Debts(self._node, Bills(self._node, self._receipts), since)
+        await debts.search()
+        shown = sorted(debts.found.values(), key=lambda e: (e.day, e.patient_name), reverse=True)
+        patients = filter(self._node.patients.is_known, (each.patient for each in shown))
+        await self._node.reader.reading(lines=((each, Category.GENERAL) for each in patients))
+        late = [each.day for each in shown[-1:] if since is None]
+        first = min([day_text(debts.since), *late])
+        return UnpaidVisits(since=first, bills=tuple(shown), closed=debts.closed)
 
     # --- a claimed visit -------------------------------------------------------------------
 
@@ -349,7 +416,7 @@ class Cashier:
             with suppress(Denied):
                 opened = await self._scheme.drafts.open(patient)
                 bills = Bills(self._node, self._receipts).all_of(
-                    patient, opened, first_day - UNPAID_DAYS
+                    patient, opened, first_day - RECENT_DAYS
                 )
                 return next((e for e in bills if e and claim in (e.claim, e.void_claim)), None)
         return None
@@ -448,8 +515,26 @@ class Cashier:
         reference: Reference = "",
         over: Over = False,
         visit: Annotated[tuple[Sequence[bytes], int] | None, Says(hidden=True)] = None,
+        from_stock: Annotated[
+            bool, Says(help="hand the goods over now, and lower the stock")
+        ] = False,
+        lots: Annotated[
+            OneOrMore[str],
+            Says(
+                help="each line's lot; else the one that expires first",
+                items=LINES_MAX,
+                limit=20,
+                seen_by="members",
+            ),
+        ] = (),
+        other_medicine: Annotated[
+            bool, Says(help="a recalled lot of the same number is another medicine")
+        ] = False,
     ) -> Issued:
         """Take money for care or medicines without a claim, and sign a receipt.
+
+        With ``from_stock`` the goods leave the shelf, and a recalled or expired lot is refused.
+        Without it, it only takes the money for what was handed over before.
 
         ``visit`` is a visit's bill as it was shown: its names, and how many receipts it had.
         """
@@ -457,35 +542,42 @@ class Cashier:
         if visit and len(self._receipts.of_visit(visit[0])) != visit[1]:
             raise Conflict("this visit was paid meanwhile", hint=SEE)
         typed = [[part.strip() for part in each.rsplit(":", 2)] for each in lines]
+        scans = [scan_in(self._desk, each[0]) if from_stock else None for each in typed]
+        for parts, scan in zip(typed, scans, strict=True):
+            parts[0] = scan.gtin if scan else parts[0]
+        paid = self._sold(typed, currency, method, reference)
+        each_line = zip(typed, paid.lines, chain(lots, repeat("")), scans, strict=False)
+        items = [SoldItem(e[0], line.quantity, lot, scan) for e, line, lot, scan in each_line]
+        key = self._desk.entropy.token(KEY_BYTES)
+        goods = SoldGoods(self._node, key, is_answered=other_medicine)
+        if from_stock:
+            await goods.take(items)
+        else:
+            goods.warn(items)
+        name = visit[0][0] if visit else b""
+        sale = UnsignedReceipt(paid=paid, visit=name, key=key, drafts=goods.drafts, rows=goods.rows)
+        return replace(await self._issue([sale], over=over), goods=tuple(goods.notes))
+
+    def _sold(
+        self, typed: Sequence[Sequence[str]], currency: str, method: Method, reference: str
+    ) -> Paid:
+        """Price a sale's lines of item, quantity and amount."""
         rows = list(medicines_at(self._desk.state(), own_place(self._desk)).values())
         found = [list_prices(self._desk, self._book, each[0], rows) for each in typed]
         named = {currency.strip().upper()} if currency.strip() else {c for _, e in found for c in e}
         named = named or {country_of(self._desk).currency} - {""}
         if len(named) != 1:
             raise Invalid.of("currency", "which?", hint="such as --currency CNY")
-        money_of, sold = named.pop(), []
-        for number, (parts, (name, prices)) in enumerate(zip(typed, found, strict=True), 1):
-            item, count, amount = (*parts, "", "")[:3]
-            where, listed = say("line {0}", number), prices.get(money_of)
-            quantity = whole_number(count or "1", where)
-            is_open = listed is None and not amount
-            if is_open and item and not (name or meant(rows, item)) and fitting(rows, item):
-                raise unlisted(rows, item)
-            if not item or not quantity or is_open:
-                raise Invalid(
-                    say("line {0} is not whole", number), hint="what, how many, and the sum"
-                )
-            listed, due = of_line(listed, quantity)
-            taken = minor_units(amount, money_of, where) if amount else due or 0
-            sold.append(PaidLine(*_printed(item, name), quantity, listed, 0, due, taken))
-        day = self._desk.days.this_day()
-        paid = built(lambda: Paid(day, money_of, method, reference, 0, True, tuple(sold)))
-        sale = UnsignedReceipt(paid=paid, visit=visit[0][0] if visit else b"")
-        return await self._issue([sale], over=over)
+        money_of, day = named.pop(), self._desk.days.this_day()
+        sold = tuple(
+            _sold_line(number, parts, name, prices.get(money_of), money_of, rows)
+            for number, (parts, (name, prices)) in enumerate(zip(typed, found, strict=True), 1)
+        )
+        return built(lambda: Paid(day, money_of, method, reference, 0, True, sold))
 
     @act(BILLING, example="7d01 typing-error", does="Cancel")
     async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Written:
-        """Cancel a receipt that was a mistake. It keeps its number."""
+        """Cancel a receipt that was a mistake. It keeps its number; a sale's goods go back."""
         if self._receipts.is_cancelled(receipt):
             raise Conflict("this receipt was cancelled before")
         for _, row in issued(self._desk, "key = ?", receipt):
@@ -502,6 +594,9 @@ class Cashier:
                     "money of this receipt was given back", hint="cancel that receipt first"
                 )
         body = built(lambda: CancelReceipt(receipt, reason))
+        for row, paid in self._receipts.standing(issued(self._desk, "key = ?", receipt)):
+            key = self._receipts.key_of(row)
+            return Written(receipt=await cancel_sale(self._node, body, key, len(paid.lines)))
         return Written(receipt=await self._desk.submit(body))
 
     @act(BILLING, example="RECEIPT7D01", words=words.verified, good="valid", shows=receipt_shown)
@@ -662,7 +757,7 @@ class Cashier:
                 item="" if is_closed else line.item,
                 name="" if is_closed else line.name or line.item,
                 quantity=line.units,
-                listed=line.listed,
+                listed=line.listed_for_one,
                 insurer=0 if is_void else line.insurer,
                 due=due,
                 paid=new - old,

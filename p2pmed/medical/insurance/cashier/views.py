@@ -1,13 +1,18 @@
-"""A view of receipts, so that one day or one claim does not read them all."""
+"""Views of receipts and of charged records, so that no list reads them all."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
-from p2pmed.functions.views import View
+from p2pmed.functions.views import OpenedRecord, Row, View
+from p2pmed.medical.care.visits import day_of_care
+from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.insurance.cashier.rules import RECEIPTS, ReceiptRow
+from p2pmed.medical.supply.medicines.handed import BILL
+from p2pmed.mesh.colleagues import places_of
 
 ISSUED: Final = View(
     name="patient_receipts",
@@ -33,3 +38,35 @@ def has_issued(desk: Desk) -> bool:
     """Whether this facility has ever signed a receipt."""
     sql = "SELECT 1 FROM patient_receipt WHERE place = ? LIMIT 1"
     return bool(desk.views.query(ISSUED, sql, (own_place(desk),)))
+
+
+def first_issued_ms(desk: Desk) -> int | None:
+    """When this facility signed its first receipt."""
+    sql = "SELECT time FROM patient_receipt WHERE place = ? ORDER BY time LIMIT 1"
+    places = places_of(desk.state(), own_place(desk))
+    return min((at for e in places for (at,) in desk.views.query(ISSUED, sql, (e,))), default=None)
+
+
+def sales_beside(desk: Desk, day: int, *, is_later: bool, most: int) -> list[bytes]:
+    """The ids of this facility's sales until a day ends, or after that; the nearest first."""
+    sales = "SELECT key FROM patient_receipt WHERE place = ? AND length(claim) = 0 AND time"
+    side = ">= ? ORDER BY time, number" if is_later else "< ? ORDER BY time DESC, number DESC"
+    values = own_place(desk), desk.days.begins_ms(day + 1), most
+    return [key for (key,) in desk.views.query(ISSUED, f"{sales} {side} LIMIT ?", values)]
+
+
+def _charged(record: OpenedRecord) -> Iterator[Row]:
+    if record.ours and record.type != "Patient":
+        has_bill = record.type == "Encounter" or BILL.encode() in record.raw
+        day = day_of_care(parse(record.raw, "record")) if has_bill else None
+        yield "charged", day, record.written_ms, int.from_bytes(record.id[:4])
+
+
+CHARGED: Final = View(
+    name="charged records",
+    tables={"charged": "day INT, written INT, mark INT"},
+    record=_charged,
+    ours_only=True,
+)
+"""This facility's records. ``day`` is null unless the record begins a bill; the sum of a patient's
+``mark`` changes with any of them."""

@@ -168,8 +168,9 @@ def _split(
         )
         if rest := (found.units or 0) - units if (found.units or 0) > units else 0:
             line = replace(line, quantity=units, amount="")
-            own.append((replace(each, listed=judged.asked, proposed=judged.asked * rest), rest))
-        listed = judged.listed
+            asked = Fraction(judged.asked, judged.per)
+            own.append((replace(each, listed=asked, proposed=line_price(asked, rest)), rest))
+        listed = judged.listed_for_one
         claimed.append(
             replace(
                 line, listed=listed, exact_price=None, insurer=insurer, due=due, is_claimed=True
@@ -181,7 +182,7 @@ def _split(
             item=each.item,
             name="" if claim and claim.closed else each.name,
             quantity=each.units,
-            listed=each.listed,
+            listed=each.listed_for_one,
             insurer=each.insurer,
             due=each.patient,
             is_claimed=True,

@@ -61,7 +61,7 @@ def issued(answer: Answer) -> list[str]:
     if len(both) > 1:
         total = money(sum(each["total"] for each in both), both[0]["currency"])
         lines.append(say("both receipts together: {0}", total))
-    return [*lines, *answer.get("to_do", ()), *verdict_lines(answer)]
+    return [*lines, *answer.get("goods", ()), *answer.get("to_do", ()), *verdict_lines(answer)]
 
 
 def verified(answer: Answer) -> list[str]:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from enum import StrEnum
 from typing import Final
 
+from p2pmed.medical.insurance.scheme import cost_of
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import Wire
 
@@ -26,15 +27,17 @@ class Line(Discreet, kw_only=True):
     or empty if the product does not say."""
     units: int
     asked: int
-    """For one unit."""
+    """For ``per`` units."""
     listed: int | None
     recorded: bool = True
     """Whether it came from the patient's record; ``False`` if a clerk added it."""
+    per: int = 1
 
     @property
     def amount(self) -> int:
         """What the line costs, at no more than the list price."""
-        return self.units * (self.asked if self.listed is None else min(self.asked, self.listed))
+        price = self.asked if self.listed is None else min(self.asked, self.listed)
+        return cost_of(self.units, price, self.per)
 
 
 class Care(Discreet, kw_only=True):

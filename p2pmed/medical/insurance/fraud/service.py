@@ -324,6 +324,7 @@ def _care(claim: Judged, family: bytes, charged: int | None) -> Care:
             units=e.units,
             asked=e.asked,
             listed=e.listed,
+            per=e.per,
             recorded=e.recorded,
         )
         for e in claim.lines

@@ -197,7 +197,9 @@ def _class_changed(care: Care, facts: Facts) -> str:
 def _prices(own: Sequence[Care], facts: Facts) -> Iterator[Sign]:
     for care in own:
         above = sum(
-            e.units * max(0, e.asked - e.listed) for e in care.lines if e.listed is not None
+            e.units * max(0, e.asked - e.listed) // e.per
+            for e in care.lines
+            if e.listed is not None
         )
         if above:
             why = say("{0} more than the place's price list.", money(above, care.currency))

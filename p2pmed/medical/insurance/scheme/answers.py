@@ -172,6 +172,8 @@ class Quote(NotedAnswer, Discreet, kw_only=True):
     unclaimed: tuple[Unclaimed, ...] = ()
     uncoded: int = 0
     """Entries of the visit that wait to be coded; a line or an exclusion may depend on them."""
+    doubts: tuple[str, ...] = ()
+    """A warning for each medicine that costs more in the claim than at this facility's price."""
 
 
 class SignedProduct(Written, kw_only=True):

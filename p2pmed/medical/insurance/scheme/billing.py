@@ -5,7 +5,8 @@ Only what the product lists becomes a line of a claim, so the insurer learns not
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from fractions import Fraction
 from typing import Final
 
 from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind
@@ -45,16 +46,16 @@ class VisitClaim(Discreet, kw_only=True):
     """A visit's charges, with the patient's insurance cover and any claim for them."""
 
     charges: tuple[ListedCharge, ...]
-    names: tuple[bytes, ...]
+    names: tuple[bytes, ...] = ()
     """What the patient's insurers call the visit."""
-    is_covered: bool
+    is_covered: bool = False
     """Whether a policy covered the patient on its day."""
-    currency: str
-    prices: dict[str, int]
+    currency: str = ""
+    prices: Mapping[str, int | Fraction] = {}
     """What this facility asks for one unit of each item among the charges."""
-    claim: Judged | None
+    claim: Judged | None = None
     """The claim that stands."""
-    differs: bool
+    differs: bool = False
     """Whether the record has lost something that the claim has, or gained a listed item since."""
 
 

@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from difflib import get_close_matches
+from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
+from p2pmed.functions.columns import money
 from p2pmed.functions.finding import day_text, is_own_place, own_place
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.care.visits import ChargedVisit, charged_visits, charges_of, day_of_care
+from p2pmed.medical.care.visits import (
+    ChargedVisit,
+    ChargeKind,
+    charged_visits,
+    charges_of,
+    day_of_care,
+)
 from p2pmed.medical.catalogue.waiting import waiting_in
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
@@ -33,7 +41,7 @@ from p2pmed.medical.insurance.scheme.book import Book
 from p2pmed.medical.insurance.scheme.context import SchemeContext
 from p2pmed.medical.insurance.scheme.family import Family, told_lines
 from p2pmed.medical.insurance.scheme.insuring import Insuring, is_child
-from p2pmed.medical.insurance.scheme.judged import Judged, Reason
+from p2pmed.medical.insurance.scheme.judged import Judged, Reason, cost_of
 from p2pmed.medical.insurance.scheme.policies import EPOCH, Policy, cover_of, policy_on
 from p2pmed.medical.insurance.scheme.pricing import (
     LINES_MAX,
@@ -46,6 +54,7 @@ from p2pmed.medical.insurance.scheme.pricing import (
     asks_sex,
 )
 from p2pmed.medical.insurance.scheme.reasons import sentence
+from p2pmed.medical.insurance.scheme.rules import ORDERS
 from p2pmed.medical.insurance.scheme.sealed import MemberKeys
 from p2pmed.medical.insurance.scheme.settling import promise
 from p2pmed.medical.insurance.scheme.terms import Place, Product
@@ -61,7 +70,7 @@ from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.colleagues import place_when, places_of
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.values import Discreet, replace
 
 CHANGED_DAYS: Final = 31
@@ -168,7 +177,7 @@ class Claiming:
             is_covered=here is not None,
             currency=product.currency if product else "",
             prices={
-                each.item: _asked(product, each.item, here, day)
+                each.item: Fraction(_asked(product, each.item, here, day), product.per(each.item))
                 for each in found
                 if product and here and each.item
             },
@@ -200,6 +209,11 @@ class Claiming:
         claims = views.sent_since(self._desk, own_place(self._desk), since_ms << 16)
         found = [self._book.patient_of(each) async for each in self._desk.paced(claims, 16)]
         return [each for each in found if each]
+
+    def decided(self) -> list[bytes]:
+        """A claim's id for each decision about this facility's claims, and each order about any."""
+        orders = (key[16:48] for key, _ in ORDERS.scan(self._desk.state()))
+        return [*(row[3] for row in self._book.decisions()), *orders]
 
     def with_retractions(self, since_ms: int) -> list[bytes]:
         """Find the patients with a recent record that this facility wrote and then withdrew."""
@@ -474,10 +488,34 @@ class Claiming:
             certain=is_sure and not is_open,
             unclaimed=tuple(unclaimed),
             uncoded=len(waiting),
+            doubts=tuple(self._above_own_prices(terms, seen, found, lines)),
         )
         return Draft(
             family=family, keys=keys, case=case, verdict=verdict, quote=quote, closed=closed
         )
+
+    def _above_own_prices(
+        self,
+        product: Product,
+        visit: ChargedVisit,
+        found: Sequence[ListedCharge],
+        lines: Sequence[Line],
+    ) -> Iterator[str]:
+        """Warn of each medicine that costs more once it is claimed, as at the price of its pack."""
+        asked, own, claimed = {e.item: e.asked for e in lines}, Counter[str](), Counter[str]()
+        given = [e for e in found if e.item in asked and e.charge.kind is ChargeKind.MEDICINE]
+        prices = self._node.hooks.own_prices(visit, given, product.currency) if given else ()
+        for each, price in zip(given, prices, strict=True):
+            if price and each.units:
+                own[each.item] += price
+                claimed[each.item] += cost_of(each.units, asked[each.item], product.per(each.item))
+        for code in sorted(claimed - own):
+            sums = (money(each[code], product.currency) for each in (claimed, own))
+            yield say_check(
+                "CAREFUL: {0} costs {1} in the claim, and {2} at your own price.",
+                product.items[code].name,
+                *sums,
+            )
 
     def _lines(
         self, product: Product, day: int, found: Sequence[ListedCharge], items: Sequence[str]

@@ -450,6 +450,7 @@ def told_lines(
             reasons=tuple(note.reason for note in priced.notes),
             why=tuple(sentence(note, product.currency, why.get(at, "")) for note in priced.notes),
             recorded=line.recorded,
+            per=product.per(line.item),
         )
         for at, (line, priced) in enumerate(zip(case.bill.lines, lines, strict=True))
         for item in [product.items.get(line.item)]

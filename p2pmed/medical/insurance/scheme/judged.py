@@ -6,9 +6,16 @@ Money is in minor units of the product's currency. Days count from 1970.
 from __future__ import annotations
 
 from enum import IntEnum, StrEnum
+from fractions import Fraction
 
 from p2pmed.functions.notes import NotedAnswer
+from p2pmed.medical.supply.prices import line_price
 from p2pmed.values import Discreet, Value
+
+
+def cost_of(units: int, price: int, per: int) -> int:
+    """What so many units cost at a price for ``per`` of them, rounded once as on a bill."""
+    return line_price(Fraction(price, per), units) if per > 1 else units * price
 
 
 class Reason(IntEnum):
@@ -86,9 +93,9 @@ class JudgedLine(Discreet, kw_only=True):
     units: int
     """How many units."""
     asked: int
-    """For one unit."""
+    """For ``per`` units."""
     listed: int | None
-    """The list price of one unit at that place on that day."""
+    """The list price of ``per`` units at that place on that day."""
     insurer: int
     """The insurer's share, in minor units."""
     patient: int
@@ -99,6 +106,18 @@ class JudgedLine(Discreet, kw_only=True):
     """A sentence for each reason, for the patient."""
     recorded: bool = True
     """Whether it was taken from the record; ``False`` if the clerk added it."""
+    per: int = 1
+    """For how many units the prices are: more than 1 only if one unit costs no whole amount."""
+
+    @property
+    def total_asked(self) -> int:
+        """What the provider asks for the whole line."""
+        return cost_of(self.units, self.asked, self.per)
+
+    @property
+    def listed_for_one(self) -> int | None:
+        """The list price of one unit, rounded up."""
+        return self.listed and -(-self.listed // self.per)
 
 
 class Movement(Value, kw_only=True):

@@ -126,7 +126,9 @@ async def _for_patient(site: Site, request: web.Request, typed: Form) -> Told:
         case "claim":
             items, more = _choices(typed)
             visit = site.handles.patient(typed["visit"])
-            sent = await scheme.claim(patient, items=items, visit=visit, **more)
+            sent = await scheme.claim(
+                patient, items=items, visit=visit, sure=bool(typed["over"]), **more
+            )
             return Told(done=True, found=sent) if sent.receipt.verdict.applied else told_of(sent)
         case "enrol":
             others = await _all_named(site, typed["other_card"])

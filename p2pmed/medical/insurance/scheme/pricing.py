@@ -13,7 +13,7 @@ from typing import Annotated, Final, TypeVar
 import msgspec
 
 from p2pmed.kinds.fields import Amount, Code, Day, Pseudonym
-from p2pmed.medical.insurance.scheme.judged import Reason
+from p2pmed.medical.insurance.scheme.judged import Reason, cost_of
 from p2pmed.medical.insurance.scheme.policies import Cover, add_months, ceiling_of
 from p2pmed.medical.insurance.scheme.terms import (
     CLASSES,
@@ -46,7 +46,7 @@ KeyT = TypeVar("KeyT", str, bytes)
 
 
 class Line(Wire):
-    """So many units of one item, at the price that the provider asks for one."""
+    """So many units of one item, at the price that the provider asks for ``Product.per``."""
 
     item: Code
     units: Annotated[int, msgspec.Meta(ge=1, le=10_000)]
@@ -213,6 +213,11 @@ def judge(
     return _Calculation(case, earlier, deductible).run({each.line: each.units for each in cuts})
 
 
+def _at_most(fixed: int, per: int) -> Note:
+    """Signed decisions have 0 where the amount is for one unit."""
+    return Note(Reason.FIXED, fixed, per if per > 1 else 0)
+
+
 class _Calculation:
     """What is left of each limit while a claim's lines are calculated in their order."""
 
@@ -285,18 +290,20 @@ class _Calculation:
         item = self.case.product.items.get(line.item)
         listed = self.case.product.price(item, self.place, self.bill.first_day) if item else None
         unit = line.asked if listed is None else min(line.asked, listed)
+        per = self.case.product.per(line.item)
         over = [Note(Reason.PRICE)] if unit < line.asked else []
         if refusal and refusal.reason in _PROVIDERS_FAULT:
             return Priced(listed, 0, 0, (refusal,))
         found = refusal or self._rate(item, listed)
         if isinstance(found, Note):
-            return Priced(listed, 0, line.units * unit, (found, *over))
+            return Priced(listed, 0, cost_of(line.units, unit, per), (found, *over))
         assert item is not None  # it has a rate
         units, notes = line.units, over
         if cut is not None and cut < units:  # what the examiner strikes is not the patient's debt
             units, notes = cut, [Note(Reason.EXAMINER, cut, line.units), *over]
         is_limited = item.gap_days or any(each.units is not None for each in item.rates)
-        gross, tag = units * unit, item_tag(self.case.tag_key, item.code) if is_limited else b""
+        gross = cost_of(units, unit, per)
+        tag = item_tag(self.case.tag_key, item.code) if is_limited else b""
         if found.units is not None and units > (free := self._units_left(tag, found.units)):
             notes.append(Note(Reason.UNITS, free, units))
             units = free
@@ -305,7 +312,7 @@ class _Calculation:
         if units and is_limited:
             self.units[tag] = self.units.get(tag, 0) + units
         self.counts = self.counts or units > 0
-        pay = self._money(units, unit, found, notes)
+        pay = self._money(units, unit, per, found, notes)
         return Priced(listed, pay, gross - pay, tuple(notes))
 
     def _rate(self, item: Item | None, listed: int | None) -> Rate | Note:
@@ -363,11 +370,11 @@ class _Calculation:
             self.left[at] -= got
         return got, tightest
 
-    def _money(self, units: int, unit: int, rate: Rate, notes: list[Note]) -> int:
-        worth = units * unit
+    def _money(self, units: int, unit: int, per: int, rate: Rate, notes: list[Note]) -> int:
+        worth = cost_of(units, unit, per)
         if rate.fixed is not None and rate.fixed < unit and units:
-            worth = units * rate.fixed
-            notes.append(Note(Reason.FIXED, rate.fixed))
+            worth = cost_of(units, rate.fixed, per)
+            notes.append(_at_most(rate.fixed, per))
         for what, reason in (("copayment", Reason.COPAYMENT), ("deductible", Reason.DEDUCTIBLE)):
             got, at = self._take(worth, what)
             if at is not None and got:

@@ -46,7 +46,7 @@ def _of_money(note: Note, first: str, second: str) -> str:
         case Reason.COPAYMENT:
             return say("You pay the first {0} of each treatment.", first)
         case Reason.FIXED:
-            return say("The insurance pays at most {0} for each.", first)
+            return say("The insurance pays at most {0} for each.", price_for(first, note.second))
         case Reason.CLASS_AMOUNT:
             return say("The insurance pays at most {0} for such care.", first)
         case Reason.CEILING:
@@ -81,3 +81,8 @@ def who_text(who: int) -> str:
     sexes = {Who.MAN.value: say("men and boys"), Who.WOMAN.value: say("women and girls")}
     ages = {Who.ADULT.value: say("adults"), Who.CHILD.value: say("children")}
     return joined(", ", [each for each in (sexes.get(who & 3), ages.get(who & 12)) if each])
+
+
+def price_for(price: str, per: int) -> str:
+    """A price with the number of units that it is for, if that is more than one."""
+    return f"{price} / {per}" if per > 1 else price

@@ -170,10 +170,15 @@ class Scheme:
         receipt = await self._insuring.write(SchemeAgree(product=found.id), found.id)
         catalogue, listed = await self._node.codes.current(), self._listed()
         rows = [
-            ties.tie(found, item, *listed[named.pop()])
+            ties.tie(found, item, *named.pop())
             for item in found.terms.items
             if ties.tie(found, item).id not in catalogue.rows
-            if len(named := listed.keys() & ties.keys_of(found, item, catalogue)) == 1
+            if len(
+                named := {
+                    *map(listed.__getitem__, listed.keys() & ties.keys_of(found, item, catalogue))
+                }
+            )
+            == 1
         ]
         with suppress(Conflict):  # older rules know no ties: there the exact names serve
             for at in range(0, len(rows), 100):
@@ -211,9 +216,8 @@ class Scheme:
         )
 
     def _listed(self) -> dict[str, tuple[str, str]]:
-        """By a listed medicine's exact name, the keys to which an item is tied."""
-        named = {ties.medicine_key(e.name): e.code for e in self._node.medicines.rows().values()}
-        return {name: (ties.listed_key(code), name) for name, code in named.items()}
+        """By a listed medicine's exact names, the keys to which an item is tied."""
+        return ties.keys_by_name(self._node.medicines.rows().values())
 
     def claimable(self) -> dict[str, str]:
         """The names of this place's tests, services and medicines, by the keys of ``ties``."""
@@ -531,12 +535,14 @@ class Scheme:
         kind: VisitKind = "",
         nights: Nights = None,
         product: WhichProduct = "",
+        sure: Annotated[bool, Says(hidden=True)] = True,
     ) -> Sent:
         """Claim a visit: the one named, or the last that has no claim.
 
         A day on which medicine was given without a visit counts as one, without a consultation.
         The lines are taken from the record and priced by the list. What is closed in the record is
-        claimed only if it is named as an item.
+        claimed only if it is named as an item. A medicine that costs more in the claim than at this
+        facility's price gives a warning; unless the caller is ``sure``, it raises ``ConfigError``.
         """
         opened = await self.drafts.open_insured(patient)
         seen = self.drafts.visit(patient, opened, visit, product)
@@ -545,6 +551,8 @@ class Scheme:
         )
         if not made.case.bill.lines:
             raise Invalid(say("a claim has 1 to {0} lines", LINES_MAX))
+        if made.quote.doubts and not sure:
+            raise Conflict(say("a price is above your own: confirm it, or leave the line out"))
         body = writing.claim(
             *(self._desk, self.book, made.family, made.keys, made.case, made.verdict),
             patient=patient,
@@ -781,7 +789,7 @@ class Scheme:
         if not (patient := self.book.patient_of(claim)):
             return b"", "", [], False
         shown = self._shown(claim)
-        lines = [(e.item, e.units, e.units * e.asked) for e in shown.lines]
+        lines = [(e.item, e.units, e.total_asked) for e in shown.lines]
         return patient, shown.currency, lines, shown.status in (Status.WITHDRAWN, Status.REVERSED)
 
     @act(BILLING, name="show", example="c4c4", words=words.shown, reads_to="list")

@@ -6,21 +6,28 @@ with the line's number, and nothing of the table is taken then.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable
 from datetime import date
+from fractions import Fraction
+from functools import partial
+from math import gcd
 from typing import Any, Final, TypeVar
 
 from p2pmed.errors import Invalid
+from p2pmed.functions.columns import DECIMALS
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, calendar_day
 from p2pmed.functions.importing.cells import Cells, one_of
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import LeftOut
-from p2pmed.functions.typed_numbers import decimal_mark
+from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
+from p2pmed.medical.insurance.scheme.item_products import name_products
 from p2pmed.medical.insurance.scheme.pricing import CAPS, PRICE_MAX
 from p2pmed.medical.insurance.scheme.terms import (
     CLASSES,
     KINDS,
+    PER_MAX,
     Dues,
     Item,
     Limit,
@@ -28,9 +35,12 @@ from p2pmed.medical.insurance.scheme.terms import (
     Price,
     Rate,
     Terms,
+    TermsByUnits,
     Who,
     packed,
 )
+from p2pmed.medical.supply.medicines.known_products import KnownProducts
+from p2pmed.medical.supply.medicines.table_products import PACK_MAX
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -62,6 +72,15 @@ def _price(line: Cells) -> int:
     return found
 
 
+def _below_one(line: Cells) -> Fraction | None:
+    """A medicine's price such as 0.035, in minor units. A larger one may mark its thousands so."""
+    meant = decimal_meanings(line.text("value", needed=True), line.mark)
+    if line["kind"].lower() != "medicine" or len(meant) != 1 or not 0 < meant[0] < 1:
+        return None
+    price = Fraction(meant[0].scaleb(DECIMALS.get(line.currency, 2)))
+    return price.limit_denominator(PER_MAX // PACK_MAX)
+
+
 def _made(of: Callable[..., WireT], **fields: Any) -> WireT:
     return built(lambda: of(**{name: each for name, each in fields.items() if each is not None}))
 
@@ -75,9 +94,14 @@ class _Reading:
         self.places: dict[str, Place] = {}
         self.items: dict[str, Item] = {}
         self.prices: dict[tuple[str, str, int], Price] = {}
+        self._own_prices = defaultdict[str, list[tuple[str, str, int]]](list)
         self.limits: list[Limit] = []
         self.excluded: list[str] = []
         self.has_parts = False
+        self.per: dict[str, int] = {}
+        """By item, for how many units its amounts are."""
+        self._scale: dict[str, int] = {}
+        """By item, what makes its price whole: 2 for 0.035. Its other amounts grow alike."""
 
     def setting(self, what: str, line: Cells) -> None:
         value: Any
@@ -125,7 +149,7 @@ class _Reading:
             Item,
             code=(code := line.text("code", needed=True)),
             name=line.text("name") or code,
-            price=_price(line),
+            price=self._item_price(code, line),
             rates=(_made(Rate, **rate),) if rate else (),
             kind=line.choice("kind", KINDS),
             care=line.choice("care", _CARE),
@@ -134,6 +158,28 @@ class _Reading:
             also=line.words("also"),
         )
         _once(self.items, code, item)
+
+    def _item_price(self, code: str, line: Cells) -> int:
+        if (per := line.count("per_units")) is not None and not 0 < per <= PACK_MAX:
+            raise Invalid(say("{0}: not a whole number", "per_units"), field="per_units")
+        price = _below_one(line) or Fraction(_price(line))
+        self._scale[code], self.per[code] = price.denominator, price.denominator * (per or 1)
+        return price.numerator
+
+    def _reduce(self, item: Item) -> None:
+        """Give an item's amounts for as few units as keep them whole; earlier releases read 1."""
+        scale, own = self._scale[item.code], self._own_prices[item.code]
+        others = (*(each.fixed for each in item.rates), *(self.prices[e].amount for e in own))
+        common = gcd(self.per[item.code], item.price, *(each * scale for each in others if each))
+
+        def reduced(amount: int | None) -> int | None:
+            return amount and amount * scale // common
+
+        rates = tuple(replace(each, fixed=reduced(each.fixed)) for each in item.rates)
+        self.items[item.code] = replace(item, price=item.price // common, rates=rates)
+        self.per[item.code] //= common
+        for key in own:
+            self.prices[key] = replace(self.prices[key], amount=reduced(self.prices[key].amount))
 
     def rate(self, line: Cells) -> None:
         code, who = self._known(line), line.choice("who", ("adults", "children"))
@@ -160,6 +206,7 @@ class _Reading:
         day = self._day(since, "from") if since else 0
         price = Price(list=name, item=code, amount=None if is_none else _price(line), since=day)
         _once(self.prices, (name, code, day), price)
+        self._own_prices[code].append((name, code, day))
 
     def limit(self, what: str, line: Cells) -> None:
         is_cap, is_ceiling = what == "cap", what == "ceiling"
@@ -200,13 +247,19 @@ class _Reading:
             raise Invalid(say("no place has the level {0}", repr(level)))
         return level
 
+    def _kind_of_terms(self) -> Callable[..., Terms]:
+        for item in [each for each in self.items.values() if self.per[each.code] > 1]:
+            self._reduce(item)
+        several = tuple((code, per) for code, per in self.per.items() if per > 1)
+        return partial(TermsByUnits, per_units=several) if several else Terms
+
     def terms(self) -> Terms:
         found = {**self.settings, "product": self.settings.get("code")}
         for name in ("product", "currency", "place", "item"):
             if not {"place": self.places, "item": self.items}.get(name, found.get(name)):
                 raise Invalid.of("table", "a line {0} is needed", repr(name))
         dues = {name: self.settings.pop(name) for name in _OF_DUES if name in self.settings}
-        terms = Terms(
+        terms = self._kind_of_terms()(
             **self.settings,
             dues=Dues(**dues),
             items=tuple(self.items.values()),
@@ -295,7 +348,7 @@ SHEET: Final = Sheet(
     columns=(
         *("what", "code", "name", "value", "percent", "kind", "per", "care", "who", "level"),
         *("visit", *_OF_RATE, "gap_days", "also", "list", "from"),
-        *("members", "per_further", "at_most"),
+        *("members", "per_further", "at_most", "per_units"),
     ),
     needed=("what", "code", "value"),
     example="what,code,name,value,percent,kind,per,waiting_months\n"
@@ -308,6 +361,7 @@ SHEET: Final = Sheet(
     "item,xray,X-ray,60.00,50,test,,3\n",
     lines_max=LINES_MAX,
     check=terms_at,
+    prepare_at=lambda desk: partial(name_products, known=KnownProducts(desk)),
     loaded_by="scheme.publish",
     too_late=say("publish the corrected product with a higher version"),
 )

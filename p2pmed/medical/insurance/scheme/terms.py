@@ -25,6 +25,7 @@ VisitKind: TypeAlias = Literal["ordinary", "referral", "emergency"]
 CLASSES: Final = ("surgery", "delivery", "antenatal", "admission", "consultation", "other", "visit")
 """A claim has the first of these that one of its lines has; a night makes an admission."""
 KINDS: Final = (*CLASSES[:-1], "medicine", "test")
+PER_MAX: Final = 10**9
 
 
 class Who(IntFlag):
@@ -160,6 +161,15 @@ class Terms(Wire):
     object_days: Count = 30
 
 
+class TermsByUnits(Terms):
+    """Terms in which one unit of some items costs no whole amount. Releases before 0.8 do not see
+    such a product, and so never read a pack's price as a tablet's.
+    """
+
+    per_units: tuple[tuple[Code, Annotated[int, msgspec.Meta(ge=2, le=PER_MAX)]], ...] = ()
+    """Items' codes, each with the number of units that its prices and fixed amounts are for."""
+
+
 class Product:
     """A product's terms with their look-ups, as one insurer published them."""
 
@@ -168,6 +178,11 @@ class Product:
         self.code, self.currency, self.object_days = terms.code, terms.currency, terms.object_days
         self.items: Mapping[str, Item] = {each.code: each for each in terms.items}
         self.places: Mapping[str, Place] = {each.path: each for each in terms.places}
+        self._per = dict(terms.per_units) if isinstance(terms, TermsByUnits) else {}
+
+    def per(self, item: str) -> int:
+        """For how many units the amounts of the item with this code are."""
+        return self._per.get(item, 1)
 
     @cached_property
     def _prices(self) -> Mapping[tuple[str, str], list[Price]]:
@@ -192,7 +207,7 @@ class Product:
         return {word: next(iter(each.values())) for word, each in found.items() if len(each) == 1}
 
     def price(self, item: Item, place: Place, day: int) -> int | None:
-        """The agreed price of one unit there on that day, or ``None``."""
+        """The agreed price of ``per`` units there on that day, or ``None``."""
         for code in (item.code, "*"):
             for each in self._prices.get((place.list, code), ()):
                 if each.since <= day:
@@ -208,4 +223,4 @@ def packed(terms: Terms) -> bytes:
 @lru_cache(maxsize=16)
 def unpacked(raw: bytes) -> Terms | None:
     """Inverse of ``packed``; ``None`` for bytes that are no terms."""
-    return decompress(raw, Terms)
+    return decompress(raw, Terms) or decompress(raw, TermsByUnits)

@@ -5,13 +5,15 @@ An item is tied by a code or an exact name, or else by whoever signs the product
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 
 from p2pmed.medical.catalogue import Catalogue, Row
 from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.catalogue.spelling import spelled
 from p2pmed.medical.insurance.scheme.terms import Item, Product
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.wire.hashing import digest
 
 
@@ -23,6 +25,15 @@ def medicine_key(name: str) -> str:
 def listed_key(code: str) -> str:
     """A row of the list of medicines, whatever it is called."""
     return f"listed {code}"
+
+
+def keys_by_name(rows: Collection[Medicine]) -> dict[str, tuple[str, str]]:
+    """The keys of each listed medicine, by its name, and by each translation that only it has."""
+    keys = {row.code: (listed_key(row.code), medicine_key(row.name)) for row in rows}
+    others = sorted({(medicine_key(each.name), row.code) for row in rows for each in row.names})
+    counts = Counter(name for name, _ in others)
+    found = {name: keys[code] for name, code in others if counts[name] == 1}
+    return found | {each[1]: each for each in keys.values()}
 
 
 def tie(product: Product, item: Item, *keys: str) -> Row:
@@ -42,6 +53,7 @@ def keys_of(product: Product, item: Item, catalogue: Catalogue) -> Iterator[str]
         row = catalogue.rows.get(word) or catalogue.by_code(word) or catalogue.named(word, TESTS)
         is_row = row and row.kind in TESTS and item.kind != "medicine"
         yield row.id if row and is_row else medicine_key(word)
+    yield from map(listed_key, (item.code, *item.also))
 
 
 @lru_cache(maxsize=8)

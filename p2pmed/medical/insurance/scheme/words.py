@@ -127,7 +127,7 @@ def quote(answer: Answer) -> list[str]:
         )
     if answer["uncoded"]:
         lines.append(say_check("CAREFUL: entries that wait to be coded: {0}", answer["uncoded"]))
-    return [*lines, *left]
+    return [*lines, *answer.get("doubts", ()), *left]
 
 
 def signed(answer: Answer) -> list[str]:

@@ -464,12 +464,15 @@ class Search:
             str, Says(help="a diagnosis, procedure or test code: R50.9, 8310-5", limit=64)
         ] = "",
         drug: Annotated[
-            str, Says(help="code of a drug, as records have it: an ATC code, mostly", limit=64)
+            str, Says(help="a substance in any language, or a code as records have it", limit=64)
         ] = "",
         limit: Annotated[int, Says(help="the most results to list", limit=FOUND_MAX)] = FOUND_MAX,
     ) -> RecordsFound:
         """Find records by a code."""
         found = await self.records(code=code, drug=drug, limit=limit)
+        # Records are indexed by their codes, and not by what a language calls the substance.
+        if drug and not found and (meant := self._node.hooks.substance_of(drug)):
+            found = await self.records(code=code, drug=meant, limit=limit)
         return RecordsFound(tuple(RecordFound(patient=r.patient, record=r.record) for r in found))
 
     @act(ADMINISTRATOR, name="index", does="Start")

@@ -48,8 +48,9 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.queries import UnitStatus, holders_of_lot, pedigree, shelf_of
     from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code, typed_code
     from p2pmed.medical.supply.drugs.rows import LOTS, SHIPMENTS, lot_key
+    from p2pmed.medical.supply.drugs.sales import lot_of_pack, pack_sale, sales_undone
     from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
-    from p2pmed.medical.supply.drugs.tracing import lot_standing, lots_on
+    from p2pmed.medical.supply.drugs.tracing import lot_standing, lots_on, patient_of
     from p2pmed.medical.supply.drugs.transfers import Transfer, shipped_again
     from p2pmed.medical.supply.drugs.views import passing, recalled_lots
 
@@ -82,20 +83,24 @@ __all__ = [
     "kept_cold",
     "look_up_pack",
     "lot_key",
+    "lot_of_pack",
     "lot_standing",
     "lots_on",
     "monthly_use",
     "one_shelf",
     "pack_lines",
     "pack_readings",
+    "pack_sale",
     "pack_shown",
     "pack_stays",
     "pack_thing",
     "packs_at",
     "passing",
+    "patient_of",
     "pedigree",
     "read_code",
     "recalled_lots",
+    "sales_undone",
     "shelf_of",
     "shipped_again",
     "take_from_shelf",

@@ -41,6 +41,8 @@ from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
 from p2pmed.medical.supply.medicines.fhir import pack_words
+from p2pmed.medical.supply.medicines.handed import GTIN_SYSTEM as GTIN_SYSTEM
+from p2pmed.medical.supply.medicines.handed import bill_json, new_bill
 from p2pmed.medical.supply.medicines.stored import PACK_SYSTEM as PACK_SYSTEM
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
@@ -55,7 +57,6 @@ if TYPE_CHECKING:
 DISPENSED = "drug.dispense"
 HANDED = (DISPENSED, "drug.part")
 KIND = "MedicationDispense"
-GTIN_SYSTEM = "https://www.gs1.org/gtin"
 _NO_ORDER: Final[Mapping[str, Any]] = {}
 
 
@@ -117,7 +118,9 @@ def written(
     key = next(iter(medicine_keys(node, patient)), None)
     name = free_name(node, key, patient, names_of_packs, taken) if key else entropy.token(16)
     now = node.desk.clock.wall_ms()
-    resource = _resource(node, patient, plain, now, drug, part, encounter, order)
+    resource = _resource(
+        node, patient, plain, now, drug, part, encounter, order, new_bill(entropy, encounter)
+    )
     note = (
         seal_note(
             resource,
@@ -297,6 +300,7 @@ def _resource(
     part: Part | None = None,
     encounter: Mapping[str, Any] | None = None,
     dosing: Mapping[str, Any] = _NO_ORDER,
+    bill: bytes = b"",
 ) -> bytes:
     """A FHIR MedicationDispense: what was handed over, with the lot that a recall names."""
     row = UNITS.get(node.state(), unit_key(body.gtin, body.serial))
@@ -309,7 +313,7 @@ def _resource(
     unit = {"unit": part.unit} if part and part.unit else {}
     return fhir_json(
         resourceType=KIND,
-        identifier=[pack] if encounter else None,
+        identifier=[pack] if encounter else bill_json(bill),
         status="completed",
         medicationCodeableConcept={
             "coding": [{"system": GTIN_SYSTEM, "code": body.gtin}],

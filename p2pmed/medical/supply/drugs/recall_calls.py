@@ -35,6 +35,7 @@ from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
 from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.medicines.recalls import code_on_label, is_a_name
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
@@ -69,7 +70,7 @@ class RecallCalls:
 
     @act(STOCK, example=f"{PACK} L1", words=words.patients, ignored=("--wait S",), reads_to="list")
     async def patients(self, gtin: ScannedOrNamed, lot: LotNumber = "") -> LotPatients:
-        """To whom this place gave some of a lot: whom to call after a recall.
+        """List whom to call about a lot: who got it here, and own patients who got it elsewhere.
 
         Who they are is read from their records, which is audited as any read. Of a recalled lot
         it also names those who have ended this clinic's access, if they left a contact.
@@ -92,6 +93,8 @@ class RecallCalls:
             return row.code, typed_code(lot)
         if lot and Recalls(self._desk).is_named(gtin, lot):  # another facility's product
             return gtin, typed_code(lot)
+        if lot and is_a_name(gtin):
+            return code_on_label(self._desk, gtin), typed_code(lot)
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         return code.gtin, code.lot
 
@@ -130,7 +133,7 @@ class RecallCalls:
     ) -> list[PackPatient]:
         """Who got loose goods or an implant, and is not ``listed`` for a pack."""
         node = self._node
-        implants = await node.hooks.implanted(code, lot) if code.isdecimal() else {}
+        implants = await node.hooks.lot_implants(code, lot) if code.isdecimal() else {}
         outcomes = dict.fromkeys(implants, "") | await node.hooks.lot_calls(code, lot)
         people = await self._people([who for who in outcomes if who not in listed])
         kept = await contacts(node, (who for who, told in people.items() if not told["name"]))
@@ -233,8 +236,8 @@ class RecallCalls:
 
         Other members see only for how many packs the patient was reached, without names. Raises
         ``ConfigError`` if several patients shared the pack and none is specified. For loose
-        goods or an implant, leave the serial empty and name the patient; that note stays on this
-        device.
+        goods or an implant, leave the serial empty and name the patient; that note stays in this
+        clinic.
         """
         (code, lot), pack, digits = (
             self._lot_named(gtin, lot),

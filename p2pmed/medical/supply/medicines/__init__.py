@@ -68,5 +68,5 @@ FUNCTION: Final = Function(
     local=tuple(
         f"p2pmed.medical.supply.medicines.{e}" for e in ("known_products", "regimens", "repeats")
     ),
-    hooks=("resolver", "shelf_notes"),
+    hooks=("substance_of", "resolver", "shelf_notes"),
 )

@@ -280,7 +280,7 @@ class LooseGoods:
     def recalled_recipients(self, since: int) -> Iterator[tuple[bytes, str, str]]:
         """Yield each patient who received a recalled lot since the given day, with item and lot.
 
-        A filled prescription's lot is in no patient's record, but only here.
+        The lot of a prescription that was filled before version 0.8 is only here.
         """
         desk, place = self._node.desk, self.store.place
         is_recalled = Recalls(desk, place).of

@@ -28,6 +28,7 @@ from p2pmed.medical.supply.medicines.dosage import (
     dosages_json,
     dose_json,
 )
+from p2pmed.medical.supply.medicines.handed import bill_json
 from p2pmed.medical.supply.medicines.ingredients import portion_words
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
@@ -62,6 +63,7 @@ def dispense_json(
     encounter: Mapping[str, Any] | None = None,
     booking: bytes = b"",
     infusion: bytes = b"",
+    bill: bytes = b"",
     because: str = "",
 ) -> bytes:
     """A MedicationDispense with its product code, the row of the list, the amount and the lots."""
@@ -73,6 +75,7 @@ def dispense_json(
     named = {"use": NAMED} if judged.ordered.lot else {}
     numbers += [{**named, "system": LOT, "value": lot} for lot, _ in judged.lots if lot]
     numbers += [{"system": INFUSION, "value": infusion.hex()}] if infusion else []
+    numbers += bill_json(bill)
     counted = amount_json(judged.order.exact_amount, judged.unit)
     # Of a line that was not understood, only a count that it names is certain.
     is_counted = judged.order.quantity if judged.ordered.is_in_words else amounts.quantity

@@ -5,11 +5,14 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.known_products import KnownProducts
+from p2pmed.medical.supply.medicines.names import OTHER
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls, doubt_text
 from p2pmed.medical.supply.medicines.rules import (
     MedicineRecall,
@@ -18,7 +21,7 @@ from p2pmed.medical.supply.medicines.rules import (
     written_row,
 )
 from p2pmed.medical.supply.medicines.shared_answers import bodies_of, recalled_product
-from p2pmed.medical.supply.stockbook import SHELVES, Kept, held_in, own_place
+from p2pmed.medical.supply.stockbook import SHELVES, Kept, find_goods, held_in, own_place
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.rules import Held
 from p2pmed.mesh.membership import member
@@ -39,6 +42,28 @@ async def recall_lot(desk: Desk, code: str, lot: str, reason: str, *, lifted: bo
         call.notes["no_match"] = joined("; ", [warning, *_in_doubt(desk, body)])
     told = [] if lifted else _what_it_is(desk, code)
     return (await desk.submit_all([*told, body]))[-1] if told else await desk.submit(body)
+
+
+def is_a_name(text: str) -> bool:
+    """Whether somebody has typed words, and no GTIN or scan."""
+    return text[:1].isalpha() and not text.lower().startswith(("http", "urn:"))
+
+
+def code_on_label(desk: Desk, text: str) -> str:
+    """Find the stock item or medicine that a pack's label names. Raises ``ConfigError``.
+
+    A recall goes by substances, so any listed product of the same ones will do.
+    """
+    try:
+        return find_goods(desk, text).code
+    except NotFound:
+        known = KnownProducts(desk)
+        label = known.finder.describe(text)
+        same = (e for e in known.rows.values() if {*e.ingredients} == label.substances - {OTHER})
+        row = known.proposed(text, label, "", is_stock=True)
+        if (row := row or next((each for each in same if each.ingredients), None)) is None:
+            raise
+        return row.code
 
 
 def _what_it_is(desk: Desk, code: str) -> list[Wire]:

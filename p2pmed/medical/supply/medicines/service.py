@@ -83,8 +83,10 @@ from p2pmed.medical.supply.medicines.asked import (
 )
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots, lowers_stock
 from p2pmed.medical.supply.medicines.booking import Taken as Shelved
+from p2pmed.medical.supply.medicines.bottles import in_whole_bottles
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, check_of, for_others, is_delicate
+from p2pmed.medical.supply.medicines.handed import new_bill
 from p2pmed.medical.supply.medicines.incoming import agreeing, how_asked, products_in
 from p2pmed.medical.supply.medicines.infusions import (
     running_with,
@@ -111,7 +113,7 @@ from p2pmed.medical.supply.medicines.planning import (
 )
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.reading import product_of, read_name, read_orders
-from p2pmed.medical.supply.medicines.recalls import recall_lot
+from p2pmed.medical.supply.medicines.recalls import code_on_label, recall_lot
 from p2pmed.medical.supply.medicines.repeats import with_answers
 from p2pmed.medical.supply.medicines.rulebook.book import RuleBook
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances, rules_at
@@ -135,7 +137,6 @@ from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import (
     End,
     Orders,
-    find_goods,
     in_store,
     own_place,
     usable_stock,
@@ -261,6 +262,11 @@ class Medicines:
         row = read_name(text[:200], self.row_of).row if text else None
         return row.code if row else ""
 
+    def substance_of(self, name: str) -> str:
+        """Hook: the code of the substance that has exactly this name, in any language."""
+        same = (e for e in self.tables.values() if name.casefold() in map(str.casefold, e.names))
+        return next((each.code for each in same), "")
+
     def orders(self) -> list[OrderLine]:
         """Suggested orders for stock that has no serial numbers."""
         return Orders(self._node.desk, self.rows(), self.loose).medicines()
@@ -366,7 +372,7 @@ class Medicines:
         stopped too, in case it comes, and the note `no_match` names the lots in stock.
         """
         desk, row = self._node.desk, self.row_of(medicine)
-        code = row.code if row else find_goods(desk, medicine).code
+        code = row.code if row else code_on_label(desk, medicine)
         return await recall_lot(desk, code, lot, reason, lifted=lifted)
 
     # --- the gate ---------------------------------------------------------------------------
@@ -560,6 +566,7 @@ class Medicines:
                 encounter=encounter,
                 booking=number,
                 infusion=bags.get(each.ordered.infusion, b""),
+                bill=new_bill(self._node.desk.entropy, encounter),
                 because=why,
             )
             with written.following(origin_of(each.ordered)):
@@ -614,6 +621,7 @@ class Medicines:
                 order, is_last=ordered is products[-1], is_repeat=ordered.is_repeat, **asked
             )
             is_loose = not (ordered.elsewhere or ordered.pack)
+            one = in_whole_bottles(self._node.desk, one, returned)
             lots, bad, gaps = (
                 self.lots_for(one, day, source, returned) if is_loose else ((), [], ())
             )

@@ -137,7 +137,9 @@ def is_answered(table: Mapped, ending: str, answer: str) -> bool:
 class ProductStep:
     """Asks about one table's lines."""
 
-    def __init__(self, table: Mapped, known: KnownProducts, of: TableOf) -> None:
+    def __init__(
+        self, table: Mapped, known: KnownProducts, of: TableOf, *, of_insurer: bool = False
+    ) -> None:
         self._table, self._choices, self._known, self._of = table, table.choices, known, of
         self._is_lenient = of is TableOf.OPENING and not self._choices.is_on_page
         self._undivided: dict[str, None] = {}
@@ -146,6 +148,9 @@ class ProductStep:
             of is TableOf.OPENING and self._choices.is_on_page
         )
         self._shown = 0
+        # An insurer adds nothing to the list, and its program's doubtful price is for one unit.
+        self._of_insurer = of_insurer
+        self._asks_doubts = not of_insurer or self._choices.is_on_page
 
     def run(self, rows: Sequence[Row]) -> list[LineKind]:
         """Ask, and return the lines that have a product and a size, and those of supplies."""
@@ -159,7 +164,7 @@ class ProductStep:
             self._ask_size(each)
             self._shown += 1
         self._ask_what_is_priced()
-        self._ask_unlisted([each for each in kinds if each.is_new])
+        self._ask_unlisted([each for each in kinds if each.is_new and not self._of_insurer])
         self._ask_sizeless([each for each in kinds if _has_pack(each) and not each.size])
         gone = {row.number for each in kinds if each.is_left_out for row in each.rows}
         table.drop(lambda row: row.number in gone, say("you have left it out"))
@@ -211,7 +216,7 @@ class ProductStep:
     def _ask_what_is_priced(self) -> None:
         """A preview asks. A load that nobody answers takes the amounts as they stand, and warns."""
         choices = self._choices
-        if self._undivided or "/prices" in choices.chosen:
+        if (self._undivided and self._asks_doubts) or "/prices" in choices.chosen:
             asked = say("{0} has no unit: what are the prices for?", _some_of([*self._undivided]))
             proposed = "" if choices.is_preview else SINGLES
             choices.ask("/prices", asked, (PACKS, SINGLES), proposed, holds_for="file")
@@ -378,10 +383,13 @@ class ProductStep:
         if size > 1 and self._keeps_packs(line):
             line.product = None  # an item of its own, which is counted in packs
             return
-        answer = self._ask(f"pack:{line.words}", asked, (), str(size or ""))
+        answer = self._ask(f"pack:{line.words}", asked, (), self._proposal(size))
         line.size = (whole_number(answer, "pack") or 0) if answer else 0
         if answer and not 0 < line.size <= PACK_MAX:
             raise Invalid(say("{0}: not a whole number", line.words), code="not-a-number")
+
+    def _proposal(self, size: int) -> str:
+        return str(size) if size else "" if self._asks_doubts else "1"
 
     def _keeps_packs(self, line: LineKind) -> bool:
         """For the released answer ``/unpack=no``, which is about the sizes in a further column."""

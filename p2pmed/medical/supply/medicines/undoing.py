@@ -11,6 +11,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Protocol
 
 from p2pmed.ledger.partly import partly
+from p2pmed.medical.record.access.sent_back import sent_back
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.medicines import fhir
 from p2pmed.medical.supply.medicines.booking import Rows
@@ -36,7 +37,9 @@ async def returning(node: _UndoingContext, records: Sequence[Source]) -> AsyncIt
     They cover both packs and goods without serial numbers.
     The block stores them with the retractions, so that a power cut parts nothing.
     """
-    given = [members for _, members in records if fhir.given_in(members)]
+    given = [
+        members for _, members in records if fhir.given_in(members) or fhir.booking_of(members)
+    ]
     numbers = [*filter(None, map(fhir.booking_of, given))]
     async with (
         node.medicines.loose.returning(numbers) as loose,
@@ -56,9 +59,13 @@ async def withdraw(
     reason: str,
 ) -> Receipt:
     """Retract a MedicationDispense with the rest of its infusion, and return them to the stock."""
-    if (row := record_row(node.state(), record)) is None or row.retracted:
+    row = record_row(node.state(), record)
+    # What a hospital gave a referred patient went back to her clinic, and has no row.
+    if row.retracted if row else not (sent_back(node, record) and fhir.booking_of(dispense)):
         return await node.patients.take_back(patient, record, reason=reason)
-    order = [*await _rest_of_infusion(node, patient, record, dispense), (record, dispense)]
+    is_medicine = row and fhir.is_handed_out(dispense)
+    rest = await _rest_of_infusion(node, patient, record, dispense) if is_medicine else []
+    order = [*rest, (record, dispense)]
     records = [key for key, _ in order]
     await node.patients.must_have_role(patient, records)
     async with returning(node, order) as rows:

@@ -13,10 +13,23 @@ from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.prices.comparing import line_price
-    from p2pmed.medical.supply.prices.rules import listed_price, loose_price
+    from p2pmed.medical.supply.prices.rules import (
+        first_priced_day,
+        listed_price,
+        loose_price,
+        price_days,
+    )
     from p2pmed.medical.supply.prices.table_file import loose_gtin
 
-__all__ = ["FUNCTION", "line_price", "listed_price", "loose_gtin", "loose_price"]
+__all__ = [
+    "FUNCTION",
+    "first_priced_day",
+    "line_price",
+    "listed_price",
+    "loose_gtin",
+    "loose_price",
+    "price_days",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

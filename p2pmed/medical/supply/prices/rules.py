@@ -150,14 +150,36 @@ def listed_price(view: Readable, gtin: str, place: str, day: int) -> ListPrice |
 
 def loose_price(view: Readable, codes: Iterable[str], place: str, day: int) -> LoosePrice | None:
     """The same for units of a medicine that has these codes, by either type of transaction."""
+    rows = _loose_rows(view, codes)
+    found = max((e for e in rows if _holds(e.price, place, day)), key=_rank, default=None)
+    return found.price if found else None
+
+
+def price_days(view: Readable, gtin: str, codes: Iterable[str], place: str) -> list[int]:
+    """The days on which a price of a pack, or else of a medicine, begins at a place, in order."""
+    if gtin:
+        return _first_days((row for _, row in _LISTED.scan(view, gtin.encode("ascii"))), place)
+    return _first_days(_loose_rows(view, codes), place)
+
+
+def first_priced_day(view: Readable, place: str) -> int | None:
+    """The first day on which anything had a list price at a place."""
+    days = _first_days((row for _, row in _LISTED.scan(view)), place)
+    return min(days + _first_days((row for _, row in _LOOSE.scan(view)), place), default=None)
+
+
+def _first_days(rows: Iterable[_ListedRow | _LooseRow], place: str) -> list[int]:
+    return sorted({e.price.since for e in rows if _holds(e.price, place, e.price.since)})
+
+
+def _loose_rows(view: Readable, codes: Iterable[str]) -> list[_LooseRow]:
     rows = list[_LooseRow]()
     for code in codes:
         rows += (row for _, row in _LOOSE.scan(view, f"{code}\0".encode()))
         for _, row in _LISTED.scan(view, unit_gtin(code).encode("ascii")):
             _, *terms = msgspec.structs.astuple(row.price)
             rows.append(_LooseRow(row.hlc, row.id, LoosePrice(code, 1, *terms)))
-    found = max((e for e in rows if _holds(e.price, place, day)), key=_rank, default=None)
-    return found.price if found else None
+    return rows
 
 
 def unit_gtin(code: str) -> str:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable
 from decimal import ROUND_HALF_UP, Decimal
 from fractions import Fraction
 from functools import partial
@@ -33,6 +34,10 @@ from p2pmed.medical.supply.prices.rules import PER_MAX, ListPrice, LoosePrice, u
 from p2pmed.medical.supply.products import gtin_in
 from p2pmed.sentences import say
 
+_OF_SEVERAL: Final = {
+    "highest": say("The highest price counts"),
+    "lowest": say("The lowest price counts"),
+}
 _WORD: Final = re.compile(r"[^\W\d]{4}")
 
 
@@ -99,16 +104,31 @@ def _round(table: Mapped) -> None:
 
 
 def _ask_about_repeats(table: Mapped) -> None:
-    """Ask before lines are left out that give a product a second price for one place and day."""
+    """Ask which price counts, if a product has several for one place and day."""
     first, repeats = dict[tuple[str, ...], Row](), list[tuple[Row, str]]()
     for row in table.rows:
-        product = table.cell(row, "gtin") or table.cell(row, "name").casefold()
-        earlier = first.setdefault(
-            (product, table.cell(row, "place"), table.cell(row, "from")), row
-        )
-        if product and _per_unit(table, earlier) != _per_unit(table, row):
+        earlier = first.setdefault(key := _priced(table, row), row)
+        if key[0] and _per_unit(table, earlier) != _per_unit(table, row):
             repeats.append((row, say("line {0} has another price for it", earlier.number)))
-    table.ask_about("/repeats", repeats)
+    table.choices.labels = {**table.choices.labels, **_OF_SEVERAL}
+    if (answer := table.ask_about("/repeats", repeats, *_OF_SEVERAL)) in _OF_SEVERAL:
+        _keep_one_price(table, max if answer == "highest" else min)
+
+
+def _keep_one_price(table: Mapped, choose: Callable[[Iterable[Decimal]], Decimal]) -> None:
+    """Of several makers' prices for one product, leave out all but the chosen one."""
+    prices = defaultdict[tuple[str, ...], dict[int, Decimal]](dict)
+    for row in table.rows:
+        if isinstance(price := _per_unit(table, row), Decimal):
+            prices[_priced(table, row)][row.number] = price
+    gone = {n for some in prices.values() for n, e in some.items() if e != choose(some.values())}
+    table.drop(lambda row: row.number in gone, say("you have left it out"))
+
+
+def _priced(table: Mapped, row: Row) -> tuple[str, ...]:
+    """A line's product, place and first day."""
+    product = table.cell(row, "gtin") or table.cell(row, "name").casefold()
+    return product, table.cell(row, "place"), table.cell(row, "from")
 
 
 def _per_unit(table: Mapped, row: Row) -> object:

@@ -113,7 +113,9 @@ class Model:
         return 1
 
     async def sale(self, node, _, name, days):
-        await self.pages[node].post("/cashier", act="sell", item0=name, count0=str(days))
+        sale = {"act": "sell", "item0": name, "count0": str(days)}
+        _, _, page = await self.pages[node].post("/cashier", **sale)
+        assert "Received by" in page or "recalled" in page, re.findall('role="alert".*|<h1.*', page)
         return days
 
     async def own_prescription(self, node, patient, name, days):
@@ -184,18 +186,7 @@ async def faults_of(seed, opened_at, meet):
     return {each for node in (*laptops, model.pharmacy) async for each in model.faults(node)}
 
 
-OPEN = {
-    "bill: another item",
-    "bill: course",
-    "bill: no visit",
-    "bill: old visit",
-    "bill: own prescription",
-    "bill: prescription elsewhere",
-    "bill: sale",
-    "call: prescription elsewhere",
-    "stock: course",
-    "stock: sale",
-}
+OPEN = {"bill: course", "stock: course"}
 """What the model finds, and is not mended yet."""
 
 

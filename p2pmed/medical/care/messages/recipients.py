@@ -1,0 +1,144 @@
+"""Who got something of a lot, whichever place gave it. Own packs have their list in ``drugs``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Iterator
+from contextlib import suppress
+from functools import cache
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from p2pmed.errors import Denied
+from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.views import View
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.messages.lots_apart import LOTS_APART
+from p2pmed.medical.care.messages.resources import TEXTED
+from p2pmed.medical.care.prescriptions import fill_of, owners_of, written_here
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.ended import has_ended
+from p2pmed.medical.record.access.recall_contacts import kept_lots
+from p2pmed.medical.record.implants import DEVICE_TYPES, Implant, implants_in
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
+from p2pmed.medical.supply.medicines.handed import lots_in
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.stockbook import lot_number
+from p2pmed.values import Discreet, replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.care.messages.context import MessagesContext
+
+LOT_DAYS: Final = 365
+"""Who got a medicine longer ago is not called after a recall."""
+_Test: TypeAlias = Callable[[str, str], bool]
+
+
+class LotRecipient(Discreet):
+    """Somebody who got a medicine or an implant of a lot."""
+
+    patient: bytes
+    code: str
+    lot: str
+    implant: Implant | None = None
+
+
+def recipients(
+    node: MessagesContext, asked: tuple[str, str] | None, *, with_own_packs: bool = False
+) -> list[LotRecipient]:
+    """List this clinic's patients who got a recalled lot, each once for each lot.
+
+    For an ``asked`` code and lot, it also has other clinics' patients who got it here.
+    """
+    recalls, found = Recalls(node.desk), dict[tuple[bytes, str], list[LotRecipient]]()
+    if not (asked or recalls.has_any):
+        return []
+    is_meant, whose = _test(recalls, asked), "(ours OR given_here)" if asked else "ours"
+    apart = f"apart_lot JOIN registration USING (patient) WHERE {whose} AND serial IS"
+    shelf = () if with_own_packs else shelf_of(node.state(), node.key)
+    for each in (
+        *_medicines(node, TEXTED, "text_lot WHERE true", is_meant),
+        *_outside_records(node, recalls),
+        *_medicines(node, LOTS_APART, f"{apart} NULL", is_meant),
+        *_implants(node, TEXTED, "gtin, name, lot, serial FROM text_implant", shelf),
+        *_implants(node, LOTS_APART, f"code, name, lot, serial FROM {apart} NOT NULL", shelf),
+    ):
+        if is_meant(each.code, each.lot):
+            same = found.setdefault((each.patient, lot_number(each.lot)), [])
+            if not any(recalls.is_same_medicine(each.code, other.code) for other in same):
+                same.append(replace(each, lot=lot_number(each.lot)))
+    return [each for some in found.values() for each in some]
+
+
+async def customers(node: MessagesContext, asked: tuple[str, str]) -> list[LotRecipient]:
+    """List who got a loose lot here on a prescription, and has no record that opens here."""
+    desk, is_meant, found = node.desk, _test(Recalls(node.desk), asked), []
+    async for key, *_ in desk.paced(written_here(desk, desk.now_ms() - LOT_DAYS * DAY_MS), 16):
+        fill = fill_of(desk, key)
+        if fill and fill.goods.is_for_customer and not (fill.is_undone or fill.goods.gtin):
+            code = fill.goods.code or fill.goods.name
+            found += [(fill, code, lot) for lot in fill.goods.lots if is_meant(code, lot)]
+    known = await owners_of(node, [each[0] for each in found])
+    return [LotRecipient(known.get(e.subject, e.subject), c, lot_number(n)) for e, c, n in found]
+
+
+async def product_name(node: MessagesContext, patient: bytes, code: str, lot: str) -> str:
+    """What a patient got of a lot; empty if it is restricted, or the user reads no records."""
+    items = []
+    with suppress(Denied), reads_to("select"):
+        items = await node.timelines.of(patient, person=True) if node.desk.reads_records() else []
+    for item in (each for each in items if each.kind in ("MedicationDispense", *DEVICE_TYPES)):
+        members = parse(item.resource or b"{}", "record")
+        got = [(each.code, each.name, each.lot) for each in lots_in(members)]
+        got += [(each.gtin, each.name, each.lot) for each in implants_in([members])]
+        for its_code, name, its_lot in () if item.is_restricted else got:
+            if code in (its_code, name) and lot_number(its_lot) == lot:
+                return name
+    return ""
+
+
+def _test(recalls: Recalls, asked: tuple[str, str] | None) -> _Test:
+    @cache
+    def is_meant(code: str, lot: str) -> bool:
+        if asked is None:
+            return bool(recalls.of(code, lot))
+        # An implant whose lot nobody wrote down may be of any.
+        is_open = not lot and code.isdecimal()
+        return recalls.is_same_lot((code, asked[1] if is_open else lot), asked)
+
+    return is_meant
+
+
+def _medicines(
+    node: MessagesContext, view: View, table: str, is_meant: _Test
+) -> Iterator[LotRecipient]:
+    query, since = node.views.query, node.desk.now_ms() - LOT_DAYS * DAY_MS
+    recent = f"FROM {table} AND written > ?"
+    got = f"SELECT DISTINCT patient {recent} AND code = ? AND name = ? AND lot = ?"
+    for code, name, lot in query(view, f"SELECT DISTINCT code, name, lot {recent}", [since]):
+        # Another place's own code may mean nothing here, but the name has the substances.
+        if meant := next((e for e in (code, name) if e and is_meant(e, lot)), ""):
+            for (patient,) in query(view, got, [since, code, name, lot]):
+                yield LotRecipient(patient, meant, lot)
+
+
+def _implants(
+    node: MessagesContext, view: View, columns: str, shelf: Container[bytes]
+) -> Iterator[LotRecipient]:
+    """However long ago. A pack of the ``shelf`` is on the packs' list."""
+    for patient, gtin, name, lot, serial in node.views.query(view, f"SELECT patient, {columns}"):
+        if not is_pack_of(node.state(), shelf, gtin, serial):
+            yield LotRecipient(
+                patient, gtin, lot, Implant(name=name, gtin=gtin, lot=lot, serial=serial)
+            )
+
+
+def _outside_records(node: MessagesContext, recalls: Recalls) -> Iterator[LotRecipient]:
+    """Those whom only a kept contact or the stock book names. They count only after a recall."""
+    desk = node.desk
+    for patient, code, lot, at in kept_lots(node):
+        if at > desk.now_ms() - LOT_DAYS * DAY_MS and recalls.of(code, lot):
+            yield LotRecipient(patient, code, lot)
+    booked = node.medicines.loose.recalled_recipients(desk.days.this_day() - LOT_DAYS)
+    for patient, code, lot in booked if recalls.has_any else ():
+        if not (is_erased(desk.state(), patient) or has_ended(desk, patient)):
+            yield LotRecipient(patient, code, lot)

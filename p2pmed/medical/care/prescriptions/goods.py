@@ -1,0 +1,68 @@
+"""The goods with which a prescription was filled: product, amount and lots. Pure.
+
+They are lines of ``Handed.packs``, sealed with the prescription's key and so as restricted as its
+medicine. A further field would close the whole entry to clinics that run an earlier release.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from p2pmed.medical.care.prescriptions.contents import Handed
+from p2pmed.medical.supply.medicines.handed import BILL_BYTES
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.values import Discreet
+from p2pmed.wire.hashing import digest
+
+_LOT: Final = "lot "
+_PRODUCT: Final = re.compile(
+    rf"(given|sold) (\d{{1,9}}) ({'|'.join(Unit)}) (item|gtin|of) (.+)", re.DOTALL
+)
+
+
+class FilledGoods(Discreet, kw_only=True):
+    """What left the shelf for one supply. One of ``code``, ``gtin`` and ``name`` is stored."""
+
+    count: int
+    unit: Unit
+    code: str = ""
+    gtin: str = ""
+    name: str = ""
+    lots: tuple[str, ...] = ()
+    is_for_customer: bool = False
+    """Whether the patient's record did not open at the pharmacy."""
+
+    def lines(self) -> tuple[str, ...]:
+        """Spell it for ``Handed.packs``."""
+        names = {"gtin": self.gtin, "item": self.code, "of": self.name}
+        product = next(f"{word} {value}" for word, value in names.items() if value)
+        how = "sold" if self.is_for_customer else "given"
+        return f"{how} {self.count} {self.unit.value} {product}", *(_LOT + e for e in self.lots)
+
+
+def goods_in(handed: Handed) -> FilledGoods | None:
+    """Read the goods of a supply; ``None`` for one from before version 0.8."""
+    if not (found := _PRODUCT.fullmatch(handed.packs[0]) if handed.packs else None):
+        return None
+    how, count, unit, word, product = found.groups()
+    return FilledGoods(
+        count=int(count),
+        unit=Unit(unit),
+        code=product if word == "item" else "",
+        gtin=product if word == "gtin" else "",
+        name=product if word == "of" else "",
+        lots=tuple(each.removeprefix(_LOT) for each in handed.packs if each.startswith(_LOT)),
+        is_for_customer=how == "sold",
+    )
+
+
+def after_goods(handed: Handed) -> tuple[str, ...]:
+    """The other lines of ``Handed.packs``: serial numbers, and a substitute's count."""
+    goods = goods_in(handed)
+    return handed.packs[len(goods.lines()) :] if goods else handed.packs
+
+
+def bill_of_supply(key: bytes, given: bytes) -> bytes:
+    """The secret name of the bill for the transaction ``given``, by the prescription's key."""
+    return digest("bill", key + given)[:BILL_BYTES]

@@ -1,0 +1,122 @@
+"""Find hand-overs that no view of records has: filled prescriptions, packs, referrals' results."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.views import Row, View
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive
+from p2pmed.medical.care.prescriptions.contents import names_of, told_key
+from p2pmed.medical.care.prescriptions.fhir import DISPENSE, goods_members
+from p2pmed.medical.care.prescriptions.goods import FilledGoods, bill_of_supply, goods_in
+from p2pmed.medical.care.prescriptions.in_records import GAVE
+from p2pmed.medical.care.prescriptions.rows import GIVEN
+from p2pmed.medical.care.prescriptions.showing import handed_of
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.medicine_names import medicine_keys, named
+from p2pmed.medical.record.access.sent_back import SENT_BACK
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.typed_fields import fhir_json
+from p2pmed.medical.supply.drugs.dispensed import HANDED
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+    from p2pmed.medical.patient.search.service import Search
+
+    class _WithSearch(Records, Protocol):
+        search: Search
+
+
+def _row(desk: Desk, entry: Entry) -> Iterator[Row]:
+    yield "hand_over", entry.kind, entry.envelope.subject, entry.author, entry.envelope.wall
+
+
+HAND_OVERS: Final = View(
+    name="hand-overs",
+    tables={"hand_over": "kind TEXT, subject BLOB, author BLOB, written INT"},
+    indexes=("hand_over (author, written)", "hand_over (subject)"),
+    kinds=(GAVE, "prescription.undo", *HANDED, SENT_BACK),
+    transaction=_row,
+    kept_only=True,
+)
+"""It holds only what their envelopes show to every member."""
+
+
+class Fill(Discreet, kw_only=True):
+    """A supply on a prescription, as the facility that gave it reads it without any record."""
+
+    id: bytes
+    subject: bytes
+    """The prescription's name. It stands for a customer, whose pseudonym is not known here."""
+    patient_name: str
+    day: int
+    goods: FilledGoods
+    bill: bytes
+    is_undone: bool
+
+    def members(self, desk: Desk) -> dict[str, Any]:
+        """The FHIR MedicationDispense that a bill is made of."""
+        name = self.goods.name or Recalls(desk).name_of(self.goods.code or self.goods.gtin)
+        raw = fhir_json(
+            resourceType=DISPENSE,
+            status="completed",
+            whenHandedOver=day_text(self.day),
+            **goods_members(self.goods, name, self.bill),
+        )
+        return dict(parse(raw, "record"))
+
+
+def written_here(desk: Desk, since_ms: int) -> list[tuple[bytes, str, bytes, int]]:
+    """Id, type, subject and time of this facility's entries in ``HAND_OVERS``."""
+    authors = desk.views.query(HAND_OVERS, "SELECT DISTINCT author FROM hand_over")
+    sql = "SELECT key, kind, subject, written FROM hand_over WHERE author = ? AND written >= ?"
+    own = (author for (author,) in authors if is_of_this_place(desk, author))
+    return [row for each in own for row in desk.views.query(HAND_OVERS, sql, (each, since_ms))]
+
+
+def fill_of(desk: Desk, given: bytes) -> Fill | None:
+    """Open a supply of this facility; ``None`` for any other entry, or one without its goods."""
+    entry = desk.find(given)
+    body = desk.body(entry) if entry and is_of_this_place(desk, entry.author) else None
+    if entry is None or not isinstance(body, PrescriptionGive):
+        return None
+    name, row = entry.envelope.subject, GIVEN.get(desk.state(), body.prescription, given)
+    key = told_key(body.told, desk.secrets(), network=desk.network, name=name) or b""
+    handed = handed_of(desk, given, key)
+    if row is None or handed is None or (goods := goods_in(handed)) is None:
+        return None
+    return Fill(
+        id=given,
+        subject=name,
+        patient_name=handed.patient,
+        day=body.day,
+        goods=goods,
+        bill=bill_of_supply(key, given),
+        is_undone=bool(row.undone),
+    )
+
+
+async def owners_of(node: _WithSearch, fills: Sequence[Fill]) -> dict[bytes, bytes]:
+    """By subject, the patients of those supplies whose records open here."""
+    found = dict[bytes, bytes]()
+    async for name in node.desk.paced({each.patient_name for each in fills}, 4):
+        for patient in await node.search.called(name):
+            found |= _prescription_names(node, patient)
+    if any(not each.goods.is_for_customer and each.subject not in found for each in fills):
+        # The sheet has the name of its day, which may have been corrected since.
+        async for patient in node.desk.paced([key for key, _ in PATIENTS.scan(node.state())], 50):
+            if len(node.people.versions(patient)) > 1:
+                found |= _prescription_names(node, patient)
+    return found
+
+
+def _prescription_names(node: Records, patient: bytes) -> dict[bytes, bytes]:
+    names = (e for key in medicine_keys(node, patient) for e in named(node, key, patient, names_of))
+    return {name: patient for name, entries in names if entries}

@@ -1,0 +1,66 @@
+"""Lower the stock book by an implant that is counted by its lot, and not as a serialised pack."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.aio.write_turns import hold_shelf
+from p2pmed.functions.finding import day_at
+from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.implants import Implant
+from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
+from p2pmed.medical.supply.medicines.fhir import BOOKING
+from p2pmed.medical.supply.stockbook import (
+    SHELVES,
+    Kept,
+    Shelf,
+    items,
+    lot_number,
+    own_place,
+    shelves_now,
+)
+
+if TYPE_CHECKING:
+    from p2pmed.medical.care.surgery.context import SurgeryContext
+
+
+async def take_loose(
+    node: SurgeryContext, records: Together, implant: Implant, raw: bytes, at_ms: int
+) -> bytes:
+    """Add an implant's stock movement to ``records``; returns its record with the booking."""
+    state, loose = node.state(), node.medicines.loose
+    codes = [
+        each.item
+        for each in items(state)
+        if implant.gtin in (each.item, *each.gtins)
+        or each.name.casefold() == implant.name.casefold()
+    ]
+    if not codes or is_pack_of(state, shelf_of(state, node.key), implant.gtin, implant.serial):
+        return raw
+    await hold_shelf()
+    await loose.refresh()
+    if (shelf := _shelf_with(node, codes, implant.lot)) is None:
+        return raw
+    number = node.desk.entropy.token(NUMBER_BYTES)
+    records.local += loose.rows(
+        *(number, shelf.item, ((shelf.lot, 1),)),
+        source=shelf.end,
+        day=day_at(node.desk.days, at_ms),
+        moment=loose.moment_of(shelf.item, local_time(at_ms), None),
+    )
+    booking = {"system": BOOKING, "value": number.hex()}
+    return spelled({**parse(raw, "record"), "identifier": [booking]})
+
+
+def _shelf_with(node: SurgeryContext, codes: list[str], lot: str) -> Shelf | None:
+    """Where that lot lies; a theatre's own shelf comes before the store."""
+    found = (
+        each
+        for each in shelves_now(node.desk, own_place(node.desk))
+        if each.item in codes and each.end.kind in SHELVES and each.quantity > 0
+        if lot_number(each.lot) in (lot, "")
+    )
+    return min(found, key=lambda each: (not each.lot, each.end.kind is Kept.STORE), default=None)

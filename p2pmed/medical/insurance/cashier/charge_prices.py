@@ -1,0 +1,144 @@
+"""Price each charge of a bill as of the day on which it was given.
+
+Rule: a later price changes no earlier bill. A charge that had no price on its day takes the first
+one that was listed or charged afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from fractions import Fraction
+from functools import cache, cached_property
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from p2pmed.functions.finding import own_place
+from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind, day_of_care
+from p2pmed.medical.catalogue.medicines import codes_of
+from p2pmed.medical.countries import country_of
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.insurance.cashier.prices import SalePrices, UnitPrices, first_list_prices
+from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
+from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, receipt_items
+from p2pmed.medical.insurance.scheme import ListedCharge, VisitClaim
+from p2pmed.medical.supply.medicines import LIST
+from p2pmed.medical.supply.medicines.handed import bill_name, lots_in
+from p2pmed.medical.supply.medicines.listing import meant, medicines_at
+from p2pmed.medical.supply.medicines.old_items import is_word_of
+from p2pmed.medical.supply.prices import line_price
+from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.stockbook import held_in
+from p2pmed.values import Discreet, replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.insurance.cashier.context import CashierContext
+    from p2pmed.medical.insurance.scheme.book import Book
+
+Members: TypeAlias = Mapping[str, Any]
+_OWN: Final = (ChargeKind.FEE, ChargeKind.NIGHTS)
+
+
+class _Listing(Discreet):
+    """A charge's day, and its first list prices with the day on which they began."""
+
+    day: int
+    since: int
+    prices: UnitPrices
+
+
+class ChargePrices:
+    """Prices charges during one request, and keeps what it has looked up."""
+
+    def __init__(self, node: CashierContext, receipts: ReceiptBook, insurers: Book | None) -> None:
+        self._desk, self._insurers = node.desk, insurers
+        self._medicines = [*medicines_at(node.desk.state(), own_place(node.desk)).values()]
+        self._sales, self._listed = SalePrices(node.desk, receipts), cache(self._look_up)
+
+    def of(
+        self, visit: ChargedVisit, told: VisitClaim, secrets: Sequence[bytes], currency: str
+    ) -> tuple[str, list[PricedCharge]]:
+        """The bill's currency and priced charges. ``secrets`` name it for receipts."""
+        parts, charges = dict(visit.parts), []
+        members = [parts.get(each.charge.record, {}) for each in told.charges]
+        listed = [self._listing(*e, visit, told) for e in zip(told.charges, members, strict=True)]
+        known = (currency, *(n for e in listed for n in e.prices), country_of(self._desk).currency)
+        currency = next(filter(None, known), "") or self._sales.currency()
+        for found, record, listing in zip(told.charges, members, listed, strict=True):
+            priced = self._priced(found, listing, secrets, currency)
+            is_free = visit.at_counter and self._is_donated(record)
+            charges.append(replace(priced, proposed=0) if is_free else priced)
+        return currency, charges
+
+    def _look_up(self, item: str, code: str, day: int) -> tuple[int, UnitPrices]:
+        return first_list_prices(self._desk, self._insurers, item, self._medicines, code, day)
+
+    def _listing(
+        self, found: ListedCharge, members: Members, visit: ChargedVisit, told: VisitClaim
+    ) -> _Listing:
+        charge, day = found.charge, visit.first_day
+        if charge.kind is not ChargeKind.TEST:  # a result may come long after it was ordered
+            day = day_of_care(members) or day
+        if charge.quantity is None:
+            return _Listing(day, day, {})
+        since, prices = self._of_one(charge, members, day)
+        asked = told.prices.get(found.item)
+        if (prices and since == day) or asked is None or not found.units:
+            return _Listing(day, since, prices)
+        return _Listing(day, day, {told.currency: Fraction(asked * found.units, charge.quantity)})
+
+    def _of_one(self, charge: Charge, members: Members, day: int) -> tuple[int, UnitPrices]:
+        if charge.is_whole_pack:
+            return self._listed(charge.gtins[0], "", day)
+        code, is_new = next(iter(codes_of(charge.concept, LIST)), ""), bool(bill_name(members))
+        since, prices = self._listed(charge.name, code, day)
+        if is_new and not code and self._is_in_other_unit(charge, members):
+            prices = {}
+        pack = product_of(self._desk.state(), charge.gtins[0]) if is_new and charge.gtins else None
+        if prices or not (pack and pack.units):
+            return since, prices
+        since, prices = self._listed(charge.gtins[0], "", day)
+        return since, {name: Fraction(each, pack.units) for name, each in prices.items()}
+
+    def _is_in_other_unit(self, charge: Charge, members: Members) -> bool:
+        """Whether a prescription counts millilitres, say, of what the list prices by the piece."""
+        word = "".join(plain(each.get("unit")) for each in objects([members.get("quantity")]))
+        rows = meant(self._medicines, charge.name)
+        return bool(word and rows) and not any(is_word_of(word, each.unit) for each in rows)
+
+    def _priced(
+        self, found: ListedCharge, listing: _Listing, secrets: Sequence[bytes], currency: str
+    ) -> PricedCharge:
+        charge, listed, sold = found.charge, listing.prices.get(currency), None
+        items = receipt_items(charge, secrets[0])
+        if charge.kind is not ChargeKind.FEE and (listed is None or listing.since > listing.day):
+            sold = self._sales.line(items[0], currency, listing.day)
+        if listed is None or (sold and sold[0] < listing.since):
+            listed = None
+            proposed = self._sales.amount(items[0], charge.quantity or 1, currency, listing.day)
+        else:
+            proposed = line_price(listed, charge.exact)
+        is_named = self._is_named(found, is_priced=proposed is not None)
+        return PricedCharge(
+            found=found,
+            name=items[-2] if is_named else "",
+            items=(
+                *(items if is_named else items[::-1]),
+                *(receipt_items(charge, each)[-1] for each in secrets[1:]),
+            ),
+            listed=listed,
+            proposed=proposed,
+        )
+
+    def _is_named(self, found: ListedCharge, *, is_priced: bool) -> bool:
+        """Staff who read no records are shown only names that stand on a list or a receipt."""
+        is_public = found.charge.kind in _OWN or bool(found.item) or is_priced
+        return not found.charge.is_restricted and (is_public or self._desk.reads_records())
+
+    def _is_donated(self, members: Members) -> bool:
+        lots = lots_in(members) if bill_name(members) else []
+        return bool(lots) and all((each.code, each.lot) in self._donated for each in lots)
+
+    @cached_property
+    def _donated(self) -> set[tuple[str, str]]:
+        """The lots that have come to this facility only as donations."""
+        held = [*held_in(self._desk.state(), own_place(self._desk))]
+        return {(e.item, e.lot) for e in held} - {(e.item, e.lot) for e in held if not e.gift}

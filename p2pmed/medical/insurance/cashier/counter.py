@@ -1,0 +1,179 @@
+"""The goods of a sale at the counter: they leave the shelf with its receipt.
+
+Their numbers in the stock book are derived from the receipt's key. So each computer that opens the
+receipt can put them back when it is cancelled, and no other member can tell what it sold.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.references import references
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.access.colleague_notes import submit_noted
+from p2pmed.medical.supply.drugs import (
+    PackCode,
+    lot_of_pack,
+    pack_sale,
+    packs_at,
+    read_code,
+    sales_undone,
+    typed_code,
+)
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, Taken, lowers_stock
+from p2pmed.medical.supply.medicines.counter_lots import barred, careful, checked_lots
+from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines.listing import fitting, spelled_out
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.stockbook import items, unfit
+from p2pmed.sentences import say, say_check
+from p2pmed.values import Discreet
+from p2pmed.wire import cbor
+from p2pmed.wire.codec import Wire
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.medical.insurance.cashier.context import CashierContext
+
+
+class SoldItem(Discreet):
+    """One line of a sale."""
+
+    item: str
+    """A name or a GTIN."""
+    quantity: int
+    lot: str = ""
+    scan: PackCode | None = None
+
+
+def scan_in(desk: Desk, text: str) -> PackCode | None:
+    """Read a pack's code that has a lot or a serial number; ``None`` for anything else."""
+    with suppress(ConfigError, InvalidTransaction):
+        code = read_code(desk, text)
+        return code if code.serial or code.lot else None
+    return None
+
+
+class SoldGoods:
+    """Collects what must be written with one receipt."""
+
+    def __init__(self, node: CashierContext, key: bytes, *, is_answered: bool = True) -> None:
+        self._node, self._desk, self._loose = node, node.desk, node.medicines.loose
+        self._key, self._is_answered = key, is_answered
+        self._taken: Taken = Counter()
+        self._packs = set[tuple[str, str]]()
+        self.drafts: list[Draft] = []
+        self.rows: list[tuple[bytes, bytes]] = []
+        self.notes: list[str] = []
+
+    async def take(self, lines: Sequence[SoldItem]) -> None:
+        """Check the goods, and choose their lots. Raises ``ConfigError`` for a barred one."""
+        await self._loose.refresh()
+        for at, line in enumerate(lines):
+            if line.scan and (lot := lot_of_pack(self._desk, line.scan)):
+                self._must_be_fit(line.scan.gtin, lot)
+                await self._take_pack(_name(self._key, at), line.scan, line.quantity)
+            else:
+                self._take_loose(_name(self._key, at)[:NUMBER_BYTES], line)
+
+    def warn(self, lines: Sequence[SoldItem]) -> None:
+        """Of goods that were handed over before, only say whether their lots are barred."""
+        for line in lines:
+            code, unit, count = self._product(line)
+            if not code:  # a service
+                continue
+            try:
+                checked_lots(self._desk, self._loose, code, count, unit=unit, lot=_lot(line))
+            except Against as error:
+                self.notes.append(careful(error.findings))
+
+    async def _take_pack(self, name: bytes, pack: PackCode, quantity: int) -> None:
+        if quantity != 1 or (pack.gtin, pack.serial) in self._packs:
+            raise Invalid.of("packs", "one was scanned twice", hint="scan each pack once")
+        self._packs.add((pack.gtin, pack.serial))
+        self.drafts.append(await _draft(self._node, pack_sale(self._node, name, pack), name))
+
+    def _take_loose(self, number: bytes, line: SoldItem) -> None:
+        loose, lot, (code, unit, count) = self._loose, _lot(line), self._product(line)
+        lying = loose.lying(loose.store, item=code).get(code) if code else None
+        if lot:
+            self._must_be_fit(code or line.item, lot)
+        if not lying:
+            self.notes += [_not_lowered(line)] if self._is_stock(line, code) else []
+            return
+        lots, notes = checked_lots(
+            *(self._desk, loose, code, count or 1),
+            unit=unit,
+            lot=lot,
+            is_answered=self._is_answered,
+            returned=self._taken,
+        )
+        self.notes += [*notes, *(say("{0}: lot {1}", line.item, e) for e, _ in lots if e)]
+        if not (count and lowers_stock(lots)):
+            self.notes.append(_not_lowered(line))
+            return
+        self._taken.subtract({(loose.store, code, name): many for name, many in lots})
+        day = self._desk.days.this_day()
+        self.rows += loose.rows(number, code, lots, source=loose.store, day=day)
+
+    def _must_be_fit(self, code: str, lot: str) -> None:
+        if why := unfit(self._desk, code, lot):
+            raise barred(say("Lot {0}. {1}", lot, why))
+
+    def _product(self, line: SoldItem) -> tuple[str, str, int]:
+        """A line's code in the stock book, its unit, and how many of that; 0 if nobody has said."""
+        state, medicines, gtin = self._desk.state(), self._node.medicines, line.item.zfill(14)
+        rows, called = medicines.rows().values(), line.item.casefold()
+        coded = (*((e.code, e.gtins) for e in rows), *((e.item, e.gtins) for e in items(state)))
+        if code := next((code for code, gtins in coded if gtin in (code, *gtins)), ""):
+            product, row = product_of(state, gtin), medicines.rows().get(code)
+            units = line.quantity * product.units if product else 0
+            return code, row.unit if row else Unit.PIECE, units
+        if row := medicines.row_of(spelled_out([*rows], line.item)):
+            return row.code, row.unit, line.quantity
+        named = (e.item for e in items(state) if called in (e.item.casefold(), e.name.casefold()))
+        return next(named, ""), Unit.PIECE, line.quantity
+
+    def _is_stock(self, line: SoldItem, code: str) -> bool:
+        """Whether somebody would expect the line to lower the stock, unlike a service's."""
+        is_pack = any(each.gtin == line.item.zfill(14) for each in packs_at(self._desk, ""))
+        is_medicine = code or fitting([*self._node.medicines.rows().values()], line.item)
+        return self._loose.is_kept and bool(is_pack or is_medicine)
+
+
+async def cancel_sale(node: CashierContext, cancel: Wire, key: bytes, lines: int) -> Receipt:
+    """Write the cancellation of a receipt with so many ``lines``, and put back what it took."""
+    desk, loose, names = node.desk, node.medicines.loose, [_name(key, e) for e in range(lines)]
+    await loose.refresh()
+    numbers = [e[:NUMBER_BYTES] for e in names if loose.taken_under([e[:NUMBER_BYTES]], 0)]
+    back = sales_undone(desk, names)
+    if not (numbers or back):
+        return await desk.submit(cancel)
+    drafts = [await _draft(node, each) for each in (cancel, *back)]
+    async with loose.returning(numbers) as rows:
+        return (await submit_noted(node, drafts, rows))[0]
+
+
+async def _draft(node: CashierContext, body: Wire, subject: bytes = b"") -> Draft:
+    return Draft(body=body, subject=subject, refs=await references(node, body, subject, ()))
+
+
+def _name(key: bytes, line: int) -> bytes:
+    return digest("booking", cbor.encode([key, line]))[:16]
+
+
+def _lot(line: SoldItem) -> str:
+    return typed_code(line.lot) or (line.scan.lot if line.scan else "")
+
+
+def _not_lowered(line: SoldItem) -> str:
+    return say_check(
+        "CAREFUL: the stock of {0} was not lowered. Name it as the stock does, or scan its pack.",
+        line.item,
+    )

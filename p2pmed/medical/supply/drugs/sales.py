@@ -1,0 +1,43 @@
+"""Packs that are sold at the counter. A sale has no patient, so a name of its own stands in."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import Conflict
+from p2pmed.functions.desk import Desk
+from p2pmed.medical.supply.drugs import dispensed
+from p2pmed.medical.supply.drugs.codes import PackCode
+from p2pmed.medical.supply.drugs.ending import ReturnPack
+from p2pmed.medical.supply.drugs.handing import HandOver
+from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
+from p2pmed.sentences import say
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+
+def lot_of_pack(desk: Desk, code: PackCode) -> str:
+    """The lot that the ledger has for a scanned pack; empty if it does not know the pack."""
+    row = UNITS.get(desk.state(), unit_key(code.gtin, code.serial)) if code.serial else None
+    return row.lot if row else ""
+
+
+def pack_sale(node: Records, name: bytes, pack: PackCode) -> Wire:
+    """The transaction that sells a pack. Raises ``ConfigError`` if the ledger would refuse it."""
+    body = dispensed.written(node, name, pack).body
+    if not (verdict := node.desk.held_back.verdict(body, name)).applied:
+        raise Conflict(say("a pack cannot be handed out: {0}", node.desk.meaning(verdict.code)))
+    return body
+
+
+def sales_undone(desk: Desk, names: Iterable[bytes]) -> list[ReturnPack]:
+    """The transactions that put back the packs which were sold under these names."""
+    sold = (desk.body(entry) for name in names for entry in desk.about(name))
+    return [
+        ReturnPack(gtin=each.gtin, serial=each.serial, reason="undone", on_counter=True, part=b"")
+        for each in sold
+        if isinstance(each, HandOver)
+    ]

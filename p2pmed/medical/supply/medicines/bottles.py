@@ -1,0 +1,33 @@
+"""Propose a syrup that goes home in whole bottles, of the size that this facility stocks."""
+
+from __future__ import annotations
+
+from math import ceil
+from typing import Final
+
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import is_on_page
+from p2pmed.medical.supply.medicines.booking import Taken
+from p2pmed.medical.supply.medicines.forms import Route
+from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.orders import Frequency
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.stockbook.own_packs import item_at
+from p2pmed.values import replace
+
+BOTTLE_ML_MAX: Final = 250
+"""A larger container is taken to be one from which the pharmacy pours."""
+
+
+def in_whole_bottles(desk: Desk, one: Judged, returned: Taken | None) -> Judged:
+    """Round up the amount that a page proposes. A typed amount stays, and so does a program's."""
+    order = one.order
+    is_syrup = one.unit is Unit.ML and (order.route or order.product.form.route) is Route.ORAL
+    # A correction, which has ``returned`` goods, keeps the amount that was handed over.
+    fixed = order.quantity, returned, one.ordered.elsewhere, one.ordered.pack
+    is_proposed = not any(fixed) and order.frequency is not Frequency.ONCE
+    item = item_at(desk, one.row.code) if one.row and is_syrup and is_proposed else None
+    size = min((each.size for each in item.units[1:]), default=0) if item else 0
+    if not (0 < size <= BOTTLE_ML_MAX and is_on_page()):
+        return one
+    return replace(one, order=replace(order, quantity=ceil(order.amount / size) * size))

@@ -1,0 +1,50 @@
+"""Choose and check the loose lots for a prescription or a sale, which pass no visit's checks."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.functions.desk import Desk
+from p2pmed.medical.supply.medicines.gate import Against, quoted
+from p2pmed.medical.supply.medicines.tables import Level
+from p2pmed.sentences import error_text, say, say_check
+
+if TYPE_CHECKING:
+    from p2pmed.medical.supply.medicines.booking import LooseGoods, Lots, Taken
+
+
+def checked_lots(
+    desk: Desk,
+    loose: LooseGoods,
+    item: str,
+    quantity: int,
+    *,
+    unit: str,
+    lot: str = "",
+    is_answered: bool = False,
+    returned: Taken | None = None,
+) -> tuple[Lots, list[str]]:
+    """Pick lots from the store, and warn of those beside them that must stay there.
+
+    Raises ``Against`` if the goods would be recalled, set aside or expired. It does so too if they
+    may be recalled under another name, unless that question ``is_answered``.
+    """
+    day = desk.days.this_day()
+    lots, found = loose.pick(
+        item, quantity, unit=unit, lot=lot, source=loose.store, day=day, days=0, returned=returned
+    )
+    if any(each.level is Level.STOP for each in found):
+        raise barred(quoted(found))
+    if (asked := quoted(found)) and not is_answered:
+        raise Against(say("CHECK FIRST: {0}", asked), hint="take another one", grave=False)
+    return lots, [careful(each.text) for each in found if each.level is Level.NOTE]
+
+
+def barred(why: str) -> Against:
+    """The refusal of a lot that nobody may be given."""
+    return Against(say("DO NOT GIVE IT: {0}", why), hint="take another one", grave=True)
+
+
+def careful(text: str) -> str:
+    """A warning about goods that were handed over all the same."""
+    return say_check("CAREFUL: {0}", say(text) if type(text) is str else error_text(text))

@@ -1,0 +1,76 @@
+"""After a recall a patient's own clinic calls her, whoever gave the lot."""
+
+import json
+
+import pytest
+from one_clinic import Laptops
+
+from p2pmed.medical.pages.mending import take_back
+
+TABLETS, SECRET, GTIN = "Paracetamol 500 mg tablet", "Dolutegravir 50 mg tablet", "09506000134352"
+
+
+@pytest.fixture
+async def county(opened_at):
+    node = await opened_at("c", ("county", "hospital"), "shan")
+    await node.medicines.adopt()
+    await node.stock.receive(TABLETS, "100", lot="P1")
+    return node
+
+
+async def calls(node):
+    return sorted((each.lot, each.product) for each in (await node.messages.due()).people)
+
+
+async def test_fills_elsewhere_reach_each_laptop_and_one_call_is_enough(county, opened_at, meet):
+    clinic = Laptops("one place", opened_at, meet, None, None, None)
+    one, other = await clinic.open("A"), await clinic.open("B")
+    await clinic.admit(one, other)
+    await county.medicines.add(SECRET)
+    await county.medicines.recall(TABLETS, "P0", "contamination")
+    await meet(county, one, other)
+    patient = (await one.patients.receive(family="Wang", age="60")).patient
+    how = {"days": 10, "pharmacy": "shan", "because": "It is right"}
+    papers = [await one.prescriptions.issue(patient, TABLETS, "1", **how)]
+    papers.append(await one.prescriptions.issue(patient, SECRET, "1", close=(SECRET,), **how))
+    assert papers[1].closed
+    await meet(county, one, other)
+    assert await calls(one) == []  # what comes later names nobody
+    for paper, name, lot in zip(papers, (TABLETS, SECRET), ("P1", "D1"), strict=True):
+        assert (await county.prescriptions.give(paper.code, lot=lot)).lots == (lot,)
+        await county.medicines.recall(name, lot, "contamination")
+    await meet(county, one, other)
+    assert await calls(one) == await calls(other) == [("D1", ""), ("P1", TABLETS)]
+    await county.prescriptions.undo(papers[1].code)
+    await one.drugs.called(TABLETS, "P1", "", "stopped")
+    await meet(county, one, other)
+    assert await calls(one) == await calls(other) == []
+
+
+async def test_all_that_a_hospital_gave_a_referred_patient(county, opened_at, meet):
+    village = await opened_at("mu", "clinic", "shan/mu")
+    await county.stock.item("mesh", "Mesh", gtins=(GTIN,))
+    await county.stock.receive("mesh", "5", lot="M1")
+    await county.drugs.commission(packed := "04012345678901", "Z1", "2090-03", ("A",))
+    await meet(county, village)
+    patient = (await village.patients.receive(family="Luo", age="60")).patient
+    sent = await village.referrals.send(patient, to="shan", reason="Hernia")
+    await meet(county, village)
+    await county.referrals.accept(referral := getattr(sent, "receipt", sent).id)
+    plan = {"resourceType": "Procedure", "status": "preparation", "code": {"text": "Repair"}}
+    plan["subject"] = {"reference": f"Patient/{patient.hex()}"}
+    surgery = await county.surgery.plan(patient, json.dumps(plan).encode())
+    for _ in range(2):
+        last = await county.surgery.implant(surgery.id, f"(01){GTIN}(10)M1", name="Mesh")
+    [mistake] = await county.timelines.of(patient, only={last.receipt.id})
+    await take_back(county, mistake, "typing-error")
+    assert [each.quantity for each in county.stock.show(item="mesh").lying] == [4]
+    await county.medicines.give(patient, TABLETS, "1", times=1, days=3)
+    await county.drugs.dispense(packed, "A", patient, drug="Zinc 20 mg")
+    await county.referrals.close(referral)
+    await county.medicines.recall(TABLETS, "P1", "contamination")
+    for gtin, lot in ((GTIN, "M1"), (packed, "Z1")):
+        await county.drugs.recall(gtin, lot, "contamination")
+    await meet(county, village)
+    assert await calls(village) == [("M1", "Mesh"), ("P1", TABLETS), ("Z1", "Zinc 20 mg")]
+    assert [*await county.surgery.implanted(GTIN, "M1")] == [patient]

@@ -1,0 +1,213 @@
+"""Sales, filled prescriptions and other hand-overs without a visit: shelf, bill and price."""
+
+import pytest
+from homes import PASSPHRASE
+from one_clinic import Laptops
+from served_pages import pages_of
+
+from p2pmed.errors import Conflict
+from p2pmed.functions.finding import day_text
+from p2pmed.medical.care.prescriptions.goods import FilledGoods
+from p2pmed.medical.supply.medicines import service as medicines
+from p2pmed.medical.supply.medicines.gate import Against
+
+TABLETS, OTHER = "Paracetamol 500 mg tablet", "Amlodipine 5 mg tablet"
+GTIN = "09506000134352"
+
+
+@pytest.fixture
+async def shop(opened_at):
+    """A clinic that sets its own prices, with 100 tablets at 0.10."""
+    node = await opened_at("c", ("county", "clinic"), "shan")
+    await node.medicines.adopt()
+    await node.stock.receive(TABLETS, "100", lot="P1", expiry="2090-01", day=today(node) - 60)
+    await price(node, TABLETS, "0.10", days_ago=60)
+    return node
+
+
+def today(node):
+    return node.desk.days.this_day()
+
+
+def shelf(node):
+    return {each.lot: each.quantity for each in node.stock.show().lying}
+
+
+async def price(node, name, amount, days_ago):
+    since = day_text(today(node) - days_ago)
+    await node.prices.publish(f"name,amount,currency,from\n{name},{amount},CNY,{since}\n")
+
+
+async def debts(node):
+    return sorted(each.left for each in (await node.cashier.unpaid()).bills)
+
+
+async def person(node, name="Wang"):
+    return (await node.patients.receive(family=name, age="60")).patient
+
+
+async def visit(node, name, medicine, days_ago):
+    patient, at = await person(node, name), node.desk.days.clock_ms(today(node) - days_ago, 0)
+    await node.visits.record(patient, at=at, gives=(f"{medicine}, 10 tablets",))
+    return patient
+
+
+async def fill(node, patient, medicine=TABLETS, **how):
+    paper = await node.prescriptions.issue(patient, medicine, "1", days=10, pharmacy="shan")
+    await node.prescriptions.give(paper.code, **how)
+    return paper.code
+
+
+async def test_a_sale_lowers_the_shelf_once_and_takes_no_barred_lot(shop):
+    await shop.stock.receive(TABLETS, "100", lot="P2", expiry="2091-01")
+    await shop.stock.item("mask", "Mask")
+    await shop.stock.receive("mask", "9", lot="M1")
+    sell, lines = shop.cashier.sell, (f"{TABLETS}:60:",) * 2
+    assert (await sell(lines=lines)).goods == ()  # it was handed over before
+    sold = await sell(lines=(*lines, "mask:2:1.00", "Dressing:1:5.00"), from_stock=True)
+    assert shelf(shop) == {"P2": 80, "M1": 7}
+    assert "CAREFUL" not in str(sold.goods)
+    await shop.medicines.book()
+    await shop.cashier.cancel(sold.issued.id, "typing-error")
+    assert shelf(shop) == {"P1": 100, "P2": 100, "M1": 9}
+    await shop.medicines.recall("对乙酰氨基酚片 0.5g*20片", "P1", "contamination")
+    with pytest.raises(Against):
+        await sell(lines=lines[:1], lots=("P1",), from_stock=True)
+    assert "recalled" in (await sell(lines=lines[:1], lots=("P1",))).goods[0]
+    assert "recalled" in (await sell(lines=lines[:1], from_stock=True)).goods[0]
+    assert (
+        "not lowered"
+        in (await sell(lines=("Paracetamol:5:1.00",), currency="CNY", from_stock=True)).goods[0]
+    )
+    assert shelf(shop) == {"P1": 100, "P2": 40, "M1": 9}
+
+
+async def test_a_pack_is_sold_once_and_billed_without_a_visit(shop):
+    await shop.products.publish(f"gtin,name,unit,units\n{GTIN},Zinc 20 mg,tablet,20\n")
+    await shop.prices.set(GTIN, "4.00", currency="CNY")
+    await shop.drugs.commission(GTIN, "Z1", "2090-03", ("A", "B", "C"))
+    line = (f"(01){GTIN}(21)A::",)
+    sold = await shop.cashier.sell(lines=line, from_stock=True)
+    assert sold.issued.total == 400
+    with pytest.raises(Conflict):
+        await shop.cashier.sell(lines=line, from_stock=True)
+    await shop.cashier.cancel(sold.issued.id, "typing-error")
+    assert (await shop.drugs.dispense(GTIN, "A", await person(shop))).receipt.verdict.applied
+    await fill(shop, await person(shop, "Li"), "Zinc 20 mg tablet", scan=(f"(01){GTIN}(21)B",))
+    assert await debts(shop) == [200, 400]
+    await shop.medicines.recall("Zinc sulfate tablets", "Z1", "contamination")
+    with pytest.raises(Against):
+        await shop.cashier.sell(lines=(f"(01){GTIN}(21)C::",), from_stock=True)
+
+
+async def test_a_colleague_cancels_a_sale(opened_at, meet):
+    clinic = Laptops("one place", opened_at, meet, None, None, None)
+    one, other = await clinic.open("A"), await clinic.open("B")
+    await clinic.admit(one, other)
+    await one.medicines.adopt()
+    await one.stock.receive(TABLETS, "100", lot="P1")
+    sold = await one.cashier.sell(lines=(f"{TABLETS}:20:2.00",), currency="CNY", from_stock=True)
+    await meet(one, other)
+    assert shelf(other) == {"P1": 80}
+    await other.cashier.cancel(sold.issued.id, "typing-error")
+    await meet(one, other)
+    assert shelf(one) == shelf(other) == {"P1": 100}
+
+
+@pytest.mark.parametrize("has_visit", [False, True])
+async def test_a_filled_prescription_is_paid_once_and_paid_back(shop, has_visit):
+    code = await fill(shop, patient := await person(shop))
+    assert (await shop.cashier.take(patient)).issued.total == 100
+    if has_visit:
+        await shop.visits.record(patient, note="Cough")
+    assert await debts(shop) == []
+    await shop.prescriptions.undo(code)
+    assert (await debts(shop), shelf(shop)) == ([-100], {"P1": 100})
+
+
+async def test_a_pharmacy_bills_and_calls_a_customer_by_the_sheet_alone(shop, opened_at, meet):
+    village = await opened_at("mu", "clinic", "shan/mu")
+    await meet(shop, village)
+    how = {"days": 10, "pharmacy": "shan"}
+    paper = await village.prescriptions.issue(await person(village), TABLETS, "1", **how)
+    async with pages_of(shop, PASSPHRASE) as pages:
+        _, _, page = await pages.post("/dispense", code=paper.code, act="give")
+        link = page.partition('href="/cashier?supply=')[2].partition('"')[0]
+        assert "1.00" in await pages.get(f"/cashier?supply={link}")
+        [bill] = (await shop.cashier.unpaid()).bills
+        assert (bill.patient_name, bill.left) == ("Wang", 100)
+        await shop.cashier.take(bill.patient, visit=bill.visit)
+        assert await debts(shop) == []
+        await shop.medicines.recall(TABLETS, "P1", "contamination")
+        assert [each.name for each in (await shop.drugs.patients(TABLETS, "P1")).patients] == [
+            "Wang"
+        ]
+        assert (await shop.drugs.called(TABLETS, "P1", "", "stopped")).reached == 1
+        await meet(shop, village)
+        await shop.prescriptions.undo(paper.code)
+        assert await debts(shop) == [-100]
+
+
+async def test_free_goods_and_earlier_hand_overs_make_no_debt(shop, monkeypatch):
+    await fill(shop, await person(shop), OTHER)
+    monkeypatch.setattr(FilledGoods, "lines", lambda _: ())  # as version 0.7 wrote them
+    monkeypatch.setattr(medicines, "new_bill", lambda *_: b"")
+    await fill(shop, await person(shop, "Li"))
+    await shop.medicines.give(await person(shop, "Zhao"), TABLETS, "1", times=1, days=3)
+    assert await debts(shop) == []
+
+
+async def test_a_bill_keeps_the_price_of_its_day_or_takes_the_first(shop):
+    await visit(shop, "Wang", TABLETS, 20)
+    await visit(shop, "Li", OTHER, 20)
+    await price(shop, OTHER, "0.30", days_ago=10)
+    for name in (TABLETS, OTHER):
+        await price(shop, name, "0.50", days_ago=0)
+    assert await debts(shop) == [100, 300]
+    await price(shop, TABLETS, "0.12", days_ago=60)  # a correction
+    assert await debts(shop) == [120, 300]
+
+
+async def test_without_a_list_the_first_price_that_was_charged_stays(shop):
+    await visit(shop, "Wang", OTHER, 3)
+    for amount in ("2.00", "9.00"):
+        await shop.cashier.sell(lines=(f"{OTHER}:10:{amount}",), currency="CNY")
+    await visit(shop, "Li", OTHER, 0)
+    assert await debts(shop) == [200, 900]
+
+
+async def test_an_old_debt_is_listed_until_it_is_settled_and_then_not_opened(shop, monkeypatch):
+    patient, opened, real = await visit(shop, "Wang", TABLETS, 50), [], shop.scheme.drafts.open
+    assert await debts(shop) == [100]
+    assert (await shop.cashier.unpaid(since=today(shop) - 30)).bills == ()
+    paid = await shop.cashier.take(patient)
+    assert await debts(shop) == []
+    monkeypatch.setattr(shop.scheme.drafts, "open", lambda who: opened.append(who) or real(who))
+    assert (await debts(shop), opened) == ([], [])
+    await shop.cashier.cancel(paid.issued.id, "typing-error")
+    assert await debts(shop) == [100]
+
+
+@pytest.mark.parametrize(("answer", "due"), [("highest", 500), ("lowest", 200), ("skip", 300)])
+async def test_a_person_chooses_among_several_makers_prices(shop, answer, due):
+    table = "name,amount,currency\n" + "".join(f"{OTHER},0.{e}0,CNY\n" for e in (3, 5, 2))
+    await shop.tables.load("price.publish", table, choose=(f"/repeats={answer}",))
+    assert (await shop.cashier.sell(lines=(f"{OTHER}:10:",))).issued.total == due
+
+
+async def test_a_page_hands_a_syrup_over_in_whole_bottles(shop):
+    syrup = next(
+        e.name for e in shop.medicines.rows().values() if e.name.startswith("Paracetamol 12")
+    )
+    await shop.stock.receive(syrup, "5 bottles", pack=100, lot="S1")
+    await shop.medicines.give(await person(shop), syrup, "5 ml", times=3, days=3)
+    assert shelf(shop)["S1"] == 455
+    await person(shop, "Li")
+    async with pages_of(shop, PASSPHRASE) as pages:
+        at = f"{await pages.find('Li')}/give"
+        order = {"medicine": syrup, "dose": "5", "unit": "ml", "times": "3", "days": "3"}
+        _, _, page = await pages.post(at, act="check", **order)
+        seen = page.partition('name="seen" value="')[2].partition('"')[0]
+        await pages.post(at, act="save", seen=seen, **order)
+    assert shelf(shop)["S1"] == 355
+    assert len((await shop.search.find_records(drug="对乙酰氨基酚")).records) == 2
