@@ -135,6 +135,6 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
         "a restore with --end-tokens ends all tokens",
         "start it and go on working: what it had passed on after the backup comes back from its "
         "neighbours, or with the county's next bundle; anything else of that time is lost",
-        "unless you gave --moved, each earlier patient's chart names that time as a gap, and warns "
-        "until she is asked about allergies and medicines",
+        "unless you gave --moved, each earlier patient's chart names that time as a gap; after the "
+        "first sync, `p2pmed gaps show` asks the one question that can end it",
     ]

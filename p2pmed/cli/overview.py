@@ -36,7 +36,7 @@ GROUPS: Final = {
     ),
     "records": Group(
         "patients, their cards, consent, audit and erasure",
-        "patient find card roster link attach takehome emergency audit erase recovery case",
+        "patient find card roster link attach takehome emergency audit erase recovery gaps case",
     ),
     "pharmacy": Group(
         "medicines, stock, packs, cold chain, donations, equipment",

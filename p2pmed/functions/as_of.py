@@ -66,13 +66,13 @@ class AsOf(Value, kw_only=True):
     """Whether the county answered this time, and not at an earlier showing."""
     news: tuple[PlaceNews, ...] = ()
     gaps: tuple[NewsGap, ...] = ()
-    """Left by lost or restored devices. A gap also sets ``time``, until the patient is asked about
-    allergies and medicines again, or the thing moves on."""
+    """Left by lost or restored devices. A gap also sets ``time``. It goes when an answer ends it,
+    the patient is asked about allergies and medicines again, or the thing moves on."""
     absent: tuple[AbsentDevice, ...] = ()
     """This place's computers that have been out of touch for over an hour, the longest first.
     They set the ``time`` of an answer from its own rows, and do not make it ``old``."""
     own_gap: bool = False
-    """Whether it is ``old`` by a gap of this very place. ``time`` may lie before that gap."""
+    """Whether it is ``old`` by a gap that this place's rows show. ``time`` may lie before it."""
 
     @property
     def is_current(self) -> bool:

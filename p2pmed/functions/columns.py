@@ -105,16 +105,7 @@ def as_of_lines(as_of: Mapping[str, Any] | None) -> list[str]:
     """The date of an answer about another place, from the JSON of its ``AsOf``."""
     if not as_of:
         return []
-    gaps = (
-        say(
-            "A computer of {0} was lost or restored from a backup: "
-            "what it recorded from {1} to {2} may be missing.",
-            each["place"],
-            say("an unknown date") if each["since"] == _UNDATED else moment(each["since"]),
-            moment(each["until"]),
-        )
-        for each in as_of.get("gaps", ())
-    )
+    gaps = gap_lines(as_of.get("gaps", ()))
     absent = (
         say(
             "Nothing has come from this clinic's computer {0} since {1}: "
@@ -126,6 +117,31 @@ def as_of_lines(as_of: Mapping[str, Any] | None) -> list[str]:
         if each["old"]
     )
     return [*_date_lines(as_of), *gaps, *absent]
+
+
+def gap_lines(gaps: Iterable[Mapping[str, Any]]) -> list[str]:
+    """A notice for the JSON of each ``NewsGap``."""
+    return [
+        say(
+            "A computer of {0} was lost or restored from a backup: "
+            "what it recorded from {1} to {2} may be missing.",
+            each["place"],
+            say("an unknown date") if each["since"] == _UNDATED else moment(each["since"]),
+            moment(each["until"]),
+        )
+        for each in gaps
+    ]
+
+
+def gap_question(computer: str, since: str) -> str:
+    """The question that can end a gap, which began at the ISO 8601 moment ``since``."""
+    when = say("an unknown date") if since == _UNDATED else moment(since)
+    return say(
+        "All that {0} recorded up to {1} is back. "
+        "Was anything recorded on it later, before it was lost or restored?",
+        computer,
+        when,
+    )
 
 
 def _date_lines(as_of: Mapping[str, Any]) -> list[str]:

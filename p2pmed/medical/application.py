@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.vault.face import Vault
     from p2pmed.medical.upcalls import Hooks
     from p2pmed.node.core.logs.erasure_hooks import RecordRules
+    from p2pmed.node.core.partial.answering import NamedGap
     from p2pmed.node.desk import NodeDesk
     from p2pmed.web.pages.frame import Frame
     from p2pmed.web.pages.site import Site as AnySite
@@ -123,6 +124,7 @@ class Medicine(Application["Node"]):
             setattr(node, part.attribute, part.load()(node.context_of(part)))
         node.hooks = cast("Hooks", _Hooks(node))
         node.views = Views(node)
+        node.desk.asking.must_be_asked = partial(_must_be_asked, node)
         node.arrivals = Arrivals(node)
         node.lazy["resources"] = lambda: load("p2pmed.medical.exchange.resources.index:Index")(node)
         node.inner.news.file_grown = lambda: node.attachments.on_grown()  # noqa: PLW0108
@@ -243,6 +245,12 @@ class _Hooks:
         if ":" in path:
             return partial(load(path), self._node.context_of(function))
         return attrgetter(f"{function.attribute}.{path}")(self._node)
+
+
+def _must_be_asked(node: Node, patient: bytes, gap: NamedGap) -> bool:
+    from p2pmed.medical.record.access.gap_marks import must_be_asked
+
+    return must_be_asked(node, patient, gap)
 
 
 def _forget_keys(node: Node) -> None:

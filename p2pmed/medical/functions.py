@@ -18,6 +18,7 @@ FOLDERS: Final = (
     "patient.registration",
     "patient.timelines",
     "patient.chart",
+    "patient.gaps",
     "patient.consent",
     "patient.closing",
     "patient.summaries",

@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.disputes.service import Disputes
     from p2pmed.medical.patient.emergencies.service import Emergencies
     from p2pmed.medical.patient.erasure.service import Erasure
+    from p2pmed.medical.patient.gaps.service import RecordGaps
     from p2pmed.medical.patient.linking.service import Linking
     from p2pmed.medical.patient.registration.service import Registration
     from p2pmed.medical.patient.roster.service import Roster
@@ -148,6 +149,7 @@ if TYPE_CHECKING:
         feedback: Feedback
         forms: Forms
         fraud: Fraud
+        gaps: RecordGaps
         hooks: Hooks
         imports: Imports
         inbox: Inbox
@@ -270,6 +272,8 @@ if TYPE_CHECKING:
             def service(self, attribute: Literal["forms"]) -> Forms: ...
             @overload
             def service(self, attribute: Literal["fraud"]) -> Fraud: ...
+            @overload
+            def service(self, attribute: Literal["gaps"]) -> RecordGaps: ...
             @overload
             def service(self, attribute: Literal["imports"]) -> Imports: ...
             @overload

@@ -28,6 +28,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.programs",
     "p2pmed.mesh.health",
     "p2pmed.mesh.news",
+    "p2pmed.mesh.gap_answers",
     "p2pmed.mesh.restore_gaps",
     "p2pmed.mesh.successors",
     "p2pmed.mesh.colleagues",

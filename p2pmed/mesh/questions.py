@@ -50,12 +50,21 @@ class Lookup(Protocol):
     def place_with(self, key: bytes) -> str:
         """The place of the device or facility whose encryption key has this id; or empty."""
 
-    def concerns(self, place: str, until_ms: int = 0, *, since_ms: int | None = None) -> None:
+    def concerns(self, place: str, until_ms: int = 0) -> None:
         """Mark a facility as a data source, so the query result can say when it last synced.
 
         The facility is one that can write about the answer's subject.
-        With ``since_ms``, each device that the place has lost since then is named permanently.
         """
+
+    @property
+    def has_gaps(self) -> bool:
+        """Whether any place has a gap; ``could_write`` is needless otherwise."""
+
+    def could_write(self, place: str, subject: bytes, since_ms: int, until_ms: int = 0) -> None:
+        """Note when a place could write about a patient: only its gaps of that time concern her."""
+
+    def endings(self, subject: bytes) -> Iterator[tuple[Entry, Wire | None]]:
+        """For searching: the transactions that end a right to a subject. They are not sent."""
 
     def knows(self, kind: str) -> bool:
         """Whether the answering ledger's rules have a transaction type."""

@@ -11,7 +11,15 @@ knows no county asks nobody, and a county answers itself.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Container,
+    Iterable,
+    Iterator,
+    Sequence,
+)
 from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
@@ -24,13 +32,14 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.asks import ASK, CountyAsk, Thing, last_ask
+from p2pmed.mesh.gap_answers import GAP_ANSWER, LaterWork, may_answer
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.events import AskQuestion
-from p2pmed.node.core.partial.answering import LOST
+from p2pmed.node.core.partial.answering import LOST, NAMED, CountyLookup, NamedGap
 from p2pmed.node.core.partial.answers import News
-from p2pmed.node.core.partial.device_news import DeviceNews, LostPeriod
+from p2pmed.node.core.partial.device_news import LINE_MS, DeviceGap, DeviceNews, LostPeriod
 from p2pmed.node.core.partial.kept_answers import Kept, Over, Rows, slot_of
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.core.partial.shared_logs import SharedLogs
@@ -68,6 +77,8 @@ class Asking:
     ) -> None:
         self._node, self._desk, self._write = node, node.desk, write
         self._awaited: AwaitedRecords | None = None
+        self.must_be_asked: Callable[[bytes, NamedGap], bool] = lambda patient, gap: True
+        """Whether a gap that names patients still concerns this one; it takes her keys."""
 
     @property
     def _questions(self) -> Questions:
@@ -92,8 +103,8 @@ class Asking:
 
     @property
     def has_lost(self) -> bool:
-        """Whether this very computer may lack records: it was restored, or awaits them."""
-        return bool(self._node.inner.core.component(DeviceNews).own_gaps) or self.awaits_records
+        """Whether records here may lack entries: there is a gap, or this computer awaits them."""
+        return self._node.inner.core.news.has_gaps or self.awaits_records
 
     def is_foreign(self, place: str | None) -> bool:
         """Whether a place, or an unknown one, writes into another ledger than this node's."""
@@ -247,10 +258,41 @@ class Asking:
             return OWN
         if (kept := self._kept(thing)) is None or kept.statement is None:
             return NOT_CHECKED
-        statement = kept.statement
-        dated = self._dated("county", statement.news, statement.time, not self._is_recent(kept))
-        lost = next((row.value for row in kept.content.rows if row.key == RESULT + LOST), None)
-        return _with_gaps(dated, codec.decode(lost, tuple[LostPeriod, ...]) if lost else ())
+        statement, raw = kept.statement, _result(kept, LOST)
+        lost = codec.decode(raw, tuple[LostPeriod, ...]) if raw else ()
+        news, hers = self._for_patient(thing, statement.news, lost, _named_in(kept))
+        dated = self._dated("county", news, statement.time, not self._is_recent(kept))
+        return _with_gaps(dated, hers)
+
+    def _for_patient(
+        self,
+        thing: Thing,
+        news: Iterable[News],
+        lost: Iterable[LostPeriod],
+        named: Iterable[NamedGap],
+    ) -> tuple[list[News], list[LostPeriod]]:
+        """An answer's news and gaps, once it is decided which of the ``named`` ones concern her."""
+        rows, periods = list(news), list(lost)
+        for gap in named:
+            row = News(gap.period.place, gap.period.since, False)
+            if gap.period in periods and row in rows:  # an equal row may be another gap's
+                rows.remove(row)
+            periods = [each for each in periods if each != gap.period]
+            if self.must_be_asked(thing.subject, gap):
+                rows.append(row)
+                periods.append(gap.period)
+        return rows, periods
+
+    def named_gaps(self, thing: Thing) -> list[NamedGap]:
+        """The gaps whose answers may name a patient, by this node's rows and the county's."""
+        kept = self._kept(thing) if self.is_foreign(thing.kept_at) else None
+        lookup = self._own_lookup(thing)
+        return [*(lookup.named if lookup else ()), *(_named_in(kept) if kept else ())]
+
+    def _own_lookup(self, thing: Thing) -> CountyLookup | None:
+        if not self._node.inner.core.news.has_gaps:
+            return None
+        return self._questions.answering.look_up(*question_of(thing), is_sent=False)
 
     def _as_of_county(self, thing: Thing) -> AsOf:
         """Date an answer at a county's device; if it is cut off, by its last block.
@@ -260,8 +302,10 @@ class Asking:
         answering, own = self._questions.answering, self._desk.scope.own_place
         dated, is_own = OWN, thing.kept_at == own
         if lookup := None if is_own else answering.look_up(*question_of(thing), is_sent=False):
-            dated = self._dated("own", answering.news(lookup.places, lookup.lost))
-            dated = _with_gaps(dated, lookup.lost)
+            news, lost = self._for_patient(
+                thing, answering.news_for(lookup), lookup.lost, lookup.named
+            )
+            dated = _with_gaps(self._dated("own", news), lost)
         if (is_own and thing.is_record) or self._node.inner.core.component(DeviceNews).is_current():
             return dated
         dated = dated.with_other(self._own_rows_of(self._desk.news_ms() or 0))
@@ -282,17 +326,50 @@ class Asking:
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:
         """Add to a result's "data as of" metadata the periods of data missing from lost devices.
 
-        Only this facility's devices count.
+        For this place's own patient every place's devices count. Otherwise only its own do, and
+        the county's answer has the others.
         """
-        if not self.has_own_gap:
+        if (lookup := self._own_lookup(thing)) is None:
             return dated
         own = self._desk.scope.own_place
-        lookup = self._questions.answering.look_up(*question_of(thing), is_sent=False)
-        for lost, is_open in lookup.lost.items() if lookup else ():
-            if lost.place == own:
-                left_open = replace(self._own_rows_of(lost.since), old=True, own_gap=True)
+        is_kept_here = thing.is_record and not self.is_foreign(thing.kept_at)
+        for lost in self._for_patient(thing, (), lookup.lost, lookup.named)[1]:
+            if is_kept_here or lost.place == own:
+                left_open = AsOf(time=Moment(lost.since), place=lost.place, old=True, own_gap=True)
+                is_open = lookup.lost.get(lost, True)
                 dated = dated.with_other(_with_gaps(left_open if is_open else OWN, [lost]))
         return dated
+
+    def gaps_between(self, place: str, since_ms: int, until_ms: int) -> tuple[NewsGap, ...]:
+        """A place's gaps that reach into a period, unless nothing was recorded in them."""
+        lost = self._node.inner.core.news.lost_periods([place])
+        return _with_gaps(OWN, (e for e in lost if since_ms < e.until and e.since < until_ms)).gaps
+
+    def gaps_to_answer(self, places: Container[str] | None = None) -> list[DeviceGap]:
+        """The gaps for which this device's word counts, answered ones too, the oldest first."""
+        desk, every = self._desk, self._node.inner.core.news.gaps(places, ended=True)
+        own = (
+            e for e in every if may_answer(desk.state(), desk.key, desk.scope.own_place, e.device)
+        )
+        return sorted(own, key=lambda each: each.period.until)
+
+    def gaps_due(self) -> list[DeviceGap]:
+        """This place's unanswered gaps, once all has come back that others held."""
+        core = self._node.inner.core
+        if not core.news.has_gaps or core.trust.is_revoked(core.me):
+            return []
+        own = self.gaps_to_answer([core.scope.own_place]) if self._desk.knows(GAP_ANSWER, 1) else []
+        waiting = (each for each in own if each.answers.later is LaterWork.UNANSWERED)
+        return [each for each in waiting if self._has_synced(each.period)]
+
+    def _has_synced(self, lost: LostPeriod) -> bool:
+        """Whether the county was heard since a gap's end; or, without one, any colleague in use."""
+        core = self._node.inner.core
+        if self.has_county:
+            return core.component(SyncTimes).has_received(lost.until)
+        others = (e for e in core.news.devices_at(lost.place) if e != core.me)
+        working = [e for e in others if not core.trust.is_revoked(e) and core.news.has_worked(e)]
+        return not working or any(core.news.time_of(e) + LINE_MS >= lost.until for e in working)
 
     def losses_under(self, office: str, since_ms: int) -> AsOf:
         """Name the periods in which records may be missing because a laptop was lost or restored.
@@ -365,6 +442,15 @@ class Asking:
             lookup = self._questions.answering.look_up(*question_of(thing))
             rows = lookup.content().rows if lookup else ()
         return next((row.value for row in rows if row.key == RESULT + key), None)
+
+
+def _result(kept: Kept, key: bytes) -> bytes | None:
+    return next((row.value for row in kept.content.rows if row.key == RESULT + key), None)
+
+
+def _named_in(kept: Kept) -> tuple[NamedGap, ...]:
+    raw = _result(kept, NAMED)
+    return codec.decode(raw, tuple[NamedGap, ...]) if raw else ()
 
 
 def _with_gaps(dated: AsOf, lost: Iterable[LostPeriod]) -> AsOf:

@@ -142,7 +142,7 @@ def a_packs_holder_is_left_out_of_the_date(patch):
 
 @planted(332)
 def a_revocation_makes_old_news_fresh(patch):
-    patch.setattr(DeviceNews, "lost_periods", lambda news, places: iter(()))
+    patch.setattr(DeviceNews, "gaps", lambda news, places, **_: iter(()))
 
 
 @planted(332)

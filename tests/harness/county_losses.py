@@ -237,7 +237,11 @@ class Losses:
         await self.hear_of_visitors(site)
         before = await self.answers(site.first, work)
         await world.do(
-            world.office.first, "general.revoke", device=retired.key, reason="superseded"
+            world.office.first,
+            "general.revoke",
+            device=retired.key,
+            reason="superseded",
+            work_lost="no",
         )
         story.revoked.add(retired.name)
         await world.spread()

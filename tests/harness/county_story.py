@@ -16,6 +16,7 @@ from random import Random
 
 import pytest
 import skipping_time
+from county_gaps import Gaps
 from county_losses import Losses
 from county_truth import DAY_MS, Right, Rights
 from county_world import BAD_LINES, CLERK, Device, Site, Stalled, World
@@ -63,7 +64,9 @@ class Story:
         if self.seed % 5 == 4:
             every = [losses.an_old_backup, losses.a_replacement, losses.a_retirement]
             drawn += Random(f"{self.seed}/losses").sample([*every, losses.a_grant_runs_out], 2)
-        named = [getattr(self, each, None) or getattr(losses, each) for each in only.split()]
+        owners = self, losses, Gaps(self)
+        named = [getattr(e, each) for each in only.split() for e in owners if hasattr(e, each)]
+        assert len(named) == len(only.split())
         for episode in named or drawn:
             self.dice = Random(f"{self.seed}/{episode.__name__}")
             self.told.append(episode.__name__)

@@ -20,6 +20,7 @@ BAD_LINE_SEEDS = (15, 22)
 """A dead line with a visitor, and one that stalls on large frames."""
 GUARDIAN_SEEDS = {"its part": 267, "all logs": 25}
 """The visit is by a guardian's card, which is then blocked. By what the visited clinic holds."""
+GAP_SEED = 1
 LOSS_SEED = 4
 """It has a village from a kit, a lone one by files, and one of two laptops without a line."""
 LOSSES = ("an_old_backup", "a_replacement", "a_retirement", "a_grant_runs_out")
@@ -75,6 +76,15 @@ def test_a_proof_has_its_anchor_though_the_countys_block_is_here_without_verdict
 @pytest.mark.parametrize("episode", LOSSES)
 def test_a_place_goes_on_as_before_or_names_a_gap(episode):
     found = "\n".join(faults_of(LOSS_SEED, only=episode))
+    assert not found, found
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(
+    "seed", [pytest.param(e, marks=() if e == GAP_SEED else pytest.mark.slow) for e in range(100)]
+)
+def test_after_a_truthful_answer_only_who_lost_something_has_a_caution(seed):
+    found = "\n".join(faults_of(seed, only="a_gap_is_answered"))
     assert not found, found
 
 

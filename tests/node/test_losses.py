@@ -153,12 +153,12 @@ async def test_a_restore_leaves_a_gap_that_shrinks_and_ends_for_whoever_is_asked
             await takes(mu, patient)
             assert (await dated(mu, patient))[0], "only about medicines"
             mistaken = await answer(mu, patient)
-            assert await dated(mu, patient) == (False, (left,))
+            assert await dated(mu, patient) == (False, ())
             await mu.patients.retract(mistaken.id, reason="wrong-patient")
             assert (await dated(mu, patient))[0]
             await answer(mu, patient)
             await exchange(network, mu, hospital)
-            assert await dated(hospital, patient) == (False, (left,))
+            assert await dated(hospital, patient) == (False, ())
 
             await answer(mu, other)
             await takes(mu, other, status="stopped")

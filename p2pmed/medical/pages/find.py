@@ -152,3 +152,13 @@ def by_card(node: Node, typed: str) -> list[bytes]:
         held = [row for _, row in node.cards.by_number(read_digits(typed)) if not row.revoked]
         return list(dict.fromkeys(row.patient for row in held))
     return []
+
+
+async def rows_found(site: Site, typed: str) -> list[Row]:
+    """Find people by a card, name or number, for a form that lets one of them be chosen."""
+    node = site.node
+    people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
+    if typed and not people:
+        answer = await search(node, **{"name" if any(map(str.isalpha, typed)) else "number": typed})
+        people = [(each.patient, each.demographics) for each in answer.patients]
+    return await rows_of(site, people)

@@ -131,6 +131,7 @@ def add_today(site: Site, saved: Saved) -> None:
             has_unshared=site.may("patient.share")
             and site.node.consent.restricted_keys.may_be_unshared(),
             computers=await site.node.facility.show(),
+            may_answer_gaps=site.may("gaps.answer"),
             may_admit=site.may("facility.admit"),
             keyed_pharmacies=await _keyed_pharmacies(site),
             late_vaccines=await site.node.vaccines.late(),

@@ -88,7 +88,7 @@ the receipt to sign once the patient is deleted from them."""
 VIEWED: Final = b"viewed "
 """Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
 _UPKEEP: Final = (
-    *("access.", "audit.", "card.", "shred."),
+    *("access.", "audit.", "card.", "gap.", "shred."),
     *("patient.rekey", "patient.visitor", "log.gap", "record.reseal"),
 )
 HEARD_MAX: Final = 1_000_000

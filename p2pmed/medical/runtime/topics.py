@@ -6,11 +6,14 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from p2pmed.functions.hooks import load
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.asked_again import ASKED, gaps_asked_about
 from p2pmed.medical.record.cards import NUMBERS, cards_of, fallback_number
 from p2pmed.medical.record.consent import Purpose, grants
 from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, patient_row
+from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.mesh.competence import flag_of
 from p2pmed.mesh.questions import Lookup, Topic
 
@@ -47,18 +50,42 @@ def look_up_patient(lookup: Lookup, arguments: Sequence[bytes]) -> None:
         links_of(state, name)
         for card in cards_of(state, name):
             NUMBERS.get(state, int(fallback_number(card)).to_bytes(4, "big"), card)
-        if row := patient_row(state, name):
-            lookup.concerns(lookup.place_of(row.author), since_ms=_written(lookup, row.entry))
-        else:  # a lost device may have registered her, too late to count
-            for author in sorted(lookup.revoked_authors(name)):
-                lookup.concerns(lookup.place_of(author), since_ms=0)
+        row = patient_row(state, name)
+        # Without a row, a lost device may have registered her, too late to count.
+        for author in [row.author] if row else sorted(lookup.revoked_authors(name)):
+            lookup.concerns(place := lookup.place_of(author))
+            lookup.could_write(place, name, _written(lookup, row.entry) if row else 0)
         for grant in grants(state, name):
             if not grant.row.revoked and grant.row.purpose in _CARE:
-                place, since = (
-                    lookup.place_with(grant.row.grantee),
-                    _written(lookup, grant.row.entry),
-                )
-                lookup.concerns(place, grant.row.until, since_ms=since)
+                lookup.concerns(lookup.place_with(grant.row.grantee), grant.row.until)
+        if lookup.has_gaps:
+            _note_writers(lookup, name)
+
+
+def _note_writers(lookup: Lookup, patient: bytes) -> None:
+    """Note when each place could write by a grant or a referral, also by one that has ended."""
+    for grant in grants(lookup.unrecorded, patient):
+        if (row := grant.row).purpose in (*_CARE, Purpose.EMERGENCY):
+            revoked = _revoked(lookup, patient, grant.id) if row.revoked else 0
+            since, until = max(row.since, _written(lookup, row.entry)), _first(row.until, revoked)
+            lookup.could_write(lookup.place_with(row.grantee), patient, since, until)
+    for name, sent in REFERRALS.scan(lookup.unrecorded, patient):
+        ended = _first(sent.until, _written(lookup, sent.closed) if sent.closed else 0)
+        until = ended + LATE_DAYS * DAY_MS if ended else 0  # late results still go back with it
+        lookup.could_write(sent.to, patient, _written(lookup, name), until)
+
+
+def _first(*ends_ms: int) -> int:
+    return min(filter(None, ends_ms), default=0)
+
+
+def _revoked(lookup: Lookup, patient: bytes, grant: bytes) -> int:
+    """When a grant was revoked. If it fell with a card or another grant: when at the latest."""
+    endings = [
+        (e.envelope.wall, getattr(body, "grant", b"")) for e, body in lookup.endings(patient)
+    ]
+    own = _first(*(time for time, named in endings if named == grant))
+    return own or max((time for time, _ in endings), default=0)
 
 
 def _asked_again(lookup: Lookup, names: Iterable[bytes]) -> None:

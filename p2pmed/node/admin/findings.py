@@ -13,6 +13,7 @@ from p2pmed.node.access.findings import access_findings
 from p2pmed.node.admin.awaited_records import replacement_findings
 from p2pmed.node.admin.county_line import line_findings
 from p2pmed.node.admin.county_refusals import late_findings, refusal_findings
+from p2pmed.node.admin.gap_questions import gap_findings
 from p2pmed.node.admin.rival_successors import rival_findings
 from p2pmed.node.admin.single_copies import single_copy_findings
 from p2pmed.node.core.anchors.rounds import Anchoring
@@ -105,7 +106,9 @@ class Findings:
         """What is wrong with the way to the county, or with the neighbours."""
         node = self._node
         yield from line_findings(node)
-        yield from replacement_findings(node) if node.has_medicine else ()
+        if node.has_medicine:
+            yield from replacement_findings(node)
+            yield from gap_findings(node)
         alarms = (alarm for alarm, _ in node.neighbours.lately(DOUBLE_MS) if alarm.kind == "twin")
         if twins := sorted({alarm.ids[0] for alarm in alarms}):
             says = say("two computers run as the same one: {0}", names_of(node, twins))

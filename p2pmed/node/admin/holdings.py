@@ -13,6 +13,7 @@ from p2pmed.mesh.colleagues import (
 )
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.seats import is_barred, nodes_of
+from p2pmed.node.admin.gap_questions import may_hold_work
 from p2pmed.sentences import joined, say, say_check
 from p2pmed.values import Moment, Value
 
@@ -54,6 +55,8 @@ class Holdings(Value, kw_only=True):
     """Its entries that have not come here yet; ``None`` unless it is connected."""
     admitted: tuple[Device, ...] = ()
     """The computers that it has admitted to its clinic, directly or through others."""
+    may_hold_work: bool = False
+    """Whether it was in use, and has been silent for over a day."""
 
 
 async def holdings_of(node: Machine, device: bytes) -> Holdings:
@@ -77,6 +80,7 @@ async def holdings_of(node: Machine, device: bytes) -> Holdings:
         last_entry=Moment(max(entry.envelope.wall for entry in last)) if last else None,
         not_here=sum(max(0, each) for each in ahead) if is_near else None,
         admitted=tuple(map(node.desk.describe, admitted_by(node.state(), device))),
+        may_hold_work=may_hold_work(node, device),
         **counts,
     )
 
@@ -143,6 +147,13 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
                 answer["last_entry"] or "?",
             )
         )
+    if answer.get("may_hold_work"):
+        lines.append(
+            say_check(
+                "CAREFUL: it has been silent for over a day. Is work lost with it? Unless you "
+                "answer no (`--work-lost no`), it leaves a gap."
+            )
+        )
     return [
         say("What only {0} holds:", answer["holder"]["name"] or answer["holder"]["device"][:8]),
         *(lines or [say("nothing that is known here")]),
@@ -152,7 +163,10 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
 
 def revoked_lines(answer: Mapping[str, Any]) -> list[str]:
     """The revocation's verdict, and what only that device held."""
-    lines = [*verdict_lines(answer), *holdings_lines({**answer["held"], "admitted": ()})[:-1]]
+    lines = [
+        *verdict_lines(answer),
+        *holdings_lines({**answer["held"], "admitted": (), "may_hold_work": False})[:-1],
+    ]
     if dropped := answer.get("dropped"):
         lines.append(
             say_check(
@@ -161,7 +175,9 @@ def revoked_lines(answer: Mapping[str, Any]) -> list[str]:
                 _names(dropped),
             )
         )
-    if answer.get("is_orderly") and answer["held"]["not_here"] != 0:
+    if answer.get("leaves_gap"):
+        lines.append(say("It leaves a gap. If nothing is lost, say so: `p2pmed gaps show`."))
+    elif answer.get("is_orderly") and answer["held"]["not_here"] != 0:
         lines.append(
             say(
                 "With this reason no chart names a gap. If entries of it may never arrive, "

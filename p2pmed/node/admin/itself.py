@@ -35,6 +35,7 @@ from p2pmed.mesh.restore_gaps import GAP
 from p2pmed.mesh.successors import succession
 from p2pmed.node.admin.answer_types import TransactionShown
 from p2pmed.node.admin.county_refusals import what_to_do
+from p2pmed.node.admin.gap_questions import WorkLost, answer_at_revocation, leaves_gap
 from p2pmed.node.admin.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
 from p2pmed.node.admin.lookup import find_any_device, find_entry_id, find_revoked, find_working
 from p2pmed.node.admin.status import Status
@@ -88,7 +89,9 @@ class Revoked(Written, kw_only=True):
     held: Holdings | None = None
     """What only that device held."""
     is_orderly: bool = False
-    """Whether the reason says that it was retired in order, so that it leaves no gap."""
+    """Whether the reason says that it was retired in order."""
+    leaves_gap: bool = False
+    """Whether charts now warn that its last entries may be missing."""
     dropped: tuple[Device, ...] = ()
     """The computers that it had admitted, and that nobody has kept in the clinic."""
 
@@ -256,6 +259,9 @@ class Itself:
             OneOrMore[WorkingDevice],
             Says(help="a computer that it admitted, and that stays in the clinic", items=32),
         ] = (),
+        work_lost: Annotated[
+            WorkLost, Says(help="whether it recorded anything that has reached no other computer")
+        ] = "unknown",
     ) -> Revoked:
         """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
         body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
@@ -264,12 +270,20 @@ class Itself:
         # Naming those that leave holds also if the ledger orders this before their admissions.
         is_decided = keep or (is_theft and held.admitted and device != self._node.key)
         decision = self._decision(device, keep) if is_decided else []
+        decision += answer_at_revocation(
+            self._node, device, work_lost, is_orderly=reason in ORDERLY
+        )
         receipt = (await self._node.submit_drafts([*decision, Draft(body=body)]))[-1]
         await self._node.catch_up()
         dropped = tuple(e for e in held.admitted if is_dropped(self._node.state(), e.device))
         is_orderly = reason in ORDERLY and self._node.desk.knows(GAP, 1)
         return Revoked(
-            device=device, held=held, is_orderly=is_orderly, dropped=dropped, receipt=receipt
+            device=device,
+            held=held,
+            is_orderly=is_orderly,
+            leaves_gap=leaves_gap(self._node, device),
+            dropped=dropped,
+            receipt=receipt,
         )
 
     def _may_take(self, device: bytes, who: Member, place: str) -> bool:

@@ -33,6 +33,7 @@ _BY_CODE: Final = {
     "bundle_waits": say("it waits for an earlier drive"),
     "revoked": say("it has heard that it is revoked"),
     "records_awaited": say("it waits for the records of the laptop that it replaces"),
+    "gap_unanswered": say("nobody has said what a lost or restored computer had recorded"),
     "not_successor": say("it waits to be named the successor of a lost laptop: `p2pmed replace`"),
     "successor_unseen": say("its recovered mesh waits for the county's confirmation"),
     "machine_out_of_step": say("the county cannot check one of its applications"),

@@ -5,10 +5,9 @@ from __future__ import annotations
 from aiohttp import web
 
 from p2pmed.functions.purposes import reads_to
-from p2pmed.medical.pages.find import TYPED_CHARS_MAX, by_card
+from p2pmed.medical.pages.find import TYPED_CHARS_MAX, rows_found
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.mending import receipts_of
-from p2pmed.medical.pages.people import Row, rows_of, search
 from p2pmed.medical.pages.site_types import Site
 
 
@@ -20,7 +19,7 @@ def add_move(site: Site) -> None:
 async def _move(page: FormPage) -> None:
     to, who = page.typed["to"], page.typed["who"][:TYPED_CHARS_MAX]
     if "to" not in page.typed:
-        page.done(typed=who, found=await _found(page.site, who))
+        page.done(typed=who, found=await rows_found(page.site, who))
         return
     with reads_to("select"):
         items = (await page.node.charts.open(page.named())).items
@@ -32,15 +31,6 @@ async def _move(page: FormPage) -> None:
     if not (danger or answer.against or left or receipts):
         raise web.HTTPSeeOther(f"/p/{to}")
     page.done(answer=answer, to=to, receipts=receipts, paid_visit=page.named("entry"))
-
-
-async def _found(site: Site, typed: str) -> list[Row]:
-    node = site.node
-    people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
-    if typed and not people:
-        answer = await search(node, **{"name" if any(map(str.isalpha, typed)) else "number": typed})
-        people = [(each.patient, each.demographics) for each in answer.patients]
-    return await rows_of(site, people)
 
 
 async def _page(page: FormPage) -> web.StreamResponse:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.functions.answers import Written
+from p2pmed.functions.as_of import NewsGap
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.medical.catalogue.choices import Meaning
@@ -211,6 +212,8 @@ class Report(NotedAnswer, Discreet, kw_only=True):
     """What ``stock`` lacks; none where the facility keeps no stock."""
     absent: tuple[str, ...] = ()
     """The facility's computers whose part of the period may not have come."""
+    gaps: tuple[NewsGap, ...] = ()
+    """The times in the period for which a lost or restored computer's entries may be missing."""
 
 
 class RegisterLine(Discreet, kw_only=True):
@@ -265,6 +268,8 @@ class Signed(Written, kw_only=True):
     not_counted: NotCounted
     has_county: bool = True
     """Else it is signed for this facility alone."""
+    gaps: tuple[NewsGap, ...] = ()
+    """The times in the period for which a lost or restored computer's entries may be missing."""
 
 
 class Defined(Written, kw_only=True):
@@ -285,6 +290,8 @@ class PlaceReport(Discreet, kw_only=True):
     not_counted: NotCounted | None = None
     cells: dict[str, int | None] | None = None
     """The report's numbers, by cell; ``None`` if they are not at hand."""
+    gaps: tuple[NewsGap, ...] = ()
+    """The times in the period for which a lost or restored computer's entries may be missing."""
 
 
 class Totals(Discreet, kw_only=True):

@@ -17,6 +17,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, Locked, NotFound
 from p2pmed.exports import running_version
 from p2pmed.functions.answers import plain
+from p2pmed.functions.as_of import NewsGap
 from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.functions.function import Says, act
@@ -270,6 +271,7 @@ class Reports:
             rows=tuple(tally.report_rows(definition, cells, proposed)),
             stock=tuple(tally.stock_rows(stock, names)),
             not_counted=gaps,
+            gaps=self._gaps(place, period),
             absent=node.desk.asking.unheard_since(
                 place, node.desk.days.begins_ms((period.last - EPOCH).days + 1)
             ),
@@ -449,7 +451,12 @@ class Reports:
                 revision=revision,
                 not_counted=report.not_counted,
                 has_county=self.has_county,
+                gaps=report.gaps,
             )
+
+    def _gaps(self, place: str, period: Period) -> tuple[NewsGap, ...]:
+        desk, days = self._node.desk, ((period.first - EPOCH).days, (period.last - EPOCH).days + 1)
+        return desk.asking.gaps_between(place, *map(desk.days.begins_ms, days))
 
     async def submit_sums(self, period: str, sums: Sums) -> tuple[Receipt, int]:
         """Seal this facility's sums for the county, as the next revision of a named period."""
@@ -544,6 +551,7 @@ class Reports:
                 signed=_signature(rows[place], sums),
                 not_counted=NotCounted(closed=closed, undated=undated, phones=phones, **sums.noted),
                 cells=_cells_of(sums) if is_same else None,
+                gaps=self._gaps(place, span),
             )
             places.append(found)
         cells = tally.added(each.cells for each in places if each.cells)

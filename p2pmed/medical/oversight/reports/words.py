@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
-from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.columns import columns, gap_lines, verdict_lines
 from p2pmed.medical.oversight.reports.tally import MEASURES
 from p2pmed.medical.stored_english import read
 from p2pmed.sentences import joined, say, say_as, say_check, say_instead
@@ -87,7 +87,7 @@ def coded(answer: Told) -> list[str]:
 
 def cautions(answer: Told) -> list[str]:
     """What to know before a report is believed or signed."""
-    lines = lacks(answer["not_counted"]) + _unheard(answer)
+    lines = lacks(answer["not_counted"]) + _unheard(answer) + gap_lines(answer.get("gaps", ()))
     for each in answer.get("not_deducted", ()):
         name = say_as("medicine", each["name"]) if each["name"] else say("other medicines")
         lines.append(
@@ -132,6 +132,7 @@ def absent(answer: Told) -> list[str]:
             "closed": [say_check("CAREFUL: the report of {0} does not open on this device", place)],
             "other_definition": [say_check("CAREFUL: {0} counted by another definition", place)],
         }.get(each["state"], [])
+        lines += gap_lines(each.get("gaps", ()))
         gaps = dict(each["not_counted"] or {})
         if proposed := gaps.pop("proposed", 0):
             lines.append(say_check("CAREFUL: {0} counted by proposed codes: {1}", place, proposed))
@@ -218,6 +219,7 @@ def signed(answer: Told) -> list[str]:
     title = say("{0}: revision {1}", answer["period"], answer["revision"])
     alone = say("no county is known here: print the report, or save it as a file")
     lines = [title] if answer.get("has_county", True) else [title, alone]
+    lines += gap_lines(answer.get("gaps", ()))
     return [*lines, *lacks(answer["not_counted"]), *verdict_lines(answer)]
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
@@ -16,6 +16,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import is_void, status_of
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.access import lookups, visiting
+from p2pmed.medical.record.access.gap_marks import marks_of, must_be_asked
 from p2pmed.medical.record.asked_again import (
     ASKED,
     GAPS_MAX,
@@ -24,9 +25,11 @@ from p2pmed.medical.record.asked_again import (
     gaps_asked_about,
 )
 from p2pmed.medical.record.links import person_of
+from p2pmed.mesh.gap_answers import GAP_ANSWER, GapAsked
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
+    from p2pmed.node.core.partial.answering import NamedGap
 
 _ANSWERS: Final = {
     "AllergyIntolerance": (GapQuestion.ALLERGIES, ("recordedDate",)),
@@ -44,22 +47,61 @@ def unasked_gaps(node: Records, patient: bytes, *questions: GapQuestion) -> list
     if not gaps or not node.desk.knows(ASKED, 1):
         return []
     asked = gaps_asked_about(node.state(), person_of(node.state(), patient), questions)
+    named = _named_gaps(node, patient).items()
+    asked += (end for end, gap in named if not must_be_asked(node, patient, gap, questions))
     return [each for each in gaps if (each.place, each.until) not in asked]
 
 
-async def note_asked(
-    node: Records, patient: bytes, *questions: GapQuestion, answer: bytes = b"", day: str = ""
-) -> Receipt | None:
-    """Write that a patient was asked these questions, if a gap waits for that.
+def _named_gaps(node: Records, patient: bytes) -> dict[tuple[str, int], NamedGap]:
+    """The gaps whose answers may name a person, by place and end."""
+    things = (visiting.patient_thing(node.desk, e) for e in person_of(node.state(), patient))
+    found = (gap for thing in things for gap in node.desk.asking.named_gaps(thing))
+    return {(gap.period.place, gap.period.until): gap for gap in found}
 
-    ``answer`` is the record of her reply, and ``day`` its date: it says nothing of a later gap.
+
+def _ends(gaps: Iterable[NewsGap]) -> list[tuple[str, int]]:
+    return [(each.place, int(each.until)) for each in gaps]
+
+
+def _in_the_clear(
+    node: Records,
+    patient: bytes,
+    gaps: Sequence[tuple[str, int]],
+    *about: GapQuestion,
+    answer: bytes = b"",
+) -> list[Draft]:
+    if not gaps:
+        return []
+    body = PatientAsked(tuple(gaps[:GAPS_MAX]), about, answer)
+    return [Draft(body=body, subject=patient, refs=lookups.refs(node, patient))]
+
+
+async def note_asked(node: Records, patient: bytes, *questions: GapQuestion) -> Receipt | None:
+    """Write that a patient was asked these questions, if a gap waits for that."""
+    named = _named_gaps(node, patient) if node.desk.knows(GAP_ANSWER, 1) else {}
+    drafts, others = list[Draft](), list[tuple[str, int]]()
+    for end in _ends(unasked_gaps(node, patient, *questions)):
+        gap = named[end].id if end in named else b""
+        if marks := gap and [
+            e for q in questions for e in marks_of(node, patient, gap, q).values()
+        ]:
+            drafts.append(Draft(body=GapAsked(gap, tuple(marks))))
+        else:
+            others.append(end)
+    drafts += _in_the_clear(node, patient, others, *questions)
+    return (await node.submit_drafts(drafts))[0] if drafts else None
+
+
+def _awaiting_record(node: Records, patient: bytes, question: GapQuestion) -> list[tuple[str, int]]:
+    """The gaps for which a recorded answer is noted.
+
+    That note is in the clear, so it is written whether or not a gap's answer names her.
     """
-    gaps = unasked_gaps(node, patient, *questions)
-    earlier = (each for each in gaps if not day or day >= local_time(each.until)[: len(day)])
-    if not (named := tuple((each.place, int(each.until)) for each in earlier)[:GAPS_MAX]):
-        return None
-    body, refs = PatientAsked(named, questions, answer), lookups.refs(node, patient)
-    return (await node.submit_drafts([Draft(body=body, subject=patient, refs=refs)]))[0]
+    ends = _ends(unasked_gaps(node, patient, question))
+    if (named := _named_gaps(node, patient)) and node.desk.knows(ASKED, 1):
+        asked = gaps_asked_about(node.state(), person_of(node.state(), patient), [question])
+        ends += (end for end in named if end not in asked)
+    return sorted({*ends})
 
 
 async def note_answers(
@@ -68,14 +110,21 @@ async def note_answers(
     """Take each new answer among these records, given with their ids, for having asked."""
     for resource, record in written:
         question, dated_by = _ANSWERS.get(resource.type, (None, ()))
-        if question is None or not unasked_gaps(node, patient, question):
+        if question is None or not (gaps := _awaiting_record(node, patient, question)):
             continue
         if _is_answer(members := parse(resource.raw, "record"), question):
             day = next((str(members[each])[:10] for each in dated_by if each in members), "")
+            earlier = _ended_by(gaps, day)
             # The answer is saved. Without this note the caution stays, which is the safe side.
             with suppress(LocalProtocolError, StorageError):
-                await note_asked(node, patient, question, answer=record, day=day)
-                await node.catch_up()
+                if drafts := _in_the_clear(node, patient, earlier, question, answer=record):
+                    await node.submit_drafts(drafts)
+                    await node.catch_up()
+
+
+def _ended_by(gaps: Iterable[tuple[str, int]], day: str) -> list[tuple[str, int]]:
+    """A reply of that day says nothing of a later gap; one without a day is today's."""
+    return [(place, until) for place, until in gaps if day >= local_time(until)[: len(day)]]
 
 
 def _is_answer(members: Mapping[str, Any], question: GapQuestion) -> bool:

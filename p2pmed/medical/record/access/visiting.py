@@ -174,9 +174,10 @@ async def refresh(node: Records, patient: bytes) -> None:
 
 def as_of(node: Records, patient: bytes) -> AsOf:
     """Whose word a person's record is here, and of which date."""
-    thing = Thing(topic="patient", subject=patient, arguments=(patient,), is_record=True)
-    asking = node.desk.asking
-    return asking.with_absent(asking.with_own_gaps(_as_of_others(node, patient), thing))
+    asking, dated = node.desk.asking, _as_of_others(node, patient)
+    if asking.has_lost:
+        dated = asking.with_own_gaps(dated, patient_thing(node.desk, patient))
+    return asking.with_absent(dated)
 
 
 def awaits_news(node: Records, patient: bytes) -> bool:

@@ -18,6 +18,7 @@ from p2pmed.ledger.lane import Lane
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.county import deciding_ledger
+from p2pmed.mesh.gap_answers import LaterWork, asked_marks
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import is_revoked, member
 from p2pmed.mesh.outcomes import entries_after_end, is_spend, outcome_of, refused_spends
@@ -25,10 +26,10 @@ from p2pmed.mesh.own_types import OWN_ERRORS
 from p2pmed.mesh.questions import RESULT, ROWS, Topic, look_up_rows
 from p2pmed.node.core.partial import answers
 from p2pmed.node.core.partial.answers import Answer, Content, Judged, News, Question, Row, Statement
-from p2pmed.node.core.partial.device_news import OFFICE_ROLES, LostPeriod
+from p2pmed.node.core.partial.device_news import OFFICE_ROLES, DeviceGap, LostPeriod
 from p2pmed.node.core.partial.village_order import verdict_in
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Wire
+from p2pmed.wire.codec import Bytes16, Wire
 from p2pmed.world import World
 
 if TYPE_CHECKING:
@@ -36,7 +37,20 @@ if TYPE_CHECKING:
 
 LOST: Final = b"lost periods"
 """The key of a result: the ``LostPeriod`` of each gap that concerns the thing."""
+NAMED: Final = b"named gaps"
+"""The key of a result: each ``NamedGap`` of a patient."""
 _BAD_ARGUMENTS: Final = (ValueError, LookupError, DecodeError)
+
+
+class NamedGap(Wire):
+    """A gap whose answer names patients. Only a patient's reader can tell whether she is one."""
+
+    period: LostPeriod
+    id: Bytes16
+    subjects: tuple[bytes, ...]
+    """Her pseudonyms under which that place could write then."""
+    marks: tuple[bytes, ...]
+    """Of all who are named, and of those who were asked since."""
 
 
 class _Recording:
@@ -68,7 +82,9 @@ class CountyLookup:
         self.entries: dict[bytes, Entry] = {}
         self.places: dict[str, int] = {}
         """Those concerned, and until when; 0: without an end."""
-        self.since: dict[str, int] = {}
+        self._writers: dict[str, list[tuple[bytes, int, int]]] = {}
+        """Of a patient, by place: under which pseudonym it could write, since and until when."""
+        self.named: list[NamedGap] = []
         self.lost: dict[LostPeriod, bool] = {}
         """The gaps that concern the thing, and whether nobody has dealt with it since."""
         self._dealt_with: list[tuple[str, int]] | None = None
@@ -112,16 +128,29 @@ class CountyLookup:
         """The place of the device or facility whose encryption key has this id; or empty."""
         return self.node.gossip_driver.openings.place_of(self.unrecorded, key)
 
-    def concerns(self, place: str, until_ms: int = 0, *, since_ms: int | None = None) -> None:
+    def concerns(self, place: str, until_ms: int = 0) -> None:
         """Mark a facility as a data source, so the query result can say when it last synced.
 
         The facility is one that can write about the answer's subject.
         """
-        if since_ms is not None:
-            self.since[place] = min(since_ms, self.since.get(place, since_ms))
         if place:
             before = self.places.get(place, until_ms)
             self.places[place] = before and until_ms and max(before, until_ms)
+
+    @property
+    def has_gaps(self) -> bool:
+        """Whether any place has a gap; ``could_write`` is needless otherwise."""
+        return self.node.news.has_gaps
+
+    def could_write(self, place: str, subject: bytes, since_ms: int, until_ms: int = 0) -> None:
+        """Note when a place could write about a patient: only its gaps of that time concern her."""
+        place = self.node.moves.forwarded(place)
+        self._writers.setdefault(place, []).append((subject, since_ms, until_ms))
+
+    def endings(self, subject: bytes) -> Iterator[tuple[Entry, Wire | None]]:
+        """The transactions that end a right to a subject, with their bodies."""
+        rules = self.node.registry
+        return ((e, rules.body(e)) for e in self.node.logs.about(subject) if e.kind in rules.ending)
 
     def knows(self, kind: str) -> bool:
         """Whether the rules of this node's ledger have a transaction type."""
@@ -135,19 +164,32 @@ class CountyLookup:
 
     def note_lost(self) -> None:
         """Add to a query's result the periods for which lost devices' records may be missing."""
-        for lost in self.node.news.lost_periods(self.places):
-            until, since = self.places[lost.place], self.since.get(lost.place)
-            if not 0 < until <= lost.since and (since or 0) < lost.until:
-                named = self._dealt_with
-                is_open = (
-                    not self._has_moved_on(lost)
-                    if named is None
-                    else (lost.place, lost.until) not in named
-                )
-                if is_open or since is not None:
-                    self.lost[lost] = is_open
+        for gap in self.node.news.gaps(self._writers or self.places) if self.has_gaps else ():
+            lost = gap.period
+            if self._writers:
+                self._note_for_patient(gap)
+            elif not 0 < self.places[lost.place] <= lost.since and not self._has_moved_on(lost):
+                self.lost[lost] = True
         if self.lost:
             self.result(LOST, codec.encode(list(self.lost)))
+        if self.named:
+            self.result(NAMED, codec.encode(self.named))
+
+    def _note_for_patient(self, gap: DeviceGap) -> None:
+        lost, given = gap.period, gap.answers
+        if (lost.place, lost.until) in (self._dealt_with or ()):
+            return
+        subjects = {
+            subject: None
+            for subject, since, until in self._writers[lost.place]
+            if since < lost.until and not 0 < until <= lost.since
+        }
+        if subjects:
+            self.lost[lost] = self._dealt_with is not None or not self._has_moved_on(lost)
+        # Also without ``subjects``: her registration or her grant may be among the lost entries.
+        if given.later is LaterWork.PATIENTS:
+            marks = given.marks + asked_marks(self.unrecorded, given.gap)
+            self.named.append(NamedGap(lost, given.gap, (*subjects,), marks))
 
     def _has_moved_on(self, lost: LostPeriod) -> bool:
         """Whether people have written about the thing since, at a place that keeps it."""
@@ -281,7 +323,7 @@ class Answering:
             asked=question.asked,
             time=self._clock.wall_ms(),
             ledger=node.home.ledger,
-            news=self.news(lookup.places, lookup.lost),
+            news=self.news_for(lookup),
             content=answers.content_id(content),
         )
         if len(content) > answers.ANSWER_BYTES_MAX - answers.ENTRIES_BYTES_MAX - 65_536:
@@ -294,6 +336,20 @@ class Answering:
         )
 
     # --- the last news from each place ------------------------------------------------------
+
+    def news_for(self, lookup: CountyLookup) -> tuple[News, ...]:
+        """The news of an answer. A gap that its reader may rule out has a row of its own.
+
+        So has that of a place which can write no more. Older versions take the oldest row.
+        """
+        named = {each.period for each in lookup.named}
+        apart = [
+            e
+            for e, is_open in lookup.lost.items()
+            if is_open and (e in named or lookup.places.get(e.place) != 0)
+        ]
+        rest = {each: is_open for each, is_open in lookup.lost.items() if each not in apart}
+        return (*self.news(lookup.places, rest), *(News(e.place, e.since, False) for e in apart))
 
     def news(
         self, places: Mapping[str, int], lost: Mapping[LostPeriod, bool] | None = None

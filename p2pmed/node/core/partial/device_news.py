@@ -29,6 +29,7 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.stored import newest_time_ms
 from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.gap_answers import GapAnswers, LaterWork, gap_answers
 from p2pmed.mesh.health import last_report
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import (
@@ -56,6 +57,7 @@ from p2pmed.mesh.restore_gaps import RESTORE_GAPS, LogGap
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
 from p2pmed.node.core.step import Turn
+from p2pmed.values import Value
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, TimeMs, Wire
 from p2pmed.world import Disk, Space, World, rows_under
@@ -77,6 +79,11 @@ _OWN_GAPS: Final = b"own gaps"
 """Row of ``Space.LOCAL``: the ``LogGap`` of each of this home's latest restores."""
 OWN_GAPS_MAX: Final = 16
 LEAVE: Final = "mesh.leave"
+_HOUSEKEEPING: Final = (
+    *("log.", "mesh.", "entry.", "time.", "device.", "program.", "facility.", "county."),
+    *("index.", "match.", "starter.", "emergency.key"),
+)
+"""Types that an unused spare writes too."""
 LAST_MAX: Final = 16
 """A retired device's log may go on so far behind its ``LEAVE``, with reports and audits."""
 
@@ -87,6 +94,14 @@ class LostPeriod(Wire):
     place: Text
     since: TimeMs
     until: TimeMs
+
+
+class DeviceGap(Value):
+    """A lost period, with its device and what people have answered about it."""
+
+    period: LostPeriod
+    device: bytes
+    answers: GapAnswers
 
 
 def own_gaps_on(disk: Disk) -> tuple[LogGap, ...]:
@@ -159,6 +174,7 @@ class DeviceNews(Component):
         self._devices_of = -1
         """How many logs there were when ``_devices`` was made."""
         self.own_gaps = own_gaps_on(world.disk)
+        self._has_gaps: tuple[object, bool] = None, False
 
     # --- this node ------------------------------------------------------------------------------
 
@@ -295,25 +311,46 @@ class DeviceNews(Component):
 
     # --- gaps -----------------------------------------------------------------------------------
 
-    def lost_periods(self, places: Container[str]) -> Iterator[LostPeriod]:
-        """Yield each period in which entries of these facilities' devices may be missing.
+    @property
+    def has_gaps(self) -> bool:
+        """Whether any place has a gap that no answer has ended. Each chart of a list asks this."""
+        logs = self._node.logs
+        stamp = self._node.overlay.state(), logs.grown, len(logs.ahead)
+        if self._has_gaps[0] != stamp:
+            self._has_gaps = stamp, any(self.lost_periods(None))
+        return self._has_gaps[1]
 
-        Two transactions say so: a restore's ``log.gap``, and a revocation that is not a retirement.
-        """
+    def lost_periods(self, places: Container[str] | None) -> Iterator[LostPeriod]:
+        """Yield each period in which entries of these facilities' devices may be missing."""
+        return (each.period for each in self.gaps(places))
+
+    def gaps(self, places: Container[str] | None, *, ended: bool = False) -> Iterator[DeviceGap]:
+        """Yield the gaps of some facilities, or of all; with ``ended`` also the ended ones."""
+        state = self._node.overlay.state()
+        for device, incarnation, periods in self._losses(places):
+            answers = gap_answers(state, device, incarnation)
+            if ended or answers.later is not LaterWork.NOTHING:
+                yield from (DeviceGap(each, device, answers) for each in periods)
+
+    def _losses(
+        self, places: Container[str] | None
+    ) -> Iterator[tuple[bytes, bytes, Iterator[LostPeriod]]]:
+        """Each revocation and restore: the device, a restore's new log, and what may be lost."""
         node, state = self._node, self._node.overlay.state()
 
         def place_of(device: bytes) -> str:
             row = member(state, device)
-            is_concerned = row and row.place in places and not OFFICE_ROLES.issuperset(row.roles)
-            return row.place if row and is_concerned else ""
+            if row is None or OFFICE_ROLES.issuperset(row.roles):
+                return ""
+            return row.place if places is None or row.place in places else ""
 
         for device in dict.fromkeys(each for each, _ in all_revocations(state)):
             if place := place_of(device):
-                yield from self._lost_with(device, place)
+                yield device, b"", self._lost_with(device, place)
         gaps = {node.me + each.incarnation: each for each in self.own_gaps}
         for key, gap in (gaps | dict(RESTORE_GAPS.scan(state))).items():
             if place := place_of(key[:32]):
-                yield from self._left_of(gap, key[:32], place)
+                yield key[:32], gap.incarnation, self._left_of(gap, key[:32], place)
 
     def _lost_with(self, device: bytes, place: str) -> Iterator[LostPeriod]:
         """From a lost or stolen device's last news until its revocation."""
@@ -323,25 +360,40 @@ class DeviceNews(Component):
         if not found or any(each.author == device for each in found):
             return
         until = min(each.envelope.wall for each in found)
-        if any(map(self._tells_loss, found)):
-            # Only a line shows that nothing is missing: the device's own dates may be ahead.
-            is_lost = heard_from(self._final, self._disk, device) < until
-        else:
-            is_lost = not has_left_in_order(state, device) and self._was_lost_earlier(device, until)
-        if is_lost:
+        if self._is_lost(device, found, until):
             yield LostPeriod(place, min(self.time_of(device), until - 1), until)
 
-    def _was_lost_earlier(self, device: bytes, until: int) -> bool:
-        """Guess it of an orderly revocation before edition 10, which people gave for losses too.
+    def _is_lost(self, device: bytes, revocations: list[Entry], until: int) -> bool:
+        state = self._node.overlay.state()
+        if gap_answers(state, device).rows:  # a person's word counts, whatever the reason
+            return True
+        if any(map(self._tells_loss, revocations)):
+            # Only a line shows that nothing is missing: the device's own dates may be ahead.
+            return heard_from(self._final, self._disk, device) < until
+        if has_left_in_order(state, device) or self.has_left(device):
+            return False
+        # Before edition 10 people gave an orderly reason for losses too.
+        return until - self.time_of(device) > 5 * LINE_MS
 
-        The gap that it left then stays, unless the device's log ends with its leaving the mesh.
-        """
+    def has_left(self, device: bytes) -> bool:
+        """Whether a device's log ends with its leaving the mesh."""
         for log in self.logs_of(device):
             end = log.next_seq
             with suppress(OutOfReach, RottenRow):
                 if any(self._node.logs.of_kinds(log.key, max(0, end - LAST_MAX), end, [LEAVE])):
-                    return False
-        return until - self.time_of(device) > 5 * LINE_MS
+                    return True
+        return False
+
+    def has_worked(self, device: bytes) -> bool:
+        """Whether a device is known to have recorded anything about patients or goods."""
+        node = self._node
+        with suppress(OutOfReach, RottenRow):  # what cannot be read may be work
+            for log in self.logs_of(device):
+                kinds = (each.kind for each in node.logs.entries(log.key, 0, log.next_seq))
+                if any(node.records.is_care(e) and not e.startswith(_HOUSEKEEPING) for e in kinds):
+                    return True
+            return False
+        return True
 
     def _tells_loss(self, revocation: Entry) -> bool:
         body = self._node.registry.body(revocation)

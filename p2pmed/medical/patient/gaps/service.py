@@ -1,0 +1,156 @@
+"""``node.gaps``: list the gaps of lost and restored computers, and answer for them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import TYPE_CHECKING, Annotated, Final, Literal, TypeAlias
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import Conflict, Denied, Invalid
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.dated import OneOrMore
+from p2pmed.functions.desk import Device
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.roles import ADMINISTRATOR, COUNTER
+from p2pmed.medical.patient.gaps import words
+from p2pmed.medical.record.access.gap_marks import marks_of
+from p2pmed.mesh.gap_answers import GapAnswers, LaterWork
+from p2pmed.sentences import say
+from p2pmed.values import Discreet, Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+ANSWERING: Final = COUNTER | ADMINISTRATOR
+PATIENTS_MAX: Final = 500
+GapName: TypeAlias = Annotated[
+    str, Says(help="its first digits, if there are several: `gaps show`", limit=32)
+]
+
+
+class ListedGap(Discreet, kw_only=True):
+    """The time for which a lost or restored computer's entries may be missing."""
+
+    gap: str
+    """Its id."""
+    device: Device
+    place: str
+    since: Moment
+    """All that the computer recorded up to then is back."""
+    until: Moment
+    """When it was revoked or restored."""
+    later: LaterWork
+    """What was recorded in between."""
+    is_due: bool
+    """Whether it is this place's, is unanswered, and the first sync since is over."""
+    answered_by: Device | None = None
+    """The computer that signed the answer."""
+    answered: Moment | None = None
+    """When it did."""
+    patients: tuple[bytes, ...] = ()
+    """Those who are named, as far as they may be read here."""
+
+
+class GapList(Discreet):
+    """The gaps for which this computer may answer, the oldest first."""
+
+    gaps: tuple[ListedGap, ...]
+
+
+class RecordGaps:
+    """``node.gaps``: end the cautions that a lost or restored computer leaves on charts."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    @act(ANSWERING, words=words.shown)
+    async def show(self) -> GapList:
+        """List the gaps of this place and of those that it supervises, with their answers."""
+        await self._node.catch_up()
+        desk, found = self._node.desk, []
+        due = [each.answers.gap for each in desk.asking.gaps_due()]
+        for each in desk.asking.gaps_to_answer():
+            answers = each.answers
+            row = next((e for e in answers.rows.values() if e.answer.later is answers.later), None)
+            listed = ListedGap(
+                gap=answers.gap.hex(),
+                device=desk.describe(each.device),
+                place=each.period.place,
+                since=Moment(each.period.since),
+                until=Moment(each.period.until),
+                later=answers.later,
+                is_due=answers.gap in due,
+                answered_by=desk.describe(row.author) if row else None,
+                answered=Moment(row.written_ms) if row else None,
+                patients=await self._named(answers),
+            )
+            found.append(listed)
+        return GapList(tuple(found))
+
+    async def _named(self, answers: GapAnswers) -> tuple[bytes, ...]:
+        node, marks = self._node, {*answers.marks}
+        known = [*node.patients.known()] if marks and node.desk.reads_records() else []
+        return tuple(
+            [
+                e
+                async for e in node.desk.paced(known, 20)
+                if marks_of(node, e, answers.gap).get(e) in marks
+            ]
+        )
+
+    @act(ANSWERING, example="nothing", does="Sign")
+    async def answer(
+        self,
+        later: Annotated[
+            Literal["nothing", "patients", "unknown"],
+            Says(help="what was recorded after the last entry that is back"),
+        ],
+        *,
+        patients: Annotated[OneOrMore[Patient], Says(option="patient", items=PATIENTS_MAX)] = (),
+        gap: GapName = "",
+    ) -> Receipt:
+        """Say whether anything was recorded in a gap.
+
+        `nothing` ends its caution everywhere, and `patients` for all but those named: check them
+        against the register. `unknown` keeps it. An answer replaces the earlier one as a whole.
+        """
+        if bool(patients) != (later == LaterWork.PATIENTS):
+            raise Invalid(say("name the patients, or choose another answer"))
+        await self._node.catch_up()
+        # Replacing an answer needs the gap's id, or a second list would silently drop the first.
+        answers = self._chosen(gap, [LaterWork.UNANSWERED], [LaterWork.UNKNOWN])
+        marks = list[bytes]()
+        async for patient in self._node.desk.paced(patients, 20):
+            if patient not in (own := marks_of(self._node, patient, answers.gap)):
+                raise Denied(
+                    "this record is closed to this place",
+                    hint="ask the patient for a grant, or the record's author",
+                )
+            marks += own.values()
+        return await self._write(answers, LaterWork(later), marks)
+
+    @act(ANSWERING, does="Withdraw")
+    async def withdraw(self, *, gap: GapName = "") -> Receipt:
+        """Withdraw the answer about a gap, so that its caution and its question return."""
+        await self._node.catch_up()
+        answers = self._chosen(gap, {*LaterWork} - {LaterWork.UNANSWERED})
+        return await self._write(answers, LaterWork.UNANSWERED)
+
+    def _chosen(self, digits: str, *states: Collection[LaterWork]) -> GapAnswers:
+        """The gap with these digits; or this place's only one in the first ``states`` with any."""
+        desk = self._node.desk
+        every = desk.asking.gaps_to_answer()
+        if digits:
+            found = [e.answers for e in every if e.answers.gap.hex().startswith(digits.lower())]
+        else:
+            own = [e.answers for e in every if e.period.place == desk.scope.own_place]
+            found = next(filter(None, ([e for e in own if e.later in some] for some in states)), [])
+        if len(found) != 1:
+            raise Conflict(say("say which gap is meant"), hint="`p2pmed gaps show`", code="no-gap")
+        return found[0]
+
+    async def _write(
+        self, answers: GapAnswers, later: LaterWork, marks: Iterable[bytes] = ()
+    ) -> Receipt:
+        self._node.desk.must_know([body := answers.replaced_by(later, marks)])
+        return await self._node.desk.submit(body)

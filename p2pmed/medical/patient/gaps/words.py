@@ -1,0 +1,41 @@
+"""The list of gaps as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from p2pmed.functions.columns import gap_question, moment
+from p2pmed.sentences import say
+
+ANSWERS: Final = {
+    "nothing": say("Nothing was recorded later"),
+    "patients": say("Only for these patients, checked against the register"),
+    "unknown": say("More, or I do not know"),
+}
+_COMMANDS: Final = {"patients": "patients --patient NAME --patient NAME"}
+
+
+def question_of(gap: Mapping[str, Any]) -> str:
+    """The question about one gap."""
+    return gap_question(gap["device"]["name"] or gap["place"], gap["since"])
+
+
+def shown(answer: Mapping[str, Any]) -> list[str]:
+    """Each gap's question, with its answer or the commands that give one."""
+    lines = []
+    for gap in answer["gaps"]:
+        name = gap["gap"][:8]
+        lines.append(say("{0}  {1}", name, question_of(gap)))
+        if gap["later"] in ANSWERS:
+            by = f"{gap['answered_by']['name']}, {moment(gap['answered'])}"
+            lines.append(say("{0}: {1}", by, ANSWERS[gap["later"]]))
+            lines += (f"  {each[:8]}" for each in gap["patients"])
+            continue
+        lines += (
+            say(
+                "{0}: {1}", text, f"`p2pmed gaps answer {_COMMANDS.get(later, later)} --gap {name}`"
+            )
+            for later, text in ANSWERS.items()
+        )
+    return lines or [say("No computer has left a gap.")]

@@ -1,0 +1,58 @@
+"""Name a patient in the answer about a gap so that only her readers can tell.
+
+A mark is a hash of the gap's id and the key of her registration's body. Whoever may read her name
+has that key: by a grant, a card or a referral, and also after her keys have changed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.medical.record.access.lent_records import record_keys
+from p2pmed.medical.record.asked_again import GapQuestion, gaps_asked_about
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.mesh.gap_answers import asked_marks
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+    from p2pmed.node.core.partial.answering import NamedGap
+
+
+def _secret(node: Records, patient: bytes) -> bytes:
+    """The key of one registration; empty if it is closed here."""
+    row = patient_row(node.state(), patient)
+    if row and (entry := node.find(row.entry)):
+        with suppress(Denied, LocalProtocolError):
+            lent = node.opener.lent_records.key(entry)
+            return lent or record_keys(node, patient, [entry.id])[0].key
+    return b""
+
+
+def marks_of(node: Records, patient: bytes, gap: bytes, asked: str = "") -> dict[bytes, bytes]:
+    """By each of a person's open registrations: the mark that she is named, or was ``asked``."""
+    return {
+        each: digest("gap mark", secret + gap + asked.encode())[:16]
+        for each in person_of(node.state(), patient)
+        if (secret := _secret(node, each))
+    }
+
+
+def must_be_asked(
+    node: Records, patient: bytes, gap: NamedGap, questions: Iterable[GapQuestion] = GapQuestion
+) -> bool:
+    """Whether a person is named, or may be, and was not asked all these questions since."""
+    own = marks_of(node, patient, gap.id)
+    if own.keys() >= {*gap.subjects} and {*gap.marks}.isdisjoint(own.values()):
+        return False
+    state, period = node.state(), gap.period
+    marks, person = {*gap.marks, *asked_marks(state, gap.id)}, person_of(state, patient)
+    return any(
+        marks.isdisjoint(marks_of(node, patient, gap.id, each).values())
+        for each in questions
+        if (period.place, period.until) not in gaps_asked_about(state, person, [each])
+    )
