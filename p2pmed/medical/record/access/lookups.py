@@ -34,13 +34,16 @@ def about(node: Records, patient: bytes) -> list[Entry]:
 
 
 def refs(node: Records, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
-    """What a new transaction must refer to: another device's registration, then ``others``.
+    """What a new transaction must refer to: a registration in another log, then ``others``.
 
     A replacement also names what made it one: its standing for her may be its predecessor's.
     """
     row = patient_row(node.desk.so_far, patient) or patient_row(node.state(), patient)
     registration = b"" if row is None or row.author == node.key else row.entry
     inherited = succession_refs(node.desk.so_far, node.key) if registration else ()
+    # A restore begins a new log, which another node may execute before the earlier one.
+    if row and not registration and _is_in_other_log(node, row.entry):
+        registration = row.entry
     return tuple(dict.fromkeys(filter(None, (registration, *others, *inherited))))
 
 
@@ -48,6 +51,12 @@ def facility_refs(node: Records) -> tuple[bytes, ...]:
     """The transaction of the facility's newest key, for what this device does as its holder."""
     me = member(state := node.state(), node.key)
     return tuple(row.entry for row in facility_keys(state, me.place)[-1:]) if me else ()
+
+
+def _is_in_other_log(node: Records, entry: bytes) -> bool:
+    logs = node.desk.logs
+    place = logs.place(entry) if len(logs.of_author(node.key)) > 1 else None
+    return place is not None and place[0] != node.desk.own_log
 
 
 def log_ref(node: Records) -> bytes:

@@ -145,6 +145,13 @@ async def test_a_gap_is_on_the_charts_to_which_that_place_could_write_then(place
     assert await cautioned(mu, every) == [referred]
 
 
+async def test_a_record_after_a_restore_waits_for_the_registration_in_the_earlier_log(places):
+    mu = await places.start("clinic", "shan/mu")
+    patient, registered = await mu.patients.register(family="Lu", birth_date="1975-03-04")
+    assert not (await answer(mu, patient)).entry.envelope.refs
+    assert (await answer(await places.restore(mu), patient)).entry.envelope.refs == (registered.id,)
+
+
 async def test_of_answers_given_apart_the_more_cautious_counts(places):
     mu, desk = [await places.start("clinic", "shan/mu", name) for name in ("mu", "desk")]
     every, _ = await people(mu, "Lu", "Sai"), await people(desk, "Zaw")
