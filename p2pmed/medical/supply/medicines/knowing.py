@@ -88,6 +88,12 @@ async def has_restricted(node: _KnowingContext, patient: bytes, opened: Opened |
     return bool(await node.timelines.closed_among(opened.items))
 
 
+def _tells_secret(opened: Opened, record: bytes) -> bool:
+    """Only a medicine's words can, and wording a record is slow."""
+    members = opened.said.members[record]
+    return is_delicate(opened.said[record][0].what if is_medicine(members) else "", members)
+
+
 async def _known(
     node: _KnowingContext, opened: Opened, day: date, extra: Sequence[bytes]
 ) -> tuple[Known, Known]:
@@ -112,10 +118,7 @@ async def _known(
     restricted = await node.timelines.closed_among(e for e in opened.items if e.id in used)
 
     def stays_off(record: bytes) -> bool:
-        members = said.members[record]
-        # Only a medicine's words can tell a secret, and wording a record is slow.
-        words = said[record][0].what if is_medicine(members) else ""
-        return record in restricted or is_delicate(words, members)
+        return record in restricted or _tells_secret(opened, record)
 
     told = [raw for raw in extra if not is_delicate(raw.decode(), parse(raw, "record"))]
     secrets = [each async for each in node.desk.paced(used - {b""}, 50) if stays_off(each)]
