@@ -42,6 +42,8 @@ OF_THE_MOMENT = {
     "patient.summary.document": "is dated when it is made; the answer's other fields are compared",
 }
 """Fields that differ whenever they are asked for again."""
+OF_THE_LOSS = ("gaps.show.gaps", "reports.show.gaps")
+"""Fields that name the loss itself; ``county_gaps.py`` judges gaps."""
 OF_THE_DISK = ("attach.status", "attach.list.attachments[].here")
 """Fields that say which files this computer holds."""
 WITHOUT_A_LINE = ("attach.get",)
@@ -190,7 +192,12 @@ def judge(truth, old, new, before: dict, after: dict, *, whole: str, revoked: bo
         text = json.dumps(answer).replace(new.key, old.key).replace(new.name, old.name)
         return json.loads(SIGNED_CODE.sub('""', text))
 
-    may_differ = (*OF_THE_MOMENT, *OF_THE_DISK, *(AFTER_A_REVOCATION if revoked else ()))
+    may_differ = (
+        *OF_THE_MOMENT,
+        *OF_THE_LOSS,
+        *OF_THE_DISK,
+        *(AFTER_A_REVOCATION if revoked else ()),
+    )
     may_differ += WITHOUT_A_LINE if old is not new and not new.site.by_line else ()
     for (operation, label), answer in after.items():
         both = as_the_places(before[operation, label]), as_the_places(answer)
