@@ -6,9 +6,10 @@ Lists come from the view. One person's card is read from the record itself, and 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import date, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgspec
 
@@ -19,6 +20,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.referrals import ANSWERS
 from p2pmed.medical.care.vaccines.doses import Child, Dose, dose_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -27,11 +29,13 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.record.access.bodies import open_all
+from p2pmed.medical.record.access.refiled import written_ms
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.terms import birth_as_written
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.values import replace
@@ -44,6 +48,7 @@ NEW_DOSE_DAYS: Final = 60
 """A dose that is written down later than that is history. No vial is open for half as long."""
 AT_ONCE: Final = 16
 """People put together before other tasks get their turn."""
+_Returned: TypeAlias = dict[bytes, tuple[list[Row], list[Dose]]]
 _DOSE: Final = msgspec.msgpack.Decoder(Dose)
 
 
@@ -77,10 +82,13 @@ class VaccineBook:
         self._node = node
         self._known: dict[bytes, tuple[object, Child]] = {}
         """By person: the rows that a ``Child`` was made of, and that child."""
+        self._returned: _Returned = {}
+        """By patient: the ids of her referrals' results, and the doses among them."""
 
     def forget(self) -> None:
         """Drop what is in memory: the session is over, or something was erased."""
         self._known.clear()
+        self._returned.clear()
 
     async def born_since(self, day: date) -> Sequence[Child]:
         """Everybody of this place who was born then or later, and whose name may be read here."""
@@ -88,7 +96,41 @@ class VaccineBook:
             "vaccine_person",
             "birth >= substr(?1, 1, 4) AND birth >= substr(?1, 1, length(birth))",
         )
-        return await self._those(*born, day.isoformat())
+        children = await self._those(*born, day.isoformat())
+        await self._node.views.refresh(ANSWERS)
+        rows = self._node.views.query(ANSWERS, "SELECT DISTINCT patient FROM referral_answer")
+        paced = self._node.desk.paced
+        referred = {e async for (name,) in paced(rows) for e in person_of(self._node.state(), name)}
+        return [
+            await self._with_returned(e, self._returned) if e.patient in referred else e
+            for e in children
+        ]
+
+    async def _with_returned(self, child: Child, known: _Returned) -> Child:
+        """Add the doses that a hospital gave during a referral, which are in no view of records."""
+        node, doses = self._node, list[Dose]()
+        for name in person_of(node.state(), child.patient):
+            ids = node.views.query(
+                ANSWERS, "SELECT key FROM referral_answer WHERE patient = ?", (name,)
+            )
+            if ids and known.get(name, ((),))[0] != ids:
+                known[name] = ids, await self._sent_back(name)
+            doses += known[name][1] if ids else ()
+        if not doses:
+            return child
+        every = sorted((*child.doses, *doses), key=lambda each: each.told)
+        return replace(child, doses=tuple(every)).seen_on(today(node))
+
+    async def _sent_back(self, patient: bytes) -> list[Dose]:
+        results = []
+        with suppress(Denied), reads_to("select"):
+            results = await self._node.hooks.results(patient)
+        doses = (
+            dose_of(e.resource, record=e.id, by_device=e.author, told=written_ms(self._node, e.id))
+            for e in results
+            if e.kind == "Immunization"
+        )
+        return [*filter(None, doses)]
 
     async def vaccinated_since(self, since_ms: int) -> Sequence[Child]:
         """This place's patients for whom a dose was recorded since then; of the last weeks, without
@@ -138,7 +180,11 @@ class VaccineBook:
             raw = await node.people.brief(life)
             if raw is None or is_directory(raw):
                 return None
-            return self._child(patient, raw, await self._read(doses)).seen_on(today(node))
+            child = self._child(patient, raw, await self._read(doses)).seen_on(today(node))
+        if not any(any(REFERRALS.scan(node.state(), e)) for e in person_of(node.state(), patient)):
+            return child
+        await node.views.refresh(ANSWERS)
+        return await self._with_returned(child, {})  # a card may open more than the lists may keep
 
     async def _doses_of(self, patient: bytes) -> list[Entry]:
         """Records of doses that stand, under all registrations of the person."""

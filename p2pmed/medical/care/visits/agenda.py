@@ -40,6 +40,7 @@ from p2pmed.medical.care.visits.lists import (
     rows_of,
     supplies_end,
 )
+from p2pmed.medical.care.visits.other_supplies import OtherSupplies
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.pregnancy import OVERDUE_WEEKS
@@ -158,12 +159,14 @@ class Agenda:
     def __init__(self, node: VisitsContext) -> None:
         self._node = node
         self.clashes = clashes.Clashes(node, DAYS)
+        self._supplies = OtherSupplies(node)
         self._rows: dict[bytes, tuple[tuple[bytes, int], tuple[Row, ...]]] = {}
         """By patient: the version of the facts and the day, and the rows that follow from them."""
 
     def forget(self) -> None:
         """Drop the rows that were worked out: the session is over, or something was erased."""
         self._rows.clear()
+        self._supplies.forget()
         self.clashes.forget()
 
     async def refresh(self) -> int:
@@ -212,13 +215,18 @@ class Agenda:
 
     async def rows(self, today: int) -> dict[bytes, tuple[Row, ...]]:
         """Where patients stand today, by patient."""
+        ran_out = []
         for number, (patient, version) in enumerate(self._listed(today), 1):
-            self._rows_of(patient, version, today)
+            if any(row.ran_out for row in self._rows_of(patient, version, today)):
+                ran_out.append(patient)
             if number % AT_ONCE == 0:
                 await give_way()
+        supplied = await self._supplies.of(ran_out)
         # Asked again: a revocation may have come meanwhile.
         found = {who: self._rows_of(who, version, today) for who, version in self._listed(today)}
         self._rows = {patient: self._rows[patient] for patient in found}
+        for patient, facts in self.facts([each for each in supplied if each in found]).items():
+            found[patient] = tuple(rows_of(kept([*facts, *supplied[patient]], today), today))
         return found
 
     def _listed(self, today: int) -> list[tuple[bytes, bytes]]:

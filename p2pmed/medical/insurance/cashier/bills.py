@@ -115,11 +115,11 @@ class Bills:
         return replace(bill, patient_name=describe_person(opened.registration)["name"])
 
     def named(self, patient: bytes, opened: Opened, record: bytes) -> VisitBill | None:
-        """Build the bill of a visit, by any version of its record, or by one of its charges."""
+        """Build the bill of a visit, by any version of its record, or by a hand-over on it."""
         state, visits = self._desk.state(), self.visits(patient, opened)
         wanted = first_version(state, origins_of(opened).visit.get(record, record))
         found = [each for each in visits if first_version(state, each.record) == wanted]
-        found = found or [e for e in visits if record in dict(e.parts) and is_billed(e)]
+        found = found or [e for e in visits if bill_name(dict(e.parts).get(record, {}))]
         return self.of(patient, opened, found[0]) if found else None
 
     def last(self, patient: bytes, opened: Opened) -> VisitBill | None:

@@ -1,6 +1,7 @@
-"""After a recall a patient's own clinic calls her, whoever gave the lot."""
+"""After a recall a patient's own clinic calls her, whoever gave the lot; other lists too."""
 
 import json
+from datetime import date
 
 import pytest
 from one_clinic import Laptops
@@ -56,7 +57,7 @@ async def test_all_that_a_hospital_gave_a_referred_patient(county, opened_at, me
     patient = (await village.patients.receive(family="Luo", age="60")).patient
     sent = await village.referrals.send(patient, to="shan", reason="Hernia")
     await meet(county, village)
-    await county.referrals.accept(referral := getattr(sent, "receipt", sent).id)
+    await county.referrals.accept(referral := sent.receipt.id)
     plan = {"resourceType": "Procedure", "status": "preparation", "code": {"text": "Repair"}}
     plan["subject"] = {"reference": f"Patient/{patient.hex()}"}
     surgery = await county.surgery.plan(patient, json.dumps(plan).encode())
@@ -74,3 +75,36 @@ async def test_all_that_a_hospital_gave_a_referred_patient(county, opened_at, me
     await meet(county, village)
     assert await calls(village) == [("M1", "Mesh"), ("P1", TABLETS), ("Z1", "Zinc 20 mg")]
     assert [*await county.surgery.implanted(GTIN, "M1")] == [patient]
+
+
+async def test_other_lists_count_what_a_hospital_or_a_pharmacy_gave(county, opened_at, meet):
+    village, name = await opened_at("mu", "clinic", "shan/mu"), "Amlodipine 5 mg tablet"
+    await village.medicines.adopt()
+    await meet(county, village)
+    today, how = village.desk.days.this_day(), {"times": 1, "days": 30, "lasting": True}
+    people = [
+        (await village.patients.receive(family=e, age="60")).patient for e in ("Li", "Wu", "Ma")
+    ]
+    for each in people:
+        await village.medicines.give(
+            each, name, "1", at=village.desk.days.clock_ms(today - 50, 600), **how
+        )
+
+    async def listed():
+        return {each.patient for each in (await village.messages.due()).people}
+
+    assert await listed() == {*people}
+    paper = await village.prescriptions.issue(
+        people[0], name, "1", pharmacy="shan", renews=True, **how
+    )
+    sent = await village.referrals.send(people[1], "shan", reason="Wound")
+    await meet(county, village)
+    await county.prescriptions.give(paper.code)
+    await county.referrals.accept(sent.receipt.id)
+    await county.medicines.give(people[1], name, "1", happened=True, **how)
+    await county.vaccines.give(people[1], "Tetanus", lot="T1", unlisted=True, happened=True)
+    await meet(county, village)
+    assert await listed() == {people[2]}
+    book = village.vaccines.book
+    assert [each.lot for each in (await book.child(people[1])).doses] == ["T1"]
+    assert [e.lot for one in await book.born_since(date(1900, 1, 1)) for e in one.doses] == ["T1"]

@@ -186,13 +186,9 @@ async def faults_of(seed, opened_at, meet):
     return {each for node in (*laptops, model.pharmacy) async for each in model.faults(node)}
 
 
-OPEN = {"bill: course", "stock: course"}
-"""What the model finds, and is not mended yet."""
-
-
 @pytest.mark.parametrize(
     "seed", [1, *(pytest.param(e, marks=pytest.mark.slow) for e in range(2, 9))]
 )
 async def test_shelves_bills_and_calls_equal_the_models(opened_at, meet, seed):
-    found = await faults_of(seed, opened_at, meet) - OPEN
+    found = await faults_of(seed, opened_at, meet)
     assert not found, str(sorted(found))
