@@ -89,6 +89,8 @@ class Sheet(Value, kw_only=True):
     """Replaces ``example`` on the pages, where it depends on the place, such as on its country."""
     prepare_at: Callable[[Desk], Callable[[Mapped], None]] | None = None
     """Replaces ``prepare`` in a load, where it depends on what the ledger has already."""
+    lines_at: Callable[[Desk], str] | None = None
+    """The place's own lines, which a page's template has in place of the example, if any."""
 
     @property
     def head(self) -> tuple[str, ...]:
@@ -198,6 +200,11 @@ class Sheet(Value, kw_only=True):
             example=self.example_at(desk) if self.example_at else self.example,
             prepare=self.prepare_at(desk) if self.prepare_at else self.prepare,
         )
+
+    def filled_at(self, desk: Desk) -> Sheet:
+        """The same for a template that a person downloads."""
+        lines = self.lines_at(desk) if self.lines_at else ""
+        return replace(self, example=lines) if lines else self.at(desk)
 
     def template(self, ending: str, language: str = "", label: Label | None = None) -> bytes:
         """``template_lines`` as ``csv`` or ``xlsx``."""

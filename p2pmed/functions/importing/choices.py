@@ -105,6 +105,8 @@ class Choices:
         self.left_out: list[SkippedLine] = []
         self.top: list[tuple[str, ...]] = []
         self.labels: Mapping[str, str] = {}
+        self.results: dict[str, tuple[str, ...]] = {}
+        """By the words of a kind of line, what each such line comes to."""
         self.absent: tuple[str, ...] = ()
         """Fields without a column; ``FIELD/all`` gives one of them a value for all lines."""
         self.decided: object = None

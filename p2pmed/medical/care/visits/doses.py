@@ -77,7 +77,7 @@ class Progress(Discreet, kw_only=True):
         """Whether it is injected or nebulised. Patients inject their insulin themselves."""
         order, form = self.order, self.order.product.form
         by_needle = order.likely_route in (Route.IM, Route.IV, Route.SC)
-        return (by_needle or form.is_single_use) and form is not INSULIN and not order.lasting
+        return (by_needle or form.is_single_use) and form is not INSULIN
 
 
 def courses_of(chart: Chart) -> list[Progress]:
@@ -135,7 +135,7 @@ def _runs(item: Item, day: date) -> bool:
     if _end(item) < day or item.ended is Ended.RECORD or is_single_dose(members):
         return False
     stored = order_in(members, item.name)
-    is_timed = stored.order.frequency not in (None, Frequency.AS_NEEDED)
+    is_timed = stored.order.frequency is not None
     if not (is_timed and all(each.doses for each in stored.order.phases)) or day < _first(item):
         return False
     is_ours = is_unedited(members, stored.order) if stored.is_coded else is_worded(members)
@@ -165,6 +165,8 @@ def _progress(parts: Sequence[Item], doses: dict[bytes, list[Source]], day: date
 def _began_at_once(item: Item) -> bool:
     """An order that is given here stands for its first dose; a pharmacy or a refill gives none."""
     members = item.resource
+    if _order(item).frequency is Frequency.AS_NEEDED:
+        return False
     begins = item.covers[0] if item.covers and origin_in(members).order else _first(item)
     return is_worded(members) and not fills_order(members) and str(begins) == item.day
 
@@ -172,11 +174,15 @@ def _began_at_once(item: Item) -> bool:
 def due_under(courses: Sequence[Progress], name: str) -> list[Progress]:
     """What one tick at a medicine gives: each bag of that name, and what else runs in it."""
     running = [each for each in courses if each.is_open and each.is_given_here]
-    if not (own := [each for each in running if each.parts[0].name == name]):
+    if not (own := [each for each in running if _has(each, name)]):
         return []
     first, *same = (e for e in own if _saved_with(e.parts[0]) == _saved_with(own[0].parts[0]))
     beside = [first, *same, *(each for each in running if each.order.added_to == name)]
     return [*filterfalse(_too_soon, beside)] or [first, *same]
+
+
+def _has(course: Progress, name: str) -> bool:
+    return any(each.name == name for each in course.parts)
 
 
 def next_dose(course: Progress) -> MedicationOrder:

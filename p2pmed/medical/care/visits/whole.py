@@ -180,10 +180,7 @@ class WholeVisits:
             raise Invalid("only a visit that was recorded here can be moved", hint=hint)
         new = node.desk.entropy.token(16).hex()
         copied = [each for each in whole.parts if each.kind != "DetectedIssue"]  # checked again
-        if any(each.kind == ALLERGY for each in copied):
-            with reads_to("select"):
-                is_allergic = bool((await node.charts.read(patient)).must_not_have.items)
-            copied = [e for e in copied if not (is_allergic and _knows_no_allergy(opened, e))]
+        copied = await self._true_of(patient, opened, copied)
         own = filter(partial(self.is_own, opened), doses_under(opened, whole.parts))
         doses = MovedDoses(opened, [*own])
         origins = await self._origins_with(patient, opened, whole, doses)
@@ -216,6 +213,16 @@ class WholeVisits:
         rewrite = _lines(opened, whole.prescriptions)
         moved = replace(moved, to_do=(*moved.to_do, *to_do))
         return replace(moved, moved_to=patient, danger=danger, against=against, rewrite=rewrite)
+
+    async def _true_of(
+        self, patient: bytes, opened: Opened, parts: list[TimelineItem]
+    ) -> list[TimelineItem]:
+        """The parts without "no known allergy", if the right patient has one."""
+        if not any(each.kind == ALLERGY for each in parts):
+            return parts
+        with reads_to("select"):
+            is_allergic = bool((await self._node.charts.read(patient)).must_not_have.items)
+        return [e for e in parts if not (is_allergic and _knows_no_allergy(opened, e))]
 
     async def _origins_with(
         self, patient: bytes, opened: Opened, whole: Whole, doses: MovedDoses

@@ -30,6 +30,8 @@ class TablePreview(NotedAnswer, Discreet, kw_only=True):
     """Whether it can be loaded as it is."""
     absent: tuple[str, ...] = ()
     """Fields without a column; ``FIELD/all`` gives one a value for all lines."""
+    results: Mapping[str, tuple[str, ...]] = {}
+    """By the words of a product's lines, what each comes to, such as ``4 bags = 200 sachets``."""
 
 
 class TableLoad(NotedAnswer, Discreet, kw_only=True):
@@ -68,6 +70,7 @@ def previewed(answer: Mapping[str, Any]) -> list[str]:
     parts = (
         columns(answer["top"], empty=""),
         [answer["layout"], *(f"{e['key']}={e['answer']}" for e in made if e["answer"])],
+        _results(answer),
         [say("left out: line {0}, {1}: {2}", *each.values()) for each in answer["left_out"]],
         [*columns(summary["rows"], empty=""), extent(summary), *summary["told"]] if summary else [],
         [
@@ -78,6 +81,11 @@ def previewed(answer: Mapping[str, Any]) -> list[str]:
         [answer["fault"], say("Preview: nothing is saved yet")],
     )
     return [line for part in parts if any(part) for line in ("", *filter(None, part))][1:]
+
+
+def _results(answer: Mapping[str, Any]) -> list[str]:
+    results = answer.get("results", {}).items()
+    return [say("{0}: {1}", words, each) for words, some in results for each in some]
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:

@@ -150,7 +150,7 @@ def add_tables(site: Site) -> None:
         if ending not in TYPES or table.says.sheet is None:
             raise web.HTTPNotFound
         language, words = site.file_language(request), cast("ClinicLanguage", site.words(request))
-        lines = table.says.sheet.at(site.node.desk).template_lines(language, words.row_label)
+        lines = table.says.sheet.filled_at(site.node.desk).template_lines(language, words.row_label)
         return await download(
             lines, language, f"{act.function}-{act.name}", ending, is_template=True
         )

@@ -133,6 +133,7 @@ class Tables:
             fault=fault,
             ready=ready,
             absent=run.choices.absent,
+            results=run.choices.results,
         )
 
     @act(

@@ -210,6 +210,8 @@ class Described(Value, kw_only=True):
     """The volume of one ampoule, bag or bottle."""
     counts: tuple[tuple[int, str], ...]
     """The numbers of its pack, each with its word: 12 片, 2 板."""
+    holder: str = ""
+    """What it says that all of these are in: the 包 of ``50袋/包``."""
     is_form_in_doubt: bool = False
     """It says no form, and has a word that was not understood, which may be one."""
     is_in_a_container: bool = False
@@ -276,6 +278,7 @@ def describe(text: str, spellings: Spellings) -> Described:
         iu=iu,
         ml=ml,
         counts=counts,
+        holder=_holder_in(rest),
         is_in_a_container=bool(_NOT_OF_TABLETS.search(text)) and not counts,
         is_form_in_doubt=has_unread_words and not (form or is_either),
     )
@@ -342,6 +345,12 @@ def _measure(
 def _counts_in(text: str) -> Iterator[tuple[int, str]]:
     for each in _COUNT.finditer(text):
         yield int(each[1] or each[3] or each[5]), each[2] or each[4] or ""
+
+
+def _holder_in(text: str) -> str:
+    *_, last = None, *_COUNT.finditer(text)
+    found = re.match(r" ?(?:/|per ) ?([^\W\d]+)", text[last.end() :]) if last else None
+    return found[1] if found else ""
 
 
 def _form_in(text: str) -> str:

@@ -134,7 +134,8 @@ class KnownProducts:
         """``Amoxicillin 125`` or ``Ceftriaxone 1 g``, as a person may type it anywhere."""
         rows = [each for each in self._index.meant(name) if each.source != STOCK_BOOK]
         row = self._of_that_form(tuple(rows), line, word) if len(rows) == 1 else None
-        return row if row and not row.withdrawn else None
+        is_pack = line.counts and not line.has_strength  # the 100 of "Aspirin 100 tablets"
+        return row if row and not (row.withdrawn or is_pack) else None
 
     def _of_that_form(
         self, rows: tuple[Medicine, ...], line: Described, word: str

@@ -17,7 +17,8 @@ from p2pmed.medical.supply.medicines.descriptions import Described, describe, sp
 from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.names import names_of
 from p2pmed.medical.supply.medicines.old_items import is_outer_pack, is_word_of
-from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.price_basis import SINGLE_UNIT
+from p2pmed.medical.supply.medicines.quantities import SWALLOWED, Unit, is_weight
 from p2pmed.medical.supply.medicines.reading import is_word_for, product_of
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Substance
@@ -37,6 +38,9 @@ _ONLY_TAKEN_OTHERWISE: Final = frozenset(
     {"dispersible", "chewable", "melting", "soft", "dry", "enteric"}
 )
 _BAG_ML: Final = 50
+_CARTONS: Final = ("carton", "case", "箱", "件")
+_BAGS: Final = ("包", "袋", "瓶", "bag", "bottle")
+"""Words for one sachet, ampoule or piece, and also for a pack of them."""
 _STRIPS: Final = ("板", "strip", "blister", "plaquette")
 
 
@@ -89,6 +93,10 @@ class ProductFinder:
         is_compared = bool(line.mass.whole) and its.has_strength
         is_as_strong = not is_compared or _is_as_strong(line, its)
         return is_as_strong and line.kinds - _ONLY_TAKEN_OTHERWISE <= its.kinds
+
+    def has_strength(self, row: Medicine) -> bool:
+        """Whether a row says how strong it is; the starter set's mixtures do not."""
+        return self._of_row(row).has_strength
 
     def _has_formless_name(self, row: Medicine) -> bool:
         return not all(self.describe(each).form for each in names_of(row))
@@ -163,8 +171,17 @@ def _is_as_strong(line: Described, its: Described) -> bool:
     return False
 
 
+def is_weighed(line: Described, word: str) -> bool:
+    """Whether a line's goods go by weight: 片 are then a herb's slices. ``15g`` may be a tube."""
+    return (
+        is_weight(word) and (word.isalpha() or line.form in ("", "tablet")) and not line.substances
+    )
+
+
 def unit_of_new(line: Described, word: str) -> Unit | None:
     """In what a new product is counted; ``None`` if neither its form nor the line's unit says."""
+    if is_weighed(line, word):
+        return Unit.GRAM
     if line.form == "injection" and (line.ml or 0) >= _BAG_ML:
         return Unit.PIECE
     if line.form:
@@ -180,9 +197,9 @@ def in_own_pack(line: Described, own: Described, word: str) -> Described:
     Beside ``0.5g*24片`` that column repeats the 24, or counts the boxes in a carton.
     """
     further = [singular(each) for _, each in line.counts[len(own.counts) :]]
-    is_carton = singular(word.casefold()) in ("carton", "case", "箱", "件")
+    is_carton = singular(word.casefold()) in _CARTONS
     is_whole = own.counts and own.has_strength and not (is_carton or _are_strips(further))
-    return replace(line, counts=own.counts) if is_whole else line
+    return replace(line, counts=own.counts, holder=own.holder) if is_whole else line
 
 
 def names_a_pack(line: Described) -> bool:
@@ -196,8 +213,35 @@ def units_in_one(line: Described, word: str, row: Medicine) -> int:
     Without a word, it is the whole pack that the line describes.
     """
     if word and is_word_of(word, row.unit):
+        return _in_own_word(line, singular(word.casefold()), row)
+    return 0 if _is_larger(line, singular(word.casefold()), row) else _in_pack(line, word, row)
+
+
+def _in_own_word(line: Described, word: str, row: Medicine) -> int:
+    """A word that can mean one unit does, unless the line names a pack that it may mean too."""
+    whole, unit = _in_pack(line, "", row), DoseUnit(row.unit.value)
+    if whole <= 1 or row.unit in (Unit.ML, Unit.GRAM):
         return 1
-    counts = _counted(line, word, row)
+    if line.holder:
+        return whole if singular(line.holder) == word else 1
+    inside = [singular(each) for _, each in line.counts]
+    if word in inside:  # 10袋*5包, counted in 包
+        return _in_pack(line, word, row) or 1
+    is_known = is_word_for(word, unit) or SINGLE_UNIT.fullmatch(word)
+    return int(bool(is_known) and not (word in _BAGS and any(inside)))
+
+
+def _is_larger(line: Described, word: str, row: Medicine) -> bool:
+    """Whether a line counts something larger than the pack that it describes."""
+    holder = singular(line.holder)
+    if word in _CARTONS:
+        is_one_box = row.unit in SWALLOWED and [e for _, e in line.counts] in (["片"], ["粒"])
+        return holder not in _CARTONS and bool(holder or is_one_box or not line.counts)
+    return holder in _STRIPS and word not in ("", *_STRIPS)
+
+
+def _in_pack(line: Described, word: str, row: Medicine) -> int:
+    counts = _counted(line, "" if word == line.holder else word, row)
     if row.unit is Unit.ML:
         is_whole = line.ml and line.ml.denominator == 1 and _is_bottle(line)
         return int(line.ml or 0) * prod(counts or ()) if is_whole and counts is not None else 0

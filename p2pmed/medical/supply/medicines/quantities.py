@@ -70,6 +70,12 @@ def how_often(much: str, times: int, every: int = 1) -> str:
     return say(english.format("{0}", "{1}", "{2}"), *values)
 
 
+_MEASURES: Final = {
+    **dict.fromkeys(("g", "gram", "克"), (1, Unit.GRAM)),
+    **dict.fromkeys(("kg", "kilo", "kilogram", "公斤", "千克"), (1_000, Unit.GRAM)),
+    "斤": (500, Unit.GRAM),
+    **dict.fromkeys(("l", "litre", "liter", "升"), (1_000, Unit.ML)),
+}
 SWALLOWED: Final = (Unit.TABLET, Unit.CAPSULE)
 """People say either for both."""
 FORMS: Final = {
@@ -113,6 +119,20 @@ def in_symbols(text: str) -> str:
     """With the units behind numbers as their symbols: ``500毫克`` is ``500 mg``."""
     text = re.sub(rf"(?<=\d) ?({'|'.join(_SIGNS)})", lambda sign: _SIGNS[sign[1]], text)
     return re.sub(r"(?<=[gl])(?=[\u3400-\u9fff])", " ", text).strip()
+
+
+def measure_in(word: str) -> tuple[int, Unit] | None:
+    """The grams or millilitres in a unit of a table, such as ``kg`` or ``500g``."""
+    found = re.fullmatch(r"([1-9]\d{0,2})? ?(\D+?)s?", word.casefold())
+    if not found or found[2] not in _MEASURES:
+        return None
+    size, unit = _MEASURES[found[2]]
+    return size * int(found[1] or 1), unit
+
+
+def is_weight(word: str) -> bool:
+    """Whether a table's unit says that its goods are weighed, as herbs are."""
+    return (measure_in(word) or (0, None))[1] is Unit.GRAM
 
 
 def says_form(medicine: str) -> bool:

@@ -15,7 +15,7 @@ from p2pmed.functions.importing.fields import SKIP, folded
 from p2pmed.functions.importing.mapping import Mapped, Row
 from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.price_basis import SINGLE_UNIT, unit_in_heading
-from p2pmed.medical.supply.medicines.quantities import MASSES, in_symbols
+from p2pmed.medical.supply.medicines.quantities import MASSES, in_symbols, is_weight, measure_in
 from p2pmed.medical.supply.medicines.reading import is_word_for
 from p2pmed.medical.supply.stockbook.quantities import is_pack_unit
 from p2pmed.sentences import say
@@ -110,7 +110,7 @@ def _unit_column(table: Mapped, spare: Sequence[int]) -> int | None:
 
 def _priced_in(cell: str) -> str:
     word = _PER.sub("", cell)
-    return word if SINGLE_UNIT.fullmatch(word) or _is_unit(word) else ""
+    return word if SINGLE_UNIT.fullmatch(word) or _is_unit(word) or measure_in(word) else ""
 
 
 def _priced_columns(table: Mapped, spare: Sequence[int]) -> list[int]:
@@ -121,7 +121,12 @@ def _priced_columns(table: Mapped, spare: Sequence[int]) -> list[int]:
 
 
 def _is_unit(word: str) -> bool:
-    return is_pack_unit(word) or any(is_word_for(word, each) for each in DoseUnit)
+    return _is_bulk(word) or is_pack_unit(word) or any(is_word_for(word, each) for each in DoseUnit)
+
+
+def _is_bulk(word: str) -> bool:
+    """A bare ``kg``. ``10g`` may be a strength, and ``L`` a size."""
+    return word.isalpha() and is_weight(word)
 
 
 def _has_units(table: Mapped, at: int) -> bool:

@@ -14,19 +14,26 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from enum import Enum, auto
 from typing import Final
 
-from p2pmed.errors import Invalid
+from p2pmed.errors import ConfigError, Invalid
 from p2pmed.functions.importing.choices import fingerprint
 from p2pmed.functions.importing.fields import SKIP, folded
 from p2pmed.functions.importing.mapping import Mapped, Row
-from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.functions.typed_numbers import typed_number, whole_number
 from p2pmed.medical.catalogue import Row as CatalogueRow
 from p2pmed.medical.supply.medicines import listing
 from p2pmed.medical.supply.medicines.descriptions import Described
+from p2pmed.medical.supply.medicines.forms import DoseUnit
 from p2pmed.medical.supply.medicines.known_products import SUPPLY, KnownProducts
-from p2pmed.medical.supply.medicines.matching import in_own_pack, names_a_pack, units_in_one
+from p2pmed.medical.supply.medicines.matching import (
+    in_own_pack,
+    is_weighed,
+    names_a_pack,
+    units_in_one,
+)
 from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK, is_medicine
 from p2pmed.medical.supply.medicines.price_basis import (
     SINGLE_UNIT,
@@ -35,14 +42,20 @@ from p2pmed.medical.supply.medicines.price_basis import (
     is_no_medicine,
     price_basis,
 )
-from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.quantities import Unit, is_weight, measure_in
+from p2pmed.medical.supply.medicines.reading import is_word_for
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import line_answer
 from p2pmed.medical.supply.medicines.spare_columns import SpareColumns, add_strengths, without_pack
-from p2pmed.medical.supply.stockbook.quantities import pack_in, read_unit
+from p2pmed.medical.supply.stockbook.quantities import (
+    counted,
+    pack_in,
+    packs_and_singles,
+    read_unit,
+)
 from p2pmed.medical.supply.stockbook.rules import StockItem
 from p2pmed.request import current
-from p2pmed.sentences import say
+from p2pmed.sentences import joined, say, say_amount
 from p2pmed.values import Mutable, Value, replace
 
 NEW: Final = "new"
@@ -61,6 +74,7 @@ SHOWN_MAX: Final = 2_000
 OPTIONS_MAX: Final = 8
 WORDS_CHARS_MAX: Final = 120
 PACK_MAX: Final = 100_000
+_PACK: Final = re.compile(r"\d+ ?(?:[只个支片副双卷]|pcs|pairs)(?: ?/ ?\w+)?")
 _RELEASED: Final = re.compile(
     r"/(?:unpack|divide|packs|round|unlisted|in-name|long|shared|sizes)\Z"
 )
@@ -112,6 +126,37 @@ class LineKind(Mutable, kw_only=True):
     """It counts one lot of a product that has come in packs of several sizes."""
     basis: PriceBasis = PriceBasis.PACK
     """In a price list, what its amount pays for."""
+    variant: str = ""
+    """What its further columns say beside the pack, such as a glove's size."""
+    has_other_strengths: bool = False
+    """The table has its name in another strength too."""
+
+    def in_units(self, quantity: str) -> str:
+        """Two and a half boxes of 24 are 60. What is no such number stays, and is asked about."""
+        packs, singles = packs_and_singles(quantity)
+        word = re.sub(r"\A\d+ ?", "", singles)
+        if singles and not self._is_unit(word):
+            return quantity
+        found = re.match(r"\d[\d\s.,]*(?=\D*\Z)", packs)
+        with suppress(ConfigError):
+            number = typed_number(found[0].strip(), "quantity") if found else None
+            if number is not None:
+                units = number * self.size + int(singles.removesuffix(word) or 0)
+                return str(units) if units.denominator == 1 else f"{float(units):g}"
+        return f"{quantity} × {self.size}" if found and self.size > 1 else quantity
+
+    def _is_unit(self, word: str) -> bool:
+        if self.product:
+            return is_word_for(word, DoseUnit(self.product.unit.value))
+        return bool(self.supply and word in (self.supply.units[0].one, self.supply.units[0].many))
+
+    def amount(self, units: str) -> str:
+        """So many of its units in words; a question mark for what is no whole number."""
+        if not re.fullmatch(r"\d{1,12}", units):
+            return "?"
+        if self.supply:
+            return counted(replace(self.supply, units=self.supply.units[:1]), int(units))
+        return self.product.unit.many(int(units)) if self.product else say_amount(units, self.word)
 
 
 def decided() -> Decided:
@@ -157,6 +202,7 @@ class ProductStep:
         table, choices = self._table, self._choices
         choices.labels = {**choices.labels, **LABELS}
         kinds = self._kinds(rows)
+        self._tell_apart(kinds)
         self._ask_what_is_counted(kinds)
         kinds = [part for each in kinds for part in self._by_lot(each)]
         for each in kinds:
@@ -170,7 +216,53 @@ class ProductStep:
         table.drop(lambda row: row.number in gone, say("you have left it out"))
         found = [*filter(_is_settled, kinds)]
         self._note(found)
+        self._show(found)
         return found
+
+    def _show(self, lines: Sequence[LineKind]) -> None:
+        results = self._choices.results
+        for line in lines[:SHOWN_MAX] if self._choices.is_preview else ():
+            own = (self._result(line, row) for row in line.rows[:SHOWN_MAX])
+            results[line.words] = (*results.get(line.words, ()), *own)
+
+    def _result(self, line: LineKind, row: Row) -> str:
+        """What a line comes to, so that a person can check its pack: ``4 包 = 200 sachets``."""
+        cells = {name: row.cells[at[0]] for name, at in self._table.places.items() if at}
+        if self._of is TableOf.PRICES:
+            units = line.amount(cells.get("per_units") or str(line.size))
+            return joined(" / ", (cells.get("amount", ""), units))
+        said = cells["quantity"]
+        units = replace(line, size=line.size or 1).in_units(said)
+        said = f"{said} {line.word}".strip() if said[-1:].isdecimal() else said
+        return joined(" = ", (said, line.amount(units)))
+
+    def _tell_apart(self, lines: Sequence[LineKind]) -> None:
+        """Lines of one name are several products if they have other strengths or sizes."""
+        by_name = defaultdict[tuple[frozenset[str], str], list[LineKind]](list)
+        for each in lines:
+            by_name[each.described.keys, each.described.form].append(each)
+        variants = defaultdict[str, set[str]](set)
+        for same in by_name.values():
+            strengths = {each.described.mass for each in same if each.described.has_strength}
+            for each in same:
+                each.has_other_strengths = len(strengths) > 1 and each.described.has_strength
+                variants[self._name(each)].add(each.variant)
+        for each in filter(self._is_sized_supply, lines):
+            self._add_size(each, has_others=len(variants[self._name(each)]) > 1)
+
+    def _is_sized_supply(self, line: LineKind) -> bool:
+        if self._of is TableOf.PRICES or self._table.cell(line.rows[0], "item"):
+            return False
+        is_further = line.variant not in self._name(line)
+        return is_further and self._unlisted_kind(line) == SUPPLY and not self._proposed(line)
+
+    def _add_size(self, line: LineKind, *, has_others: bool) -> None:
+        """An item that the book has under its bare name stays that item, as does a program's."""
+        name, known = self._name(line), self._known
+        sized = f"{name} {line.variant}"
+        is_first = self._choices.is_on_page and not known.has_item(name)
+        for row in line.rows if has_others or is_first or known.has_item(sized) else ():
+            row.cells[self._table.places["name"][0]] = sized
 
     def _kinds(self, rows: Sequence[Row]) -> list[LineKind]:
         table, spare = self._table, SpareColumns(self._table)
@@ -178,15 +270,20 @@ class ProductStep:
         for row in rows:
             named = table.cell(row, "name") or table.cell(row, "item")
             text, word = (
-                " ".join(f"{named} {spare.description(row)}".split()),
+                " ".join(f"{named} {spare.description(row)} {self._bare_pack(row)}".split()),
                 self._word(row, spare),
             )
-            # Two codes are two items, whatever they are called.
-            code = table.cell(row, "item") if self._of is not TableOf.PRICES else ""
+            # Two codes are two items, and two packs two sizes, whatever they are called.
+            code = (
+                str([row.cells[at] for at in table.columns("item", "packs")])
+                if self._of is not TableOf.PRICES
+                else ""
+            )
             key = text, f"{word} {spare.priced_unit(row)}", code
             if key not in found:
                 own = f"{named} {spare.description(row, with_packs=False)}"
                 found[key] = self._kind(text, " ".join(own.split()), word, spare.priced_unit(row))
+                found[key].variant = _PACK.sub("", without_pack(own.removeprefix(named))).strip()
             found[key].rows.append(row)
         if table.places["name"]:
             is_opening = self._of is TableOf.OPENING
@@ -195,6 +292,14 @@ class ProductStep:
         read = {f"{table.keys[at]}={SKIP}": say("Part of the product") for at in spare.read}
         self._choices.labels = {**self._choices.labels, **read}
         return [*found.values()]
+
+    def _bare_pack(self, row: Row) -> str:
+        """Take a size such as ``30`` out of the column ``packs``, whose own form is ``box=30``."""
+        cell = "" if self._of is TableOf.PRICES else self._table.cell(row, "packs")
+        if "=" in cell or not re.search(r"\d", cell):
+            return ""
+        row.cells[self._table.places["packs"][0]] = ""
+        return f"*{cell}" if cell.isdecimal() else cell
 
     def _kind(self, text: str, own_text: str, word: str, priced: str) -> LineKind:
         """``own_text`` lacks what the columns of pack sizes say; ``priced`` is a price's unit."""
@@ -259,7 +364,8 @@ class ProductStep:
         """A quantity such as ``3 boxes`` has its own."""
         if self._of is TableOf.PRICES:
             return spare.unit(row)
-        own = re.sub(r"\A[\d\s.,]+", "", quantity := self._table.cell(row, "quantity"))
+        quantity = packs_and_singles(self._table.cell(row, "quantity"))[0]
+        own = re.sub(r"\A[\d\s.,]+", "", quantity)
         return own * (own != quantity) or self._table.cell(row, "unit") or spare.unit(row)
 
     def _name(self, line: LineKind) -> str:
@@ -322,7 +428,14 @@ class ProductStep:
             return found
         if found := line.product or (coded and known.successor(coded)):
             return found
-        return known.proposed(self._name(line), line.described, line.word, is_stock=is_stock)
+        found = known.proposed(self._name(line), line.described, line.word, is_stock=is_stock)
+        return None if found and self._contradicts(line, found) else found
+
+    def _contradicts(self, line: LineKind, row: Medicine) -> bool:
+        """Tablets are not weighed, and a row without a strength cannot stand for two."""
+        if is_weighed(line.described, line.word) and row.unit not in (Unit.GRAM, Unit.PIECE):
+            return row.source != STOCK_BOOK
+        return line.has_other_strengths and not self._known.finder.has_strength(row)
 
     def _unlisted_kind(self, line: LineKind) -> str:
         """An "injection needle" is no medicine."""
@@ -330,7 +443,8 @@ class ProductStep:
             return SUPPLY
         described = line.described
         has_form = described.form and (described.has_strength or not self._name(line).isascii())
-        is_one = has_form or is_medicine(self._name(line), line.word, self._known.tables)
+        is_herb = is_weighed(described, line.word) and not self._name(line).isascii()
+        is_one = has_form or is_herb or is_medicine(self._name(line), line.word, self._known.tables)
         return NEW if is_one or self._of is TableOf.PRICES else SUPPLY
 
     def _needs_no_yes(self, line: LineKind, answer: str) -> bool:
@@ -345,6 +459,8 @@ class ProductStep:
         if answer == NEW:
             name = self._name(line)
             name = name if has_dimensions(line.described) else without_pack(name)
+            if is_weighed(line.described, line.word):  # a formula names the herb, and not its cut
+                name = name.removesuffix(" 片")
             return known.new_row(name, line.described, line.word)
         if answer != OTHER:
             return (
@@ -359,7 +475,7 @@ class ProductStep:
     def _ask_unlisted(self, lines: Sequence[LineKind]) -> None:
         if not lines or (self._is_lenient and "/unlisted" not in self._choices.chosen):
             for each in lines:  # as before: an item of its own, unless its boxes are opened
-                each.product = each.product if each.size > 1 else None
+                each.product = each.product if each.size > 1 and not is_weight(each.word) else None
                 self._forget_size(each)
             return
         asked = say(
@@ -405,6 +521,12 @@ class ProductStep:
             return size
         if self._is_single(line, row):
             return 1
+        if (measure := measure_in(word)) and (measure[1] is row.unit or word.isalpha()):
+            return measure[0] if measure[1] is row.unit else 0
+        return self._size_of_pack(line, row)
+
+    def _size_of_pack(self, line: LineKind, row: Medicine) -> int:
+        known, word = self._known, line.word
         unit = re.sub(r"\A[\d\s]+\S*\Z|(?: of| de)? ?\d.*", "", word) or "pack" * bool(word)
         said = self._in_packs_cell(line) or units_in_one(line.described, unit, row)
         own = {each.one: each.size for each in known.packs(row.code) if not line.is_of_one_lot}

@@ -14,11 +14,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
+from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.dated import TextOrDate
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, moment_ms, own_place
+from p2pmed.functions.finding import built, day_text, moment_ms, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import Cells, read_each
 from p2pmed.functions.importing.loads import begin
@@ -49,7 +50,8 @@ from p2pmed.medical.supply.stockbook.rules import (
     held_in,
     lot_balance,
 )
-from p2pmed.medical.supply.stockbook.sharing import shares
+from p2pmed.medical.supply.stockbook.sent_goods import came_without_note, on_its_way, was_sent
+from p2pmed.medical.supply.stockbook.sharing import moves_of, shares
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.medical.supply.stockbook.waiting import shelves_now, unbooked, unbooked_moves
@@ -117,11 +119,15 @@ class _Lots:
     def __init__(self, desk: Desk, lines: StockTableLines, *, is_count: bool) -> None:
         self._desk, self.lines, self._is_count = desk, lines, is_count
         self.store = End(place=own_place(desk), kind=Kept.STORE)
+        self.day = desk.days.this_day()
         self.amounts: dict[_Goods, int] = {}
         self.items: dict[str, StockItem] = {}
         self.dates: dict[_Goods, int] = {}
         self.lying = defaultdict[str, dict[str, int]](dict)
+        self._coming = defaultdict[str, dict[str, int]](dict)
         for each in shelves_now(desk, self.store.place):
+            if each.end.kind is Kept.WAY and each.quantity > 0:
+                self._coming[each.item][each.lot] = each.quantity
             if each.end == self.store:
                 self.lying[each.item][each.lot] = each.quantity
 
@@ -144,7 +150,8 @@ class _Lots:
     def _lot(self, line: StockTableLine) -> str:
         """The book keeps one date for a lot, so another date makes another lot."""
         code, number = line.item.item, line.number
-        if self._is_count and (found := self._counted_lot(line)) is not None:
+        found = self._counted_lot(line) if self._is_count else self._sent_lot(line)
+        if found is not None:
             return found
         if line.expiry in (0, known := self._date(code, number)) or not known:
             return number
@@ -153,6 +160,19 @@ class _Lots:
                 say("a lot number of over {0} characters takes one expiry date", DATED_NUMBER_MAX)
             )
         return dated_lot(number, line.expiry)
+
+    def _sent_lot(self, line: StockTableLine) -> str | None:
+        """The sent lot that a note's line means. Its date may be a day or a month."""
+        code, coming = line.item.item, self._coming[line.item.item]
+        if not line.number:
+            same = [lot for lot, quantity in coming.items() if quantity == line.quantity]
+            return same[0] if len(same) == 1 else None
+        for lot in (*coming, *self.lying[code]):
+            is_named = compared_lot(lot_number(lot)) == compared_lot(line.number)
+            months = {day_text(e)[:7] for e in (self._date(code, lot), line.expiry) if e}
+            if is_named and len(months) <= 1 and was_sent(self._desk, code, lot):
+                return lot
+        return None
 
     def _counted_lot(self, line: StockTableLine) -> str | None:
         """The lot in the store that a count's line means; ``None`` if it is a further one."""
@@ -204,7 +224,7 @@ def _is_booked(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> bool:
     A file without a number may have been corrected and saved again, so all such files of one day
     count as one note.
     """
-    rows, day = moves_of_lot(desk, lots.store.place, goods[1], goods[0]), desk.days.this_day()
+    rows, day = moves_of_lot(desk, lots.store.place, goods[1], goods[0]), lots.day
 
     def is_of_note(on: int, evidence: str) -> bool:
         are_unnumbered = note.startswith(_UNNUMBERED) and evidence.startswith(_UNNUMBERED)
@@ -232,17 +252,37 @@ def _must_keep_its_lots(desk: Desk, lots: _Lots, note: str) -> None:
 
 
 def _deliveries(desk: Desk, lots: _Lots, note: str) -> tuple[list[StockMove], list[_Goods]]:
-    """The entries of a delivery, and those of its lots that the book has from this note already."""
-    outside, bodies = End(place=lots.store.place, kind=Kept.OUTSIDE), []
-    known = {e: None for e in lots.amounts if _is_booked(desk, lots, e, note)}
+    """The entries of a delivery, and those of its lots that the book has already."""
+    known, bodies = (
+        dict.fromkeys(filter(partial(_is_booked, desk, lots, note=note), lots.amounts)),
+        [],
+    )
     if known or not note.startswith(_UNNUMBERED):
         _must_keep_its_lots(desk, lots, note)
-    said = {"reason": Why.RECEIVED, "gift": b"", "evidence": note}
+    known |= {e: None for e, many in lots.amounts.items() if came_without_note(desk, *e, many)}
     for part in _parts([e for e, many in lots.amounts.items() if many and e not in known]):
-        moves = tuple(_move(lots, each, lots.amounts[each], outside, **said) for each in part)
-        day = desk.days.this_day()
-        bodies.append(built(partial(StockMove, day=day, moves=moves, told=(), first=False)))
+        moves = tuple(move for each in part for move in _received(desk, lots, each, note))
+        bodies.append(built(partial(StockMove, day=lots.day, moves=moves, told=(), first=False)))
     return bodies, [*known]
+
+
+def _received(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> Iterator[Move]:
+    """What is on its way here comes from there, with its gifts; only the rest is from outside."""
+    sent, place = min(on_its_way(desk, *goods), lots.amounts[goods]), lots.store.place
+    for kind, quantity in ((Kept.WAY, sent), (Kept.OUTSIDE, lots.amounts[goods] - sent)):
+        if quantity:
+            yield from moves_of(
+                desk.state(),
+                item=goods[0],
+                lot=goods[1],
+                quantity=quantity,
+                source=End(place=place, kind=kind),
+                target=lots.store,
+                reason=Why.RECEIVED,
+                gift=None if kind is Kept.WAY else b"",
+                expiry=lots.dates.get(goods, 0),
+                evidence=note,
+            )
 
 
 def _when_counted(desk: Desk, text: str) -> tuple[int, int]:
@@ -376,18 +416,23 @@ class MonthlyTables:
             str,
             Says(help="what shows it: a delivery note's number; it names no patient", limit=160),
         ] = "",
+        day: Annotated[Day | None, Says(help="the day; else today")] = None,
     ) -> DeliveryLoaded:
         """Load a delivery note into the store.
 
-        A lot that was loaded from the same note before is not added again.
+        A lot that was loaded from the same note before is not added again, and one that another
+        place has sent is received once.
         """
+        if day is not None and day > self._desk.days.this_day():
+            raise Invalid.of("day", "it has not come yet")
         desk, (lots, left_out) = self._desk, await self._lots(DELIVERY, table)
+        lots.day = day or lots.day
         note = evidence or _UNNUMBERED + begin(desk, DELIVERY.loaded_by, table, ()).file[:8]
         moves, known = await desk.reading(table, partial(_deliveries, lots=lots, note=note))
         if not moves:
             hint = "if the same goods have come again, give the new note's number (--evidence)"
             raise Conflict.of("table", "the book has all of this already", hint=hint)
-        count = sum(len(each.moves) for each in moves)
+        count = len({(e.item, e.lot) for each in moves for e in each.moves})
         receipt = await write_table(desk, DELIVERY, [*lots.lines.bodies(), *moves], count)
         return DeliveryLoaded(
             receipt=receipt,

@@ -17,6 +17,7 @@ from p2pmed.medical.supply.stockbook.quantities import counted
 from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove
+from p2pmed.medical.supply.stockbook.sent_goods import came_by_note
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.waiting import amount_on
 from p2pmed.sentences import say
@@ -78,7 +79,15 @@ def expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:
 
 async def record(desk: Desk, asked: Asked) -> Moved:
     """Write it down. Raises ``ConfigError`` where something has to be said first."""
-    return _told(desk, asked, await write(desk, _written(desk, asked)))
+    is_arrival = (asked.source.kind, asked.target.kind) == (Kept.WAY, Kept.STORE)
+    if not (is_arrival and came_by_note(desk, asked.goods.code, _lot(desk, asked), asked.quantity)):
+        return _told(desk, asked, await write(desk, _written(desk, asked)))
+    # Its note has brought it from outside, so the shipment ends there.
+    outside = End(place=asked.target.place, kind=Kept.OUTSIDE)
+    settled = _written(desk, replace(asked, target=outside, reason=Why.RECEIVED))
+    moved = _told(desk, asked, await write(desk, settled))
+    told = say("A delivery note has booked this already. If more has come, receive that too.")
+    return replace(moved, warnings=(told, *moved.warnings))
 
 
 def _written(desk: Desk, asked: Asked) -> StockMove:

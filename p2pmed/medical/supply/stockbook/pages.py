@@ -12,6 +12,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import Invalid, NotFound
+from p2pmed.functions.columns import money
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.recalls import recall_doubts, recalled_here
@@ -31,7 +32,8 @@ from p2pmed.medical.supply.stockbook.sheet_pages import (
 )
 from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import not_counted_at
-from p2pmed.medical.supply.stockbook.table import in_unit, stock_table
+from p2pmed.medical.supply.stockbook.stock_value import stock_value
+from p2pmed.medical.supply.stockbook.table import StockLine, in_unit, stock_table
 from p2pmed.medical.supply.stockbook.words import end_name, late_move, moved
 from p2pmed.web.pages.rights import may_write
 from p2pmed.wire.hashing import digest
@@ -76,6 +78,11 @@ def add_supplies(site: Site) -> None:
     add_room(site, "/supplies", "stock.html", buttons, supplies, "item", readers="stock.show")
 
 
+def _worth(site: Site, lines: list[StockLine]) -> tuple[str, int]:
+    sums, unpriced = stock_value(site.node.desk, ((e.code, e.figures.stock) for e in lines))
+    return " + ".join(money(amount, currency) for currency, amount in sums.items()), unpriced
+
+
 async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
     """What ``stock.html`` shows. A search also finds listed medicines that were never here."""
     node, language, text = site.node, site.language(request), request.query.get("q", "")[:80]
@@ -90,6 +97,7 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "q": text,
         "lines": lines,
         "never": never,
+        "worth": _worth(site, lines),
         "packs": node.drugs.stock(),
         "not_counted": [late_move(each.item, each.lot, each.amount, each.day) for each in late],
         "is_behind": bool(lines) and may_lack_dispensings(site.node),

@@ -48,6 +48,10 @@ _OUTER_PACKS: Final = (
     "件",
 )
 """Beside the box, what holds several of any medicine."""
+_PACKS_AND_SINGLES: Final = re.compile(
+    r"(\d+ ?[^\W\d]+?)(?:[ +,，]| and |[零又加])*(\d+ ?[^\W\d]+)"
+)
+_MEASURE: Final = re.compile(r"\d ?(?:m?[lg]|毫?[升克]|s)\Z", re.IGNORECASE)
 _HISSING: Final = ("s", "x", "ch", "sh")
 
 
@@ -68,7 +72,20 @@ def _many(unit: Unit, quantity: int) -> str:
 
 
 def read_quantity(text: str, item: StockItem | None) -> int:
-    """Smallest units in ``80``, ``80 doses`` or ``8 vials``. Raises ``ConfigError``."""
+    """Smallest units in ``80``, ``8 vials`` or ``2 boxes 3 tablets``. Raises ``ConfigError``."""
+    packs, singles = packs_and_singles(text)
+    return _in_units(packs, item) + (_in_units(singles, item) if singles else 0)
+
+
+def packs_and_singles(text: str) -> tuple[str, str]:
+    """Split a count such as ``27盒12片``. The second part of any other text is empty."""
+    found = _PACKS_AND_SINGLES.fullmatch(text.strip())
+    # "3 bottles 100 ml" says what one bottle holds.
+    is_sum = found and is_pack_unit(found[1]) and not _MEASURE.search(found[2])
+    return (found[1], found[2]) if found and is_sum else (text, "")
+
+
+def _in_units(text: str, item: StockItem | None) -> int:
     found = _QUANTITY.match(text.strip())
     number = whole_number(found[1], "quantity") if found else None
     if found is None or number is None:

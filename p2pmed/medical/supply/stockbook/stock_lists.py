@@ -8,15 +8,13 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Collection
-from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError
-from p2pmed.functions.importing.mapping import Mapped, Row
+from p2pmed.functions.importing.fields import SKIP
+from p2pmed.functions.importing.mapping import NO_VALUE, Mapped, Row
 from p2pmed.functions.importing.spellings import respell
-from p2pmed.functions.typed_numbers import typed_number
 from p2pmed.kinds.fields import SET_82
 from p2pmed.medical.supply.medicines.known_products import KnownProducts
 from p2pmed.medical.supply.medicines.listing import code_with_unit
@@ -28,6 +26,7 @@ from p2pmed.medical.supply.medicines.table_products import (
     accept_released,
 )
 from p2pmed.medical.supply.stockbook.quantities import pack_in
+from p2pmed.medical.supply.stockbook.quantity_column import ask_for_quantity
 from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX, short_names
 from p2pmed.sentences import say
 from p2pmed.wire.keyboards import plainly
@@ -35,6 +34,7 @@ from p2pmed.wire.keyboards import plainly
 if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.rules import StockItem
 
+_LABEL: Final = re.compile(r"\A\D+[:：]|签[字名章]|signature|\w+ed by\b", re.IGNORECASE)
 _CONTAINER: Final = re.compile(
     r"(?<![a-z])(box|bottle|vial|ampoule|tube|strip|sachet|bag|roll|tin|jar)\b", re.IGNORECASE
 )
@@ -50,6 +50,10 @@ def prepare(
     if table.places["name"] and not table.places["unit"] and of is TableOf.OPENING:
         table.ask_for_all("unit")
     if known is not None:
+        ask_for_quantity(table)
+        # A program that answers the question about such a line must still be asked it.
+        if table.choices.is_on_page or SKIP not in table.choices.chosen.values():
+            table.drop(partial(_is_signature, table), NO_VALUE)
         _names_from_items(table, known, of)
         _in_base_units(table, known, of)
     if table.places["name"]:
@@ -60,6 +64,12 @@ def prepare(
     if of is TableOf.OPENING:  # the others add such lines up by themselves
         _add_up(table)
     accept_released(table)
+
+
+def _is_signature(table: Mapped, row: Row) -> bool:
+    """A line without a quantity that has a label, such as "Received by:"."""
+    is_labelled = bool(_LABEL.search(next(filter(None, row.cells), "")))
+    return is_labelled and not table.cell(row, "quantity")[:1].isdecimal()
 
 
 def _in_base_units(table: Mapped, known: KnownProducts, of: TableOf) -> None:
@@ -113,7 +123,7 @@ def _rewrite_supply(table: Mapped, line: LineKind, known: KnownProducts) -> None
         cells = {"item": code_with_unit(" ".join(name.split()), unit)}
     for each in line.rows:
         if line.size:
-            cells["quantity"] = _times(table.cell(each, "quantity"), line.size)
+            cells["quantity"] = line.in_units(table.cell(each, "quantity"))
         for field, cell in cells.items():
             each.cells[table.places[field][0]] = cell
 
@@ -138,21 +148,10 @@ def _rewrite(table: Mapped, line: LineKind, known: KnownProducts, short: str) ->
     pack = pack_in(f"1 {line.word}", None) if line.size > 1 else None
     cells = {"item": row.code, "name": name, "unit": unit}
     for each in line.rows:
-        cells["quantity"] = _times(table.cell(each, "quantity"), line.size)
+        cells["quantity"] = line.in_units(table.cell(each, "quantity"))
         cells["packs"] = f"{pack.one}={line.size}" if pack else table.cell(each, "packs")
         for field, cell in cells.items():
             each.cells[table.places[field][0]] = cell
-
-
-def _times(quantity: str, size: int) -> str:
-    """Two and a half boxes of 24 are 60. What is no such number stays, and is asked about later."""
-    found = re.match(r"\d[\d\s.,]*(?=\D*\Z)", quantity)
-    with suppress(ConfigError):
-        number = typed_number(found[0].strip(), "quantity") if found else None
-        if number is not None:
-            units = number * size
-            return str(units) if units.denominator == 1 else f"{float(units):g}"
-    return f"{quantity} × {size}" if found and size > 1 else quantity
 
 
 def _without_signs(lot: str) -> str:

@@ -6,14 +6,16 @@ has only the line's own words, and takes them for a listed medicine only if name
 
 from __future__ import annotations
 
+import csv
 import re
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import cached_property, partial
+from io import StringIO
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, own_place
+from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.importing.cells import Cells
 from p2pmed.functions.importing.publishing import in_transactions
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
@@ -27,6 +29,7 @@ from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineLi
 from p2pmed.medical.supply.medicines.table_products import Decided, TableOf
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in
+from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.own_packs import (
     has_own_packs,
     item_at,
@@ -34,9 +37,10 @@ from p2pmed.medical.supply.stockbook.own_packs import (
     with_packs,
 )
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit
-from p2pmed.medical.supply.stockbook.queries import items
-from p2pmed.medical.supply.stockbook.rules import StockItem, Unit
+from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of, items
+from p2pmed.medical.supply.stockbook.rules import Kept, StockItem, Unit
 from p2pmed.medical.supply.stockbook.stock_lists import prepare
+from p2pmed.medical.supply.stockbook.waiting import shelves_now
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Wire
@@ -57,8 +61,23 @@ def stock_sheet(operation: str, of: TableOf) -> Sheet:
         instead=(("item", "name"),),
         prepare=partial(prepare, of=of),
         prepare_at=lambda desk: partial(prepare, known=KnownProducts(desk), of=of),
+        lines_at=_lots_to_count if of is TableOf.COUNT else None,
         loaded_by=operation,
     )
+
+
+def _lots_to_count(desk: Desk) -> str:
+    """The store's lots as a table, with the quantities left to be counted."""
+    state, text, lines = desk.state(), StringIO(), []
+    for each in shelves_now(desk, own_place(desk)):
+        if each.end.kind is Kept.STORE and each.quantity and (item := item_of(state, each.item)):
+            last = expiry_of(state, each.item, each.lot)
+            lot = lot_number(each.lot), day_text(last) if last else ""
+            lines.append((item.name, item.item, item.units[0].one, "", *lot))
+    csv.writer(text).writerows(
+        [("name", "item", "unit", "quantity", "lot", "expiry"), *sorted(lines)]
+    )
+    return text.getvalue() if lines else ""
 
 
 class StockTableLine(Value, kw_only=True):

@@ -276,12 +276,16 @@ async def test_same_repeats_an_infusion_whole(desk: Desk, ticked: str) -> None:
     )
     form = await desk.clinic.get(f"{desk.at}/visit")
     assert re.findall(r'name="give" value="([^"]*)"', form) == [SALINE]
-    await desk.visit(give=CEFTRIAXONE, stop=SALINE, status=400)
-    await desk.visit(give=ticked)
+    assert ("1 of 3 doses given" in form, "Give dose 2 of 3" in form) == (True, True)
+    await desk.visit(give=ticked, happened="1")
+    assert re.search(f"Doses of a course.*{CEFTRIAXONE} 2 grams", await desk.sheet())
+    assert "2 of 3 doses given" in await desk.clinic.get(f"{desk.at}/give")
+    await desk.visit(anew=CEFTRIAXONE, stop=SALINE, status=400)
+    await desk.visit(anew=ticked)
     assert re.search(f"{SALINE}.*{CEFTRIAXONE}", await desk.sheet())
     assert infusion_of(await desk.node.charts.read(desk.patient), CEFTRIAXONE) == SALINE
-    await desk.visit(give=SALINE, stop=CEFTRIAXONE)
-    await desk.visit(give=SALINE)
+    await desk.visit(anew=SALINE, stop=CEFTRIAXONE)
+    await desk.visit(anew=SALINE)
     assert CEFTRIAXONE not in await desk.sheet()
 
 

@@ -1,0 +1,60 @@
+"""Receive once what another place has sent, whether its note is loaded before or after.
+
+A note does not name the sender's entry. So a line is taken for that shipment only if item and lot
+agree, and for one that was received already only if the amount does too. The answer says so.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import own_place
+from p2pmed.medical.supply.stockbook.reasons import Why
+from p2pmed.medical.supply.stockbook.rules import End, Kept, Move, lot_balance
+from p2pmed.medical.supply.stockbook.views import moves_of_lot
+
+NOTE_DAYS_MAX: Final = 31
+"""How long before or after its goods a note may be entered."""
+
+
+def on_its_way(desk: Desk, item: str, lot: str) -> int:
+    """How much of a lot was sent here, and is not received yet."""
+    return max(0, lot_balance(desk.state(), End(place=own_place(desk), kind=Kept.WAY), item, lot))
+
+
+def was_sent(desk: Desk, item: str, lot: str) -> bool:
+    """Whether a lot is on its way here, or has come so lately."""
+    came = _amounts(desk, item, lot, (Kept.WAY, Kept.STORE), has_note=None)
+    return bool(came or on_its_way(desk, item, lot))
+
+
+def came_without_note(desk: Desk, item: str, lot: str, quantity: int) -> bool:
+    """Whether a note's line is a shipment of which somebody has said that it has come."""
+    if (coming := on_its_way(desk, item, lot)) >= quantity:
+        return False
+    came = _amounts(desk, item, lot, (Kept.WAY, Kept.STORE), has_note=False)
+    return any(quantity in (each, each + coming) for each in (*came, sum(came)))
+
+
+def came_by_note(desk: Desk, item: str, lot: str, quantity: int) -> bool:
+    """Whether a shipment's note was loaded before its sender's entry reached this place."""
+    noted = _amounts(desk, item, lot, (Kept.OUTSIDE, Kept.STORE), has_note=True)
+    if quantity not in noted or on_its_way(desk, item, lot) < quantity:
+        return False
+    settled = _amounts(desk, item, lot, (Kept.WAY, Kept.OUTSIDE), has_note=None)
+    return noted.count(quantity) > settled.count(quantity)
+
+
+def _amounts(
+    desk: Desk, item: str, lot: str, ends: tuple[Kept, Kept], *, has_note: bool | None
+) -> list[int]:
+    """What each recent entry has received of a lot between two ends."""
+
+    def is_meant(move: Move) -> bool:
+        said = move.item, move.lot, move.reason, move.source.kind, move.target.kind
+        return said == (item, lot, Why.RECEIVED, *ends) and has_note in (None, bool(move.evidence))
+
+    since = desk.days.this_day() - NOTE_DAYS_MAX
+    rows = (each for each in moves_of_lot(desk, own_place(desk), lot, item) if each.day >= since)
+    return [*filter(None, (sum(e.quantity for e in filter(is_meant, row.moves)) for row in rows))]

@@ -1,0 +1,124 @@
+"""A preview shows what each line comes to, and asks where a line can mean two things."""
+
+from datetime import timedelta
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.supply.stockbook.monthly_tables import STOCKTAKE
+from p2pmed.medical.supply.stockbook.stock_value import stock_value
+
+HEAD, ZINC, YES = "药品名称,规格,单位,数量", "Zinc 20 mg tablet", "/unlisted=yes"
+LINES = {
+    "感冒灵颗粒,10g*50袋/包,包,4": "4 包 = 200 sachets",
+    "感冒灵颗粒,10g*9袋/盒,包,4": "4 包 = 4 sachets",
+    "感冒灵颗粒,10g*9袋,袋,4": "4 袋 = 4 sachets",
+    "感冒灵颗粒,10g*9袋,包,4": None,
+    "卡托普利片,25mg*100片,粒,4": "4 粒 = 4 tablets",
+    "卡托普利片,25mg*100片/瓶,件,4": None,
+    "卡托普利片,25mg*10片/板,盒,4": None,
+    "卡托普利片,25mg*24片,盒,27盒12片": "27盒12片 = 660 tablets",
+    "白芍,片,kg,2": "2 kg = 2000 grams",
+    "桂枝,,公斤,0.5": "0.5 公斤 = 500 grams",
+    "手套,M 100只/盒,盒,2": "2 盒 = 200 只",
+}
+
+
+@pytest.fixture
+async def node(opened_at):
+    node = await opened_at("County", role="county")
+    await node.medicines.country("cn")
+    await node.medicines.adopt()
+    return node
+
+
+async def results(node, kind, *lines, choose=(YES,)):
+    shown = await node.tables.preview(kind, "\n".join(lines), choose=choose)
+    return [" ".join(e.split()) for some in shown.results.values() for e in some]
+
+
+def shelf(node, at="store"):
+    return sorted((e.item, e.quantity) for e in node.stock.show().lying if e.at == at)
+
+
+async def test_each_line_has_its_result_or_a_question(node):
+    assert await results(node, "stock.delivery", HEAD, *LINES) == [*filter(None, LINES.values())]
+    lines = "name,Pack size,unit,quantity", *(f"卡托普利片 25mg,{n},box,2" for n in (30, 100))
+    found = await results(node, "stock.delivery", *lines, choose=("Pack size=packs",))
+    assert found == ["2 box = 60 tablets", "2 box = 200 tablets"]
+    for head, line, wanted in (
+        ("药品名称,单位,零售价", "桂枝,kg,40.00", "40.00 / 1000 grams"),
+        ("药品名称,单价(元/公斤)", "桂枝,40.00", "40.00 / 1000 grams"),
+        ("Medicine,规格,单价(元/片)", "卡托普利片,25mg*100片,0.04", "0.04 / 1 tablet"),
+        ("Medicine,规格,单价（元/袋）", "感冒灵颗粒,10g*9袋,1.20", "1.20 / 1 sachet"),
+    ):
+        assert await results(node, "price.publish", f"{head},currency", f"{line},CNY") == [wanted]
+
+
+async def test_sizes_and_strengths_stay_apart(node):
+    lines = "手套,M 100只/盒,盒,1", "手套,L 100只/盒,盒,2", "收货人：张三,,,", "白芍 片,,kg,2"
+    lines += "健胃消食片,0.5g*36片,盒,1", "健胃消食片,0.8g*32片,盒,1"
+    await node.tables.load("stock.delivery", "\n".join((HEAD, *lines)), choose=(YES,))
+    assert dict(shelf(node)) == {
+        "健胃消食片 0.5g": 36,
+        "健胃消食片 0.8g": 32,
+        "手套 L": 200,
+        "手套 M": 100,
+        "白芍": 2000,
+    }
+    lines = (
+        "阿司匹林肠溶片,100片,瓶,1",
+        "阿司匹林肠溶片*100,,瓶,1",
+        "阿司匹林,,片,1",
+        "阿司匹林肠溶片,,片,1",
+    )
+    shown = await node.tables.preview("stock.delivery", "\n".join((HEAD, *lines)))
+    assert {e.answer for e in shown.choices if e.key.startswith("product:")} == {"new"}
+
+
+async def test_a_count_asks_which_column_was_counted(node):
+    for book, count in (("库存数量", "盘点数量"), ("Quantity", "Counted")):
+        text = f"name,unit,{book},{count}\n卡托普利片 25mg,片,100,90\n"
+        with pytest.raises(ConfigError, match="which column"):
+            await node.tables.load("stock.stocktake", text)
+        await node.tables.load("stock.stocktake", text, choose=(f"quantity/column={count}",))
+        assert [amount for _, amount in shelf(node)] == [90]
+    text = "name,unit,quantity,单价,包装数量\n卡托普利片 25mg,片,80,3,100\n"
+    assert (await node.tables.preview("stock.stocktake", text)).ready
+    head, line = STOCKTAKE.filled_at(node.desk).template_lines("", None)
+    line[head.index("quantity")] = "70"
+    await node.tables.load("stock.stocktake", f"{','.join(head)}\n{','.join(line)}\n")
+    assert [amount for _, amount in shelf(node)] == [70]
+    await node.tables.load("price.publish", "name,amount,currency\n卡托普利片 25mg,0.04,CNY\n")
+    assert stock_value(node.desk, [(line[0], 70), ("gauze", 1)]) == ({"CNY": 280}, 1)
+
+
+async def test_sent_goods_are_received_once(opened_at, meet):
+    county, mu = await opened_at("County", "county", "shan"), await opened_at("Mu")
+    for each in (county, mu):
+        await each.medicines.adopt()
+    await meet(county, mu)
+    place = mu.desk.describe(mu.key).place
+
+    async def send(lot):
+        await county.stock.receive(ZINC, "100", lot=lot, expiry="2039-06-15")
+        await county.stock.move(ZINC, "100", place, lot=lot)
+        await meet(county, mu)
+
+    async def load(lot, **more):
+        text = f"name,unit,quantity,lot,expiry\n{ZINC},tablet,100,{lot},2039-06\n"
+        await mu.stock.delivery(text, **more)
+
+    await send("A")
+    await load("a")
+    await send("B")
+    await mu.stock.receive(ZINC, "100", lot="B", sent=True)
+    for lot in "aB":
+        with pytest.raises(ConfigError, match="all of this already"):
+            await load(lot)
+    await load("C", day=today(mu) - timedelta(1))
+    for _ in range(2):  # the second is a further shipment
+        await send("C")
+        await mu.stock.receive(ZINC, "100", lot="C", sent=True)
+    assert ([e for _, e in shelf(mu)], shelf(mu, "on its way here")) == ([100, 100, 200], [])
