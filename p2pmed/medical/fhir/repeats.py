@@ -18,22 +18,16 @@ T = TypeVar("T")
 
 _ANSWERS: Final = ContextVar[dict[object, Any] | None]("answers", default=None)
 _UNKNOWN: Final = object()
-_OPEN: Final = object()
-"""A key that keeps the answers from being empty while their block runs."""
 _encode: Final = msgspec.json.Encoder(enc_hook=lambda other: {repr(type(other)): str(other)}).encode
 
 
 @contextmanager
 def remembering() -> Iterator[None]:
     """Within the block, each ``remembered`` function runs once for equal arguments."""
-    if _ANSWERS.get():  # the outer block's answers serve this one too
-        yield
-        return
-    token = _ANSWERS.set(answers := {_OPEN: True})
+    token = _ANSWERS.set({})
     try:
         yield
     finally:
-        answers.clear()  # a task that began in the block still refers to them
         _ANSWERS.reset(token)
 
 
@@ -44,7 +38,7 @@ def remembered(function: Callable[P, T]) -> Callable[P, T]:
 
     @wraps(function)
     def once(*given: P.args, **named: P.kwargs) -> T:
-        if named or not (answers := _ANSWERS.get()):
+        if named or (answers := _ANSWERS.get()) is None:
             return function(*given, **named)
         try:
             key = function, given[0], given[1:] and _encode(given[1:])

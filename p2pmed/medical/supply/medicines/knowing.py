@@ -11,7 +11,6 @@ from p2pmed.aio.threads import by_count
 from p2pmed.errors import InvalidArgument
 from p2pmed.ledger.partly import partly
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.fhir.secrecy import is_medicine
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.patient.chart.service import weighted_count
@@ -76,10 +75,7 @@ async def known_about(
     """By all that opens here, and by those records alone that tell no secret."""
     opened = await open_for_checks(node, patient, opened)
     key = day, tuple(extra), node.desk.reads_records()
-    with remembering():  # the chart and the checks read the same orders and diagnoses
-        return await node.charts.derive(
-            opened, "known", key, partial(_known, node, opened, day, extra)
-        )
+    return await node.charts.derive(opened, "known", key, partial(_known, node, opened, day, extra))
 
 
 async def has_restricted(node: _KnowingContext, patient: bytes, opened: Opened | None) -> bool:
