@@ -20,7 +20,6 @@ from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.colleagues import is_at
 from p2pmed.sentences import say, sentence_of
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.typed_codes import read_hex
@@ -175,9 +174,3 @@ def deciding_place(desk: Desk, entry: Entry) -> str:
 def own_place(desk: Desk) -> str:
     """The place of this device's facility; empty if there is none."""
     return desk.describe(desk.key).place or ""
-
-
-def is_own_place(desk: Desk, stored: str | None) -> bool:
-    """Whether a stored place is this facility's, or that of a laptop which has joined it."""
-    place = own_place(desk)
-    return stored == place or is_at(desk.state(), place, stored)

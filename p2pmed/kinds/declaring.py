@@ -35,6 +35,7 @@ class KindOptions(TypedDict, Generic[BodyT], total=False):
     version: int
     ordered: bool
     everywhere: bool
+    by_colleagues: bool
     local: bool
     urgent: Callable[[BodyT], bool] | None
     roles: Collection[str]

@@ -123,6 +123,8 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """Whether it may not wait behind a backlog: it then travels ahead of its log."""
     roles: frozenset[str] = field(default_factory=frozenset)
     """Who may author it; empty: any member."""
+    by_colleagues: bool = False
+    """Whether a clinic that has one of ``roles`` lends it to the laptops that it admits."""
     opens: Opens | None = None
     """Where it opens a patient's record to others: how the state shows that. A node then tells
     devices that hold their own place's logs only which others they need."""

@@ -21,7 +21,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always
-from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.kinds.roles import SUPERVISORS, Role
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import (
@@ -184,6 +184,19 @@ def sponsors(view: Readable, device: bytes) -> list[bytes]:
         earlier = dict.fromkeys((*with_predecessors(view, each), *admitters))
         found += [key for key in earlier if key not in found][: DEVICES_MAX - len(found)]
     return found
+
+
+def has_lent_role(view: Readable, device: bytes, kind: Kind[Any]) -> bool:
+    """Whether an admitted laptop may write a type by a role of its clinic's first laptop.
+
+    That is so in a clinic without a county, whose first laptop is its authority too.
+    """
+    if not kind.by_colleagues or not has_admission(view, device) or is_dropped(view, device):
+        return False
+    above = filter(None, (member(view, each) for each in sponsors(view, device)))
+    return any(
+        Role.CLINIC in each.roles and not kind.roles.isdisjoint(each.roles) for each in above
+    )
 
 
 def are_one_facility(

@@ -86,6 +86,13 @@ class History(Villages, Protocol):
         """The height of the last block of ``ledger`` that is here."""
 
 
+def _lacked_something(state: Readable, entry: Entry, kind: Kind[Any], first: str | None) -> bool:
+    """Whether an entry got its first verdict without its type, its bytes, or a laptop's join."""
+    if first == Rejection.UNKNOWN_TYPE or was_lost(state, entry):
+        return True
+    return first in AS_A_STRANGER and not kind.ordered and follows_late_join(state, entry)
+
+
 class LateMachine:
     """Executes a home ledger's entries; that of a ``county`` executes anchors too."""
 
@@ -241,11 +248,10 @@ class LateMachine:
         if postponing.is_postponed(state, entry.id):
             return postponing.has_turn(state, entry.id)
         first = self._history.first_verdict(home, entry.id)
-        unknown = first == Rejection.UNKNOWN_TYPE or was_lost(state, entry)
+        unknown = _lacked_something(state, entry, kind, first)
         was_put_off = kind.in_turn and first == Rejection.CARRIED
         if not (outcomes.is_spend(kind) or was_put_off) or ledger in (b"", home):
-            is_record = not kind.ordered and first in AS_A_STRANGER
-            return unknown or (is_record and follows_late_join(state, entry))
+            return unknown
         height = self._history.height_of(ledger, entry)
         if height is None:
             return is_closed(state, ledger) and not self._may_be_imported(entry, state, home)

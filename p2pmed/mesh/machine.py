@@ -33,6 +33,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal, Registry
 from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View
 from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.colleagues import has_lent_role
 from p2pmed.mesh.competence import flag_act, refuse_act
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import MEMBERS, LogOpen, is_turned_away
@@ -133,7 +134,7 @@ class MedicalMachine:
             return _REFUSED[Rejection.AUTHOR_UNKNOWN]
         if before_revocation and member.revoked:
             member = replace(member, revoked=False)
-        unheard = _unheard(kind, member, context)
+        unheard = _unheard(kind, member, entry, view, context)
         if unheard is Rejection.AUTHOR_EXPIRED and self._renews:
             unheard = self._unheard_renewed(kind, member, entry, view, context)
         if member.revoked and _may_lapse(kind) and is_turned_away(view, entry.author):
@@ -155,7 +156,7 @@ class MedicalMachine:
     ) -> Rejection | None:
         """As ``_unheard``, with renewals; an act that only lacks one is kept for it."""
         renewed = replace(member, not_after=valid_until(view, entry.author, member))
-        unheard = _unheard(kind, renewed, context)
+        unheard = _unheard(kind, renewed, entry, view, context)
         if unheard is Rejection.AUTHOR_EXPIRED and _may_lapse(kind):
             note_lapsed(view, entry, context)
         return unheard
@@ -204,14 +205,16 @@ def _may_lapse(kind: Kind[Any]) -> bool:
     return not kind.local and kind.name not in _OF_LEDGERS
 
 
-def _unheard(kind: Kind[Any], member: Member, context: BlockContext) -> Rejection | None:
+def _unheard(
+    kind: Kind[Any], member: Member, entry: Entry, view: View, context: BlockContext
+) -> Rejection | None:
     """Why this author is not heard, in the order of rank."""
     if member.revoked:
         return Rejection.AUTHOR_REVOKED
     if kind.ordered and context.time_ms >= member.not_after and kind.name not in _TIMELESS:
         return Rejection.AUTHOR_EXPIRED
     if kind.roles and kind.roles.isdisjoint(member.roles):
-        return Rejection.ROLE_MISSING
+        return None if has_lent_role(view, entry.author, kind) else Rejection.ROLE_MISSING
     return None
 
 

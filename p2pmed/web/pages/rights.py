@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.mesh.colleagues import has_lent_role
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 
@@ -19,7 +20,11 @@ def may_write(node: Node, kind: str) -> bool:
     return (
         known is not None
         and own is not None
-        and (not known.roles or not known.roles.isdisjoint(own.roles))
+        and (
+            not known.roles
+            or not known.roles.isdisjoint(own.roles)
+            or has_lent_role(node.state(), node.key, known)
+        )
     )
 
 

@@ -15,7 +15,6 @@ from markupsafe import escape
 
 from p2pmed.errors import Invalid, InvalidTransaction, P2pmedError
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.finding import is_own_place
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
@@ -40,6 +39,7 @@ from p2pmed.medical.pages.story import Happening, is_shown, moment_of, story, to
 from p2pmed.medical.patient.chart import GONE, BarReason, chart_of
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.timelines.wording import describe_together
+from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed_fields import fhir_json
 from p2pmed.medical.stored_english import letter_parts

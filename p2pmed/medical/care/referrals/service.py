@@ -26,7 +26,7 @@ from p2pmed.errors import (
 from p2pmed.functions.asked import Day
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_text, find_one, is_own_place, own_place
+from p2pmed.functions.finding import day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import reached
@@ -91,6 +91,7 @@ from p2pmed.medical.record.access.case_texts import (
 )
 from p2pmed.medical.record.access.lent_records import person_keys, record_keys
 from p2pmed.medical.record.access.lookups import category_of, facility_refs, log_ref
+from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.refiled import is_closed_now, kept_in, refilings

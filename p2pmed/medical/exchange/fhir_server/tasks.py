@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.functions.finding import is_own_place
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.exchange.resources.index_table import Row
 from p2pmed.medical.exchange.resources.referrals import ANSWERED, ENDS, answer_task, note_progress
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.record.access.parties import is_own_place
 
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node

@@ -19,7 +19,7 @@ from p2pmed.functions.calendars import EPOCH, month_days, month_of
 from p2pmed.functions.columns import money
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, day_text, find_row, is_own_place, own_place
+from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act, counts_as, is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
@@ -71,6 +71,7 @@ from p2pmed.medical.insurance.cashier.rules import (
 from p2pmed.medical.insurance.cashier.views import has_issued, issued
 from p2pmed.medical.insurance.cashier.visit_bill import sale_lines, spread
 from p2pmed.medical.insurance.scheme import CLAIMS, HEADS, Judged, ListedCharge, Status, VisitClaim
+from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.listing import fitting, meant, medicines_at, unlisted

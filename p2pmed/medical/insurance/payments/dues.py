@@ -124,6 +124,11 @@ class Dues:
         dues.sort(key=lambda each: each.day)
         return Found(dues=dues, claims=claims, closed=closed)
 
+    def _provider_of(self, claim: bytes, author: bytes, time_ms: int) -> str:
+        """The place that sent a claim: under a moved laptop's new one it would be booked again."""
+        hlc = sent.envelope.hlc if (sent := self._desk.find(claim)) else time_ms << 16
+        return place_when(self._desk.state(), author, hlc) or author.hex()[:12]
+
     async def _flat(self) -> AsyncIterator[tuple[bytes, Due]]:
         """Claims of ``node.claims``, untagged. They count when final, as their ceiling does."""
         desk, place = self._desk, own_place(self._desk)
@@ -143,13 +148,10 @@ class Dues:
             if entry and desk.news_ms() is not None and not desk.receipt(entry.id).final_place:
                 continue
             day = day_at(desk.days, entry.envelope.wall if entry else row.time)
-            # Under its new place, the claim of a laptop that has moved would be booked again.
-            sent = desk.find(claim)
-            hlc = sent.envelope.hlc if sent else row.time << 16
             due = Due(
                 source=row.adjudicated,
                 claim=claim,
-                party=place_when(state, row.author, hlc) or row.author.hex()[:12],
+                party=self._provider_of(claim, row.author, row.time),
                 currency=product.terms.currency,
                 day=max(0, min(day, desk.days.this_day())),
                 amount=row.allowed,

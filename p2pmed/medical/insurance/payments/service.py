@@ -769,7 +769,9 @@ class Payments:
         root = funds.root
         new = [each for keeper in funds.keepers.values() for each in keeper.new]
         parties = {
-            party: present_place(state, party) for party in {e.party for _, e in new} if party
+            party: present_place(state, party)
+            for party in dict.fromkeys(e.party for _, e in new)
+            if party
         }
         readers = {
             party: desk.readers_at(at) + pharmacy_keys_at(desk, at) for party, at in parties.items()

@@ -13,7 +13,7 @@ from typing import Any, Final
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.columns import money
-from p2pmed.functions.finding import day_text, is_own_place, own_place
+from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.visits import (
     ChargedVisit,
@@ -62,6 +62,7 @@ from p2pmed.medical.patient.chart import age_of, origins_of
 from p2pmed.medical.patient.chart.problems import diagnoses_in
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.chart.sources import Source, days_of
+from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refiled import written_ms
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import first_version

@@ -16,7 +16,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, Denied, Invalid
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import money
-from p2pmed.functions.finding import calendar_day, day_text, is_own_place, own_place
+from p2pmed.functions.finding import calendar_day, day_text, own_place
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.insurance.scheme import words
 from p2pmed.medical.insurance.scheme.answers import Sent
@@ -32,6 +32,7 @@ from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Form, Told, tell, told_of
+from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.pages.rights import may_write, place_named

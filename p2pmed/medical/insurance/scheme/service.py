@@ -15,7 +15,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Receipt
-from p2pmed.functions.finding import built, day_text, is_own_place, own_place
+from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.partly_saved import reached
@@ -89,6 +89,7 @@ from p2pmed.medical.insurance.scheme.settling import Waiting, steps
 from p2pmed.medical.insurance.scheme.table_file import SHEET, terms_at
 from p2pmed.medical.insurance.scheme.terms import Product, Terms, packed
 from p2pmed.medical.offices import stands_for
+from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.refiled import closed_since
 from p2pmed.medical.record.case_keys import RecordKey
 from p2pmed.medical.record.keyring import Category

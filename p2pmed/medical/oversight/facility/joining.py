@@ -66,13 +66,19 @@ async def accept_admission(node: FacilitiesContext) -> None:
     if former != admission.place:  # afterwards it can book nothing for its former place
         await node.medicines.book()
         await node.catch_up()
-    pairs = list(_stock_moves(desk, former, admission.place)) if was_last else []
+    before, after = _hand_over(node, former, admission.place) if was_last else ([], [])
     join = Draft(body=FacilityJoin(admission.id, was_last), refs=(admission.id,))
-    sent, received = ([Draft(body=pair[side]) for pair in pairs] for side in (0, 1))
-    if was_last and any(former in each.places for each in node.scheme.book.products()):
-        sent.append(Draft(body=SchemeReport(former, FOR_EVER)))  # so no claim waits for that place
-    await node.submit_drafts([*sent, join, *received])
+    await node.submit_drafts([*before, join, *after])
     await node.catch_up()
+
+
+def _hand_over(node: FacilitiesContext, former: str, place: str) -> tuple[list[Draft], list[Draft]]:
+    """The last transactions of the former place, and the first ones at the clinic."""
+    pairs = list(_stock_moves(node.desk, former, place))
+    sent, received = ([Draft(body=pair[side]) for pair in pairs] for side in (0, 1))
+    if any(former in each.places for each in node.scheme.book.products()):
+        sent.append(Draft(body=SchemeReport(former, FOR_EVER)))  # so no claim waits for that place
+    return sent, received
 
 
 def _stock_moves(desk: NodeDesk, former: str, place: str) -> Iterator[tuple[StockMove, StockMove]]:

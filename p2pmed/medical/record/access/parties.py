@@ -25,7 +25,7 @@ from p2pmed.medical.record.facilities import (
     policy_of,
 )
 from p2pmed.medical.record.policy import Policy
-from p2pmed.mesh.colleagues import are_one_facility, is_dropped, rightful
+from p2pmed.mesh.colleagues import are_one_facility, is_at, is_dropped, rightful
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
@@ -49,6 +49,12 @@ def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
     if not (one and two and one.place and one.place == two.place):
         return False
     return are_one_facility(desk.state(), device, other, desk.is_invited)
+
+
+def is_own_place(desk: Desk, stored: str | None) -> bool:
+    """Whether a stored place is this facility's, or that of a laptop which has joined it."""
+    place = _place(desk, desk.key)
+    return stored == place or is_at(desk.state(), place, stored)
 
 
 def devices_at(desk: Desk, place: str, *, besides: bytes = b"") -> dict[bytes, Member]:

@@ -358,9 +358,15 @@ class Follower:
                 self._take_version(entry)
             else:  # seen here for the first time
                 self.reset([patient])
-        elif self._only_renews_keys(entry, known[0]):
+        else:
+            self._take_other(entry, known[0])
+
+    def _take_other(self, entry: Entry, stamp: bytes) -> None:
+        """Follow an entry that is no record; ``stamp`` is the ``permission`` of the stored rows."""
+        patient = entry.envelope.subject
+        if self._only_renews_keys(entry, stamp):
             self._read_later(patient)
-        elif entry.kind == "record.shred" or known[0] != permission(self._node, patient)[0]:
+        elif entry.kind == "record.shred" or stamp != permission(self._node, patient)[0]:
             self.reset([patient])
         elif filled := [name for name, shape in self.store.shapes.items() if shape.filled]:
             self._touch(patient)  # a dispute or a result, say, changes what a timeline has

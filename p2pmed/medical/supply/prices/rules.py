@@ -216,7 +216,14 @@ def paid_for(view: Readable, gtin: str) -> Iterator[PaidRow]:
         yield row
 
 
-@_transaction("price.list", PriceList, well_formed, roles=OVERSEERS, title="change of a price")
+@_transaction(
+    "price.list",
+    PriceList,
+    well_formed,
+    roles=OVERSEERS,
+    by_colleagues=True,
+    title="change of a price",
+)
 def _list(act: Act[PriceList], view: View) -> None:
     """Its periods must begin before they end. The latest price of the nearest place holds."""
     for each in act.body.prices:
@@ -225,7 +232,15 @@ def _list(act: Act[PriceList], view: View) -> None:
         put_newest(_LISTED, view, row, each.gtin.encode("ascii"), place, b"\x00", since)
 
 
-@transaction("price.loose", LoosePrices, well_formed, everywhere=True, roles=OVERSEERS, since=10)
+@transaction(
+    "price.loose",
+    LoosePrices,
+    well_formed,
+    everywhere=True,
+    roles=OVERSEERS,
+    by_colleagues=True,
+    since=10,
+)
 def _loose(act: Act[LoosePrices], view: View) -> None:
     """Its periods must begin before they end. Of it and a price list, the latest price of the
     nearest place holds.

@@ -137,8 +137,6 @@ class DeferredEntries(Component):
 
     def hear(self, turn: Turn, home: LocalLedger, final: events.Final) -> None:
         """Note what a durable block leaves waiting."""
-        if any(entry.kind == JOIN for entry, _ in final.resumed):
-            self._sought = None
         self._seek(home)
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
             if entry.kind in (RESUME, ANCHOR) and entry.author == self._me and verdict.applied:
@@ -149,14 +147,20 @@ class DeferredEntries(Component):
                 verdict.code == Rejection.CARRIED and self._is_late(home, entry)
             ):
                 self._note(home, entry)
-        for entry, _ in final.resumed:
-            self._waiting.pop(entry.id, None)
+        self._note_resumed(home, final)
         if (
             self._waiting
             or any(each.kind in (IMPORT, ANCHOR) for each in final.entries)
             or any(all_postponed(home.chain.state))
         ):
             self.soon(turn)
+
+    def _note_resumed(self, home: LocalLedger, final: events.Final) -> None:
+        for entry, _ in final.resumed:
+            self._waiting.pop(entry.id, None)
+        if any(entry.kind == JOIN for entry, _ in final.resumed):  # more are due after it
+            self._sought = None
+            self._seek(home)
 
     def found(self, turn: Turn) -> None:
         """Awaited entries have come, of which the ledger may have given some up."""

@@ -13,9 +13,11 @@ from p2pmed.medical.patient.search.service import NAMES
 from p2pmed.medical.record.consent import EPOCHS
 from p2pmed.medical.record.policy import Audience
 from p2pmed.medical.runtime.views.following import RENEWAL_MS
+from p2pmed.medical.supply.prices.rules import LoosePrice, LoosePrices
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
 from p2pmed.mesh.colleagues import FacilityKeep
 from p2pmed.mesh.outdated import CountyOutdated, OutdatedMesh
+from p2pmed.web.pages.rights import may_write
 
 TABLETS = "Paracetamol 500 mg tablet"
 invited = pytest.mark.parametrize("way", ["invited"])
@@ -86,6 +88,17 @@ async def test_both_laptops_say_who_waits_and_one_press_admits(laptops, way):
         await laptops.sync(east, west)
         assert await names(west) == ["East", "West"]
         assert all(["admitted" not in await each.get("/today") for each in (clinic, newcomer)])
+
+
+@pytest.mark.parametrize("way", ["one place"])
+@pytest.mark.parametrize(("first", "may"), [("clinic", True), ("hospital", False)])
+async def test_without_a_county_each_laptop_sets_prices(laptops, opened_at, first, may):
+    east, west = await opened_at("East", [first, "authority"]), await laptops.open("West")
+    price = LoosePrices((LoosePrice("zinc", 1, "shan/mu", 10, "CNY", 0, 0),))
+    assert (await west.submit(price)).verdict.code == "role_missing"
+    await laptops.admit(east, west)
+    assert (await west.submit(price)).verdict.applied == may == may_write(west, "price.list")
+    assert not may_write(west, "drug.recall")
 
 
 async def test_a_refused_laptop_stays_apart_and_may_ask_again(laptops):
