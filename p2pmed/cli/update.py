@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import shutil
 import time
 from collections.abc import Iterator, Mapping
 from functools import partial
@@ -10,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.cli.derived import add_function
-from p2pmed.cli.progress import progress_bar
+from p2pmed.cli.progress import Report, progress_bar
 from p2pmed.cli.session import (
     add_flag,
     add_home,
@@ -32,6 +33,7 @@ from p2pmed.system import advice
 if TYPE_CHECKING:
     from p2pmed.node.home.updates.installing import Installation, Knows
 
+INSTALLING: Final = "installing, which takes a minute or more"
 POLL_S: Final = 0.5
 SPARE_S: Final = 60
 """Beyond the time that a new program has to start: the one before starts again then."""
@@ -60,8 +62,9 @@ def _sign(parsed: argparse.Namespace) -> int:
     """Sign the release on a stick with a root key of the network."""
     from p2pmed.identity.release import sign_release
     from p2pmed.node.home.setup import AUTHORITY_FILE, load_issuer
+    from p2pmed.node.home.updates.index import index_release, packages_in
     from p2pmed.node.home.updates.packing import packed_release
-    from p2pmed.node.home.updates.service import PACKAGES, RELEASE
+    from p2pmed.node.home.updates.service import INDEX, PACKAGES, RELEASE
     from p2pmed.storage.files import replace_file
     from p2pmed.wire import codec
 
@@ -71,10 +74,12 @@ def _sign(parsed: argparse.Namespace) -> int:
             hint="name the authority's folder",
         )
     issuer = load_issuer(parsed.folder, passphrase_of(parsed))
-    release = sign_release(packed_release(parsed.stick / PACKAGES, issuer.network_id), issuer)
-    replace_file(parsed.stick / RELEASE, codec.encode(release))
-    (parsed.stick / RELEASE).chmod(0o644)  # for whoever runs a node
-    answer = {"version": release.says.version, "release": str(parsed.stick / RELEASE)}
+    says = packed_release(parsed.stick / PACKAGES, issuer.network_id)
+    index = index_release(says, packages_in(parsed.stick / PACKAGES))
+    for name, each in ((INDEX, index), (RELEASE, says)):
+        replace_file(parsed.stick / name, codec.encode(sign_release(each, issuer)))
+        (parsed.stick / name).chmod(0o644)  # for whoever runs a node
+    answer = {"version": says.version, "release": str(parsed.stick / RELEASE)}
     return show(parsed, answer, then=f"on a clinic's device: `p2pmed update offer {parsed.stick}`")
 
 
@@ -106,20 +111,12 @@ def _known() -> Knows:
 
 def _take(parsed: argparse.Namespace) -> int:
     """Install a newer version that was offered, and restart the node with it."""
-    from p2pmed.cli.passing import ask_with_files
-
     home, place = _ready(parsed)
     if version := _completed(home, place):
         return show(parsed, {"version": version}, lines=_changed)
     with progress_bar(quiet=parsed.json) as report:
-        asked: dict[str, Any] = {"version": parsed.version, "installed": place.versions()}
-        if parsed.stick:
-            asked = {"folder": str(parsed.stick.absolute())}
-        asking = partial(ask_node, parsed, "updating.fetch", report=report)
-        forms = {"folder": "path"}
-        answer = ask_with_files(home, forms, asked, asking) if parsed.stick else asking(asked)
-        report({"what": "installing, which takes a minute or more"})
-        version = _install(place, answer, parsed.stick)
+        version = "" if parsed.stick else _take_packages(parsed, place, report)
+        version = version or _take_whole(parsed, home, place, report)
     known, new = _known(), place.knows(version)
     told = [
         f"{version} changes the format of the home: {known.version} cannot read it afterwards.",
@@ -128,6 +125,58 @@ def _take(parsed: argparse.Namespace) -> int:
     if new.home > known.home:
         _agree(parsed, told)
     return _change(parsed, home, place, version)
+
+
+def _take_packages(parsed: argparse.Namespace, place: Installation, report: Report) -> str:
+    """Fetch what this machine lacks of a release, and install it; empty if it has no index."""
+    from p2pmed.identity.release import ReleaseSigned
+    from p2pmed.node.admin.updating import DOWNLOADS
+    from p2pmed.node.home.updates.gathering import gather
+    from p2pmed.node.home.updates.index import read_index
+    from p2pmed.node.home.updates.service import INDEX
+    from p2pmed.storage.files import writing
+    from p2pmed.wire import codec
+
+    offers = ask_node(parsed, "update.see").get("offers")
+    version: str = parsed.version or (offers[0]["version"] if offers else "")
+    if not version or place.has(version):  # then nothing is to be downloaded
+        return ""
+    ask = partial(ask_node, parsed, "updating.packages", report=report)
+    answer = ask({"version": version})
+    downloads, packages = home_of(parsed) / DOWNLOADS, place.scratch()
+
+    def fetch(names: list[str]) -> Path:
+        ask({"version": version, "names": names})
+        return downloads
+
+    try:
+        if not answer["release"]:
+            return ""
+        says = codec.decode(bytes.fromhex(answer["release"]), ReleaseSigned).says
+        with writing(packages):
+            index = read_index((downloads / INDEX).read_bytes(), says)
+            gather(index.packages, version, packages, fetch)
+        report({"what": INSTALLING})
+        place.install(packages, version)
+    finally:
+        place.clean()
+        shutil.rmtree(downloads, ignore_errors=True)
+    return version
+
+
+def _take_whole(parsed: argparse.Namespace, home: Path, place: Installation, report: Report) -> str:
+    """Install a release from a stick, or fetch all of it first; its version."""
+    from p2pmed.cli.passing import ask_with_files
+
+    ask = partial(ask_node, parsed, "updating.fetch", report=report)
+    if parsed.stick:
+        answer = ask_with_files(
+            home, {"folder": "path"}, {"folder": str(parsed.stick.absolute())}, ask
+        )
+    else:
+        answer = ask({"version": parsed.version, "installed": place.versions()})
+    report({"what": INSTALLING})
+    return _install(place, answer, parsed.stick)
 
 
 def _install(place: Installation, answer: Mapping[str, Any], stick: Path | None) -> str:

@@ -94,7 +94,7 @@ def test_packages_have_one_order_on_every_system(tmp_path: Path) -> None:
         def glob(self, pattern: str) -> list[PureWindowsPath]:
             return [PureWindowsPath(f"{name}-1-py3-none-any.whl") for name in ("aiohttp", "PyYAML")]
 
-    assert [path.name[:6] for path in packing._wheels(Folder())] == ["PyYAML", "aiohtt"]
+    assert [path.name[:6] for path in packing.wheels_in(Folder())] == ["PyYAML", "aiohtt"]
 
 
 # --- from device to device ----------------------------------------------------------------------

@@ -283,6 +283,7 @@ class _Updates:
             releases=releases,
             last=page.node.sessions.backed_up,
             is_running=self._is_running,
+            download=page.node.updates.download,
             failure=_failure(log or b""),
         )
 

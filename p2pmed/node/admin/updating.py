@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
@@ -11,8 +13,10 @@ from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY
 from p2pmed.node.admin.progress import Report, silent
+from p2pmed.node.home.updates.packing import FILES_MAX
 from p2pmed.node.home.updates.trial import begin_trial
 from p2pmed.node.home.updates.turns import take_turn
+from p2pmed.storage.files import writing
 from p2pmed.storage.given import local_path
 from p2pmed.values import Value
 from p2pmed.wire import codec
@@ -27,6 +31,8 @@ if TYPE_CHECKING:
 
 PACKED: Final = "update.packed"
 """File of the home: a service may write nowhere else."""
+DOWNLOADS: Final = "update.packages"
+"""Folder of the home, for single packages."""
 
 
 class Fetched(Value):
@@ -35,6 +41,15 @@ class Fetched(Value):
     release: bytes
     """The signed release, encoded."""
     file: str
+
+
+class FetchedPackages(Value):
+    """A release's index, and some of its packages."""
+
+    release: bytes
+    """The index's signature, encoded; empty if the release can only be fetched whole."""
+    folder: str
+    """Where the index and the packages are."""
 
 
 class Turn(Value):
@@ -79,9 +94,37 @@ class Updating:
         path = self._node.sessions.folder / PACKED
         await in_thread(lambda: path.unlink(missing_ok=True))  # of a try that was cut off
         release = await self._node.updates.fetch(
-            version, path, installed=list(installed), report=report
+            version, path, installed=list(installed), report=self._progress(report)
         )
         return Fetched(codec.encode(release), str(path))
+
+    @act(ANYBODY, typed=False, progress="report")
+    async def packages(
+        self,
+        *,
+        version: Annotated[str, Says(help="a version of p2pmed, such as 0.6.0", limit=32)] = "",
+        names: Annotated[
+            OneOrMore[str], Says(help="file names from the index", items=FILES_MAX)
+        ] = (),
+        report: Report = silent,
+    ) -> FetchedPackages:
+        """Get the index of the newest release, or of a ``version``, and the named packages."""
+        folder = self._node.sessions.folder / DOWNLOADS
+        await in_thread(_make_empty, folder)
+        signed = await self._node.updates.fetch_packages(
+            version, list(names), folder, report=self._progress(report)
+        )
+        return FetchedPackages(codec.encode(signed) if signed else b"", str(folder))
+
+    def _progress(self, report: Report) -> Callable[[int, int], None]:
+        def tell(done: int, total: int) -> None:
+            download = self._node.updates.download
+            if download and download.is_waiting:
+                report(done, total, what="bytes; waiting for the line")
+            else:
+                report(done, total)
+
+        return tell
 
     @act(ANYBODY, typed=False, progress="report")
     async def turn(
@@ -109,3 +152,9 @@ class Updating:
         await in_thread(begin_trial, self._node.sessions.folder, version)
         self._node.updates.on_restart()
         return Restarts(True)
+
+
+def _make_empty(folder: Path) -> None:
+    shutil.rmtree(folder, ignore_errors=True)
+    with writing(folder):
+        folder.mkdir(mode=0o700)

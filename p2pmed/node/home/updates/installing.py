@@ -25,6 +25,7 @@ from importlib.metadata import entry_points
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
+from urllib.parse import unquote
 
 from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.exports import running_version
@@ -126,15 +127,12 @@ class Installation(Value):
             raise
 
     def _fill(self, folder: Path, packages: Path, version: str) -> None:
-        extras = ",".join((EXTRA, *_extras_in_use(packages)))
+        wanted = _wanted(packages, version)
         base = getattr(sys, "_base_executable", sys.executable)
         _run([base, "-m", "venv", "--without-pip", str(folder)])
-        (pip,) = packages.glob("pip-*.whl")
-        python, wanted = str(command_in(folder, "python")), f"p2pmed[{extras}]=={version}"
-        words = ["install", "--no-index", "--only-binary=:all:", "--quiet", "--no-cache-dir"]
-        words += ["--no-compile"] * (sys.platform == "win32")  # each file is flushed by itself
-        words += [f"--find-links={packages}", wanted]
-        _run([python, "-m", "pip", *words], PYTHONPATH=str(pip))
+        if sys.platform == "win32":  # each file is flushed by itself
+            wanted.append("--no-compile")
+        _pip_install(str(command_in(folder, "python")), packages, wanted)
         found = self.knows(version).version
         if found != version:
             raise ConfigError(say("the new program says that it is {0}, not {1}", found, version))
@@ -218,6 +216,29 @@ def installation() -> Installation:
             hint="update both in the way in which they were installed",
         )
     return Installation(base)
+
+
+def chosen_by_pip(pip_folder: Path, packages: Path, version: str) -> set[str]:
+    """The names of the wheels in ``packages`` that ``version`` needs on this machine."""
+    words = ["--dry-run", "--ignore-installed", "--report=-", *_wanted(packages, version)]
+    report = json.loads(_pip_install(sys.executable, pip_folder, words))
+    return {unquote(each["download_info"]["url"].rpartition("/")[2]) for each in report["install"]}
+
+
+def _wanted(packages: Path, version: str) -> list[str]:
+    extras = ",".join((EXTRA, *_extras_in_use(packages)))
+    return [f"--find-links={packages}", f"p2pmed[{extras}]=={version}"]
+
+
+def _pip_install(python: str, pip_folder: Path, words: list[str]) -> str:
+    """Run the release's own pip, whose wheel is in ``pip_folder``."""
+    pip = next(pip_folder.glob("pip-*.whl"), None)
+    if pip is None:
+        raise ConfigError(
+            "the new version cannot be installed here", hint="make it with `make stick`"
+        )
+    offline = ["install", "--no-index", "--only-binary=:all:", "--quiet", "--no-cache-dir"]
+    return _run([python, "-m", "pip", *offline, *words], PYTHONPATH=str(pip))
 
 
 def _extras_in_use(packages: Path) -> list[str]:

@@ -36,7 +36,8 @@ FILES_MAX: Final = 1_000
 LIST_BYTES_MAX: Final = 256 * 1024
 BLOCK_BYTES: Final = 1024 * 1024
 HEAD_BYTES: Final = 4
-_WHEEL: Final = re.compile(r"[A-Za-z0-9_.]+(?:-[A-Za-z0-9_.+!]+){4,5}\.whl", re.ASCII)
+NOT_SIGNED: Final = say("these are not the files that the authority signed")
+WHEEL: Final = re.compile(r"[A-Za-z0-9_.]+(?:-[A-Za-z0-9_.+!]+){4,5}\.whl", re.ASCII)
 _OURS: Final = re.compile(r"p2pmed-([^-]+)-py3-none-any\.whl", re.ASCII)
 
 
@@ -48,9 +49,9 @@ class _File(Wire):
 _Files = Annotated[tuple[_File, ...], msgspec.Meta(min_length=1, max_length=FILES_MAX)]
 
 
-def _wheels(folder: Path) -> list[Path]:
+def wheels_in(folder: Path) -> list[Path]:
     """What is packed. Raises ``ConfigError`` if there is nothing."""
-    wheels = (path for path in folder.glob("*.whl") if _WHEEL.fullmatch(path.name))
+    wheels = (path for path in folder.glob("*.whl") if WHEEL.fullmatch(path.name))
     found = sorted(wheels, key=lambda path: path.name)
     if not found:
         raise NotFound(
@@ -61,7 +62,7 @@ def _wheels(folder: Path) -> list[Path]:
 
 def pack(folder: Path) -> Iterator[bytes]:
     """The stream of a folder of packages, block by block. Raises ``ConfigError``, ``OSError``."""
-    wheels = _wheels(folder)
+    wheels = wheels_in(folder)
     listed = codec.encode([_File(path.name, path.stat().st_size) for path in wheels])
     yield len(listed).to_bytes(HEAD_BYTES, "big") + listed
     for path in wheels:
@@ -79,7 +80,7 @@ def read_packed(path: Path) -> Iterator[bytes]:
 
 def version_in(folder: Path) -> str:
     """The version of p2pmed in a folder of packages, by its name. Raises ``ConfigError``."""
-    versions = [found[1] for path in _wheels(folder) if (found := _OURS.fullmatch(path.name))]
+    versions = [found[1] for path in wheels_in(folder) if (found := _OURS.fullmatch(path.name))]
     if len(versions) != 1 or version_order(versions[0]) is None:
         raise ConfigError(
             say("{0} does not hold one version of p2pmed", folder), hint="make it with `make stick`"
@@ -127,7 +128,7 @@ class _Unpacking:
             raise self._wrong()
         files = codec.decode(b"".join(self._take(length)), _Files)
         names = [file.name for file in files]
-        if names != sorted(set(names)) or not all(map(_WHEEL.fullmatch, names)):
+        if names != sorted(set(names)) or not all(map(WHEEL.fullmatch, names)):
             raise self._wrong()
         for file in files:
             with (folder / file.name).open("xb") as made:
@@ -149,4 +150,4 @@ class _Unpacking:
             yield block
 
     def _wrong(self) -> DecodeError:
-        return DecodeError("these are not the files that the authority signed")
+        return DecodeError(NOT_SIGNED)

@@ -6,12 +6,21 @@ not change its own program.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Collection, Iterator
+import asyncio
+from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError, NotFound
+from p2pmed.errors import (
+    ConfigError,
+    CredentialError,
+    DecodeError,
+    LocalProtocolError,
+    NotFound,
+    P2pmedError,
+)
 from p2pmed.exports import running_version
 from p2pmed.functions.answers import Written
 from p2pmed.functions.function import Says, act
@@ -19,6 +28,7 @@ from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
+from p2pmed.mesh.files import AttachmentDrop
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.programs import (
     OFFERS,
@@ -27,14 +37,26 @@ from p2pmed.mesh.programs import (
     version_of,
 )
 from p2pmed.mesh.retirements import roots_now
+from p2pmed.node.admin.progress import silent
+from p2pmed.node.core.network.attachments import PROGRAM
 from p2pmed.node.home.updates import words
-from p2pmed.node.home.updates.packing import pack, packed_release
+from p2pmed.node.home.updates.downloading import Download
+from p2pmed.node.home.updates.index import (
+    INDEX_BYTES_MAX,
+    Index,
+    Package,
+    index_release,
+    packages_in,
+    read_index,
+)
+from p2pmed.node.home.updates.packing import NOT_SIGNED, pack, packed_release, read_packed
 from p2pmed.node.home.updates.turns import name_of
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
 from p2pmed.storage.given import local_path
 from p2pmed.values import Value
 from p2pmed.wire import codec
+from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperator
@@ -42,6 +64,11 @@ if TYPE_CHECKING:
 RELEASE: Final = "release.p2pmed"
 """The signed release, beside the folder ``packages`` of a stick."""
 PACKAGES: Final = "packages"
+INDEX: Final = "index.p2pmed"
+"""On a stick, the signature of the index (``index.py``); among downloads, the index itself."""
+INDEX_LINK: Final = "index:"
+"""Before the link in an index's offer. Versions before 0.8.0 ignore an offer with such a link."""
+MIRROR_S: Final = 30
 
 
 class ReleaseOffered(Written, kw_only=True):
@@ -93,6 +120,8 @@ class Updates:
         self._node = node
         self.on_restart: Callable[[], None] | None = None
         """Starts this process again; set by ``p2pmed run``."""
+        self.download: Download | None = None
+        """Internal: the download that is under way."""
 
     # --- offering ---------------------------------------------------------------------------
 
@@ -107,20 +136,55 @@ class Updates:
     ) -> ReleaseOffered:
         """Offer a signed release to all devices of the network."""
         release = await self.signed_in(folder)
-        says = release.says
-        source = _blocks(pack(folder / PACKAGES))
-        attached = await self._node.attachments.add(
-            source, title=f"p2pmed {says.version}", report=lambda done, _: report(done, says.size)
-        )
+        says, earlier = release.says, list(rows_under(self._node.desk.disk, Space.LOCAL, PROGRAM))
+        signed, packages = await self._index_in(folder, says)
+        done, total = 0, says.size + sum(each.size for each in packages)
+
+        async def store(stream: Iterator[bytes]) -> str:
+            nonlocal done
+            # One copy: no node of any version then fetches it unasked.
+            attached = await self._node.attachments.add(
+                _blocks(stream),
+                title=f"p2pmed {says.version}",
+                copies=1,
+                report=lambda more, _: report(min(done + more, total), total),
+            )
+            done += attached.link.size
+            self._node.desk.disk.stage(
+                Space.LOCAL, PROGRAM + attached.link.file, says.version.encode()
+            )
+            return str(attached.link.url)
+
+        offers = [(release, await store(pack(folder / PACKAGES)))]
         reached(say("the files of the update"), say("offer the update again"))
-        body = ProgramRelease(
-            manifest=self._node.inner.core.identity.manifest_raw,
-            release=release,
-            link=attached.link.url,
-        )
-        receipt = await self._node.submit(body)
+        if signed is not None:
+            links = [await store(read_packed(folder / PACKAGES / each.name)) for each in packages]
+            link = await store(iter([Index(packages, tuple(links)).packed()]))
+            offers.insert(0, (signed, INDEX_LINK + link))  # whoever sees the offer has its index
+        manifest = self._node.inner.core.identity.manifest_raw
+        for each, link in offers:
+            receipt = await self._node.submit(ProgramRelease(manifest, each, link))
+        await self._drop_files(earlier, says)
         await self._drop_before(says)
         return ReleaseOffered(receipt=receipt, version=says.version)
+
+    async def _index_in(
+        self, folder: Path, says: Release
+    ) -> tuple[ReleaseSigned | None, tuple[Package, ...]]:
+        """A drive's signed index. Versions before 0.8.0 sign none, and leave an outdated one."""
+        with suppress(DecodeError):
+            signed = codec.decode(await in_thread(read_file, folder / INDEX) or b"", ReleaseSigned)
+            packages = await in_thread(packages_in, folder / PACKAGES)
+            if self._holds(signed) and signed.says == index_release(says, packages):
+                return signed, packages
+        return None, ()
+
+    async def _drop_files(self, stored: list[tuple[bytes, bytes]], says: Release) -> None:
+        """Delete what this device stored for offers up to this version, finished or not."""
+        newest = version_order(says.version) or ()
+        for file, version in stored:
+            if (order := version_order(version.decode())) and order <= newest:
+                await self._node.submit(AttachmentDrop(file=file, added_by=self._node.key))
 
     async def signed_in(self, folder: Path) -> ReleaseSigned:
         """Read a release from a USB drive's folder, and verify its packages against the signature.
@@ -209,14 +273,22 @@ class Updates:
         """Offered releases that are newer than this program, or of ``version``: the newest first,
         and connected devices first.
         """
-        found, own = [], version_order(running_version()) or ()
+        if version:
+            return self._offers("", lambda each: each == version)
+        own = version_order(running_version()) or ()
+        return self._offers("", lambda each: (version_order(each) or ()) > own)
+
+    def _offers(
+        self, prefix: str, is_wanted: Callable[[str], bool]
+    ) -> list[tuple[ReleaseSigned, bytes, Any]]:
+        """Releases, or with ``INDEX_LINK`` their indexes, each with its device and its link."""
+        found = []
         for place, row in OFFERS.scan(self._node.state()):
-            order = version_order(row.release.says.version) or ()
-            wanted = row.release.says.version == version if version else order > own
-            if wanted and not self._is_dropped(row.link) and self._holds(row.release):
-                found.append(
-                    (order, row.release, place[32:], self._node.attachments.read_link(row.link))
-                )
+            version, url = row.release.says.version, row.link.removeprefix(prefix)
+            wanted = row.link.startswith(prefix) and is_wanted(version)
+            if wanted and not self._is_dropped(url) and self._holds(row.release):
+                link = self._node.attachments.read_link(url)
+                found.append((version_order(version) or (), row.release, place[32:], link))
         near = {self._node.key, *self._node.inner.core.links}
         found.sort(key=lambda each: (each[0], each[2] in near), reverse=True)
         return [(release, device, link) for _, release, device, link in found]
@@ -233,21 +305,79 @@ class Updates:
     ) -> ReleaseSigned:
         """Download the newest release, or ``version``, to the new ``path`` as packed files.
 
-        Nothing is written for a release that is ``installed``. Raises ``LocalProtocolError`` if
-        none is offered, or no reachable node has its files.
+        Nothing is written for a release that is ``installed``. It waits while no reachable node
+        has the files. Raises ``LocalProtocolError`` if none is offered, or its files are gone.
         """
-        offers = self.newer(version)
-        if not offers:
-            raise LocalProtocolError(
-                say("nobody offers version {0}", version)
-                if version
-                else "nobody offers a newer version",
-                hint="`p2pmed update offer` offers the one on a stick",
-            )
-        release, _, link = offers[0]
+        release, device, link = self._offered(version)[0]
         if release.says.version not in installed:
-            await self._node.attachments.write(link, path, report=report)
+            await self._download(device, {path: link}, report)
         return release
+
+    async def fetch_packages(
+        self,
+        version: str,
+        names: Collection[str],
+        folder: Path,
+        *,
+        report: Callable[[int, int], None],
+    ) -> ReleaseSigned | None:
+        """Download a release's index, and the wheels of these ``names``, to an empty ``folder``.
+
+        Returns the index's signature, or ``None`` if the release is offered without an index.
+        Waits and raises as ``fetch``; ``DecodeError`` if the index is not the signed one.
+        """
+        newest = self._offered(version)[0][0].says.version
+        if not (indexes := self._offers(INDEX_LINK, lambda each: each == newest)):
+            return None
+        signed, device, link = indexes[0]
+        if link.size > INDEX_BYTES_MAX:
+            raise DecodeError(NOT_SIGNED)
+        await self._download(device, {folder / INDEX: link}, report)
+        index = await in_thread(lambda: read_index((folder / INDEX).read_bytes(), signed.says))
+        links = {}
+        for package, url in zip(index.packages, index.links, strict=True):
+            if package.name in names:
+                links[folder / package.name] = link = self._node.attachments.read_link(url)
+                if link.size != package.size:
+                    raise DecodeError(NOT_SIGNED)
+        await self._download(device, links, report)
+        return signed
+
+    def _offered(self, version: str) -> list[tuple[ReleaseSigned, bytes, Any]]:
+        if offers := self.newer(version):
+            return offers
+        raise LocalProtocolError(
+            say("nobody offers version {0}", version)
+            if version
+            else "nobody offers a newer version",
+            hint="`p2pmed update offer` offers the one on a stick",
+        )
+
+    async def _download(
+        self, device: bytes, links: Mapping[Path, Any], report: Callable[[int, int], None]
+    ) -> None:
+        self.download = Download(self._node, device, links, report)
+        try:
+            await self.download.run()
+        finally:
+            self.download = None
+
+    async def mirror(self) -> None:
+        """Internal: at a county, keep a copy of what its other devices offer; until cancelled.
+
+        A village before 0.8.0 can take a release only from the device that it dials.
+        """
+        node = self._node
+        while node.inner.core.scope.is_county:
+            await asyncio.sleep(MIRROR_S)
+            with suppress(P2pmedError):  # no room, or that device has gone: the next round tries
+                for _, device, link in self._offers("", bool)[:1]:
+                    if (
+                        device in node.inner.core.scope.counties()
+                        and link.file not in node.desk.files.held
+                    ):
+                        node.desk.disk.stage(Space.LOCAL, PROGRAM + link.file, b"")
+                        await node.attachments.fetch(link, report=silent)
 
 
 async def _blocks(stream: Iterator[bytes]) -> AsyncIterator[bytes]:

@@ -14,7 +14,7 @@ def versions(answer: Mapping[str, Any]) -> list[str]:
     lines = [say("this device runs {0}", answer["version"])]
     lines += [
         say(
-            "{0} is offered by {1} ({2} MB): `p2pmed update take`",
+            "{0} is offered by {1} ({2} MB at most): `p2pmed update take`",
             each["version"],
             each["by"],
             f"{each['bytes'] / 1000000.0:.0f}",

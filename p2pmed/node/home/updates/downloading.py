@@ -1,0 +1,75 @@
+"""Download the files of a release: with progress, and through outages of any length."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.errors import LocalProtocolError
+from p2pmed.node.home.updates.turns import name_of
+from p2pmed.sentences import say
+from p2pmed.sync.attachments.fetching import NOBODY
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import FilesOperator
+
+PAUSE_S: Final = 5.0
+REFUSALS_MAX: Final = 18
+"""Tries in a row, minutes in all, in which the offering device is connected and gives nothing."""
+
+
+class Download:
+    """The download of attachments that ``device`` offers, each to a new path."""
+
+    def __init__(
+        self,
+        node: FilesOperator,
+        device: bytes,
+        links: Mapping[Path, Any],
+        report: Callable[[int, int], None],
+    ) -> None:
+        self._node, self._device, self._links, self._report = node, device, links, report
+        self.total: int = sum(link.size for link in links.values())
+        self.done = 0
+        """Bytes that are here."""
+        self.is_waiting = False
+        """Whether nobody in reach can give the rest now."""
+        self._finished = self._refusals = 0
+
+    async def run(self) -> None:
+        """Raises ``LocalProtocolError`` if there is no room, or the files exist no longer."""
+        for path, link in self._links.items():
+            while not await self._try(link):
+                self._check_offer(link)
+                self.is_waiting = True
+                self._report(self.done, self.total)
+                await asyncio.sleep(PAUSE_S)
+            await self._node.attachments.write(link, path, report=self._note)
+            self._finished += link.size
+
+    async def _try(self, link: Any) -> bool:
+        try:
+            await self._node.attachments.fetch(link, report=self._note)
+        except LocalProtocolError as error:
+            if error.args[0] != NOBODY:
+                raise
+            return False
+        return True
+
+    def _note(self, here: int, _: int) -> None:
+        if self._finished + here > self.done:
+            self.done, self.is_waiting, self._refusals = self._finished + here, False, 0
+            self._report(self.done, self.total)
+
+    def _check_offer(self, link: Any) -> None:
+        """Waiting is in vain if the offer was replaced, or its device was restored without it."""
+        node = self._node
+        is_connected = self._device in (node.key, *node.inner.core.links)
+        self._refusals = self._refusals + 1 if is_connected else 0
+        if self._refusals > REFUSALS_MAX or node.attachments.is_dropped(link):
+            raise LocalProtocolError(
+                say("{0} no longer has the files of this update", name_of(node, self._device)),
+                hint="try again; if that fails too, have it offered again there",
+            )

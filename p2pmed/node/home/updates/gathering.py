@@ -1,0 +1,87 @@
+"""Gather the wheels that this machine needs of a release, fetching only those that it lacks.
+
+pip chooses them, among empty wheels with the index's metadata. A chosen package that is installed
+already is packed again from its files, if these are exactly what the authority signed.
+
+Blocking: commands call it, never a node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from importlib.metadata import PackageNotFoundError, distribution
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
+
+from p2pmed.errors import DecodeError
+from p2pmed.node.home.updates.index import Package, contents_hash, is_content
+from p2pmed.node.home.updates.installing import chosen_by_pip
+from p2pmed.node.home.updates.packing import NOT_SIGNED
+from p2pmed.wire.hashing import hash_bytes
+
+Fetch = Callable[[list[str]], Path]
+"""Downloads the wheels of these names, and returns their folder."""
+_PLAIN, _EXECUTABLE = 0o100644, 0o100755
+_WHEEL_FILE: Final = "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n"
+
+
+def gather(packages: Sequence[Package], version: str, folder: Path, fetch: Fetch) -> None:
+    """Fill the new ``folder`` with checked wheels from which ``version`` installs here.
+
+    Raises ``ConfigError`` if the release has none for this machine, ``DecodeError`` if a download
+    is not what was signed, and ``OSError``.
+    """
+    folder.mkdir(parents=True)
+    _provide([each for each in packages if each.name.startswith("pip-")], folder, fetch)
+    with TemporaryDirectory(dir=folder) as empty:
+        for each in packages:
+            _write_empty(each, Path(empty))
+        chosen = chosen_by_pip(folder, Path(empty), version)
+    _provide([each for each in packages if each.name in chosen], folder, fetch)
+
+
+def _provide(packages: list[Package], folder: Path, fetch: Fetch) -> None:
+    missing = [each for each in packages if not _repack(each, folder)]
+    if not missing:
+        return
+    fetched = fetch([each.name for each in missing])
+    for each in missing:
+        raw = (fetched / each.name).read_bytes()
+        if hash_bytes(raw) != each.hash:
+            raise DecodeError(NOT_SIGNED)
+        (folder / each.name).write_bytes(raw)
+
+
+def _write_empty(package: Package, folder: Path) -> None:
+    name, version, *_ = package.name.split("-")
+    with ZipFile(folder / package.name, "w") as wheel:
+        wheel.writestr(f"{name}-{version}.dist-info/METADATA", package.metadata)
+        wheel.writestr(f"{name}-{version}.dist-info/WHEEL", _WHEEL_FILE)
+
+
+def _repack(package: Package, folder: Path) -> bool:
+    """Make a package's wheel from its installed files; whether they are the signed ones."""
+    try:
+        listed = distribution(package.name.partition("-")[0]).files or ()
+        paths = {str(each): Path(each.locate()) for each in listed if is_content(str(each))}
+        files = {name: path.read_bytes() for name, path in paths.items()}
+    except (PackageNotFoundError, OSError):
+        return False
+    if contents_hash(files.items()) != package.contents:
+        return False
+    # Packages that it vendors have such a folder too, further down.
+    metadata = min((name for name in files if name.endswith(".dist-info/METADATA")), key=len)
+    record = metadata.removesuffix("METADATA") + "RECORD"
+    with ZipFile(folder / package.name, "w") as wheel:
+        for name, raw in files.items():
+            _add(wheel, name, raw, paths[name])
+        wheel.writestr(record, "".join(f'"{name}",,\n' for name in (*files, record)))
+    return True
+
+
+def _add(wheel: ZipFile, name: str, raw: bytes, installed: Path) -> None:
+    entry = ZipInfo(name)
+    entry.external_attr = (_EXECUTABLE if installed.stat().st_mode & 0o100 else _PLAIN) << 16
+    wheel.writestr(entry, raw, ZIP_DEFLATED, compresslevel=1)
