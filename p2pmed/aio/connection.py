@@ -49,6 +49,8 @@ SEND_STALL_S: Final = 60.0
 
 STALLED: Final = frozenset({"silent", "slow reader", "handshake timeout"})
 """Why a connection ends on which nothing passes any more."""
+CUT: Final = frozenset({"connection lost", "websocket error"})
+"""Why one ends that neither node has closed."""
 
 PARTING_S: Final = 1.0
 """For what is still to be written when a connection ends, the parting word last."""
@@ -141,6 +143,25 @@ class Connection:
         self._watch: asyncio.TimerHandle | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at: int | None = None
+        self._pinged_at = self.since
+        """When the last ping or pong came."""
+        self._keeping: asyncio.TimerHandle | None = None
+
+    @property
+    def idle_ms(self) -> int:
+        """For how long nothing has come."""
+        return self._clock.now() - max(self.channel.heard_at, self._pinged_at)
+
+    def keep_open(self, pause_ms: int) -> None:
+        """Ping after each such pause, unless it is 0: a proxy then sees traffic both ways."""
+        if not pause_ms or self.reason:
+            return
+        if (left_ms := pause_ms - self.idle_ms) <= 0:
+            self._outbox.append(PingOut(0))  # its answer confirms no bytes
+            self._wake()
+            left_ms = pause_ms
+        loop = asyncio.get_running_loop()
+        self._keeping = loop.call_later(left_ms / 1_000, self.keep_open, pause_ms)
 
     @property
     def over(self) -> bool:
@@ -229,8 +250,8 @@ class Connection:
         finally:
             if not self.reason:
                 self.close("cancelled")
-            if self._timer is not None:
-                self._timer.cancel()
+            for timer in filter(None, (self._timer, self._keeping)):
+                timer.cancel()
             for task in (reader, writer):
                 task.cancel()
             results = await asyncio.gather(reader, writer, return_exceptions=True)
@@ -264,6 +285,7 @@ class Connection:
                 await self._on_other(message)
 
     async def _on_other(self, message: aiohttp.WSMessage) -> None:
+        self._pinged_at = self._clock.now()
         if message.type is aiohttp.WSMsgType.PING:
             self._pong = bytes(message.data)
             self._wake()

@@ -1,14 +1,14 @@
 """One dial up to its open WebSocket: its socket, its time limit, and why it failed.
 
 A far line often drops large packets without a word (a path MTU black hole). A dial therefore
-announces small TCP segments, which both ends then keep to. Windows has no such option.
+announces small TCP segments, which both ends then keep to. Windows and macOS have no such option,
+so a county's listener announces them too, and smaller ones on request.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import ipaddress
 import socket
 from collections.abc import AsyncIterator
 from typing import Any, Final
@@ -16,8 +16,18 @@ from typing import Any, Final
 from p2pmed.aio.certificates import certificate_fault
 from p2pmed.aio.http import aiohttp
 from p2pmed.aio.interfaces import is_on_lan
+from p2pmed.aio.listener import (
+    CALLER_PORT,
+    FAR,
+    FAR_SEGMENT_BYTES,
+    GREETED,
+    SMALL_PACKETS,
+    SMALL_SEGMENT_BYTES,
+    SUBPROTOCOL,
+)
 from p2pmed.discovery.diagnosis import Cause
 from p2pmed.discovery.web_addresses import Endpoint
+from p2pmed.system.sockets import limit_segments
 from p2pmed.values import Mutable, field
 
 NEAR_CONNECT_MS: Final = 5_000
@@ -25,10 +35,8 @@ FAR_CONNECT_MS: Final = 20_000
 """For the TCP connection. A dial that waits longer only repeats its packets ever more seldom."""
 DIAL_MS_MAX: Final = 60_000
 """Up to the open WebSocket: with a proxy and TLS, five round trips of 10 s."""
-FAR_SEGMENT_BYTES: Final = 1_200
-"""With its headers it fits 1,280 bytes, which every IPv6 path carries."""
-SMALL_SEGMENT_BYTES: Final = 536
-"""After a connection has stalled: what every IPv4 host must take."""
+TINY_WINDOW_BYTES: Final = 1_024
+"""The last resort, which is slow: no sender's segment exceeds the receiver's window."""
 PORTAL_STATUSES: Final = frozenset({200, 511})
 NODE_OFF_STATUSES: Final = frozenset({502, 503, 504})
 """What a reverse proxy says when the server behind it does not answer."""
@@ -40,6 +48,10 @@ class Dial(Mutable, eq=False):
     stalls: int
     """How many connections in a row to its address have opened, and then carried nothing."""
     is_far: bool = False
+    is_village: bool = False
+    """Whether the caller is no county's device."""
+    has_web_server: bool = False
+    asks_small: bool = False
     task: asyncio.Task[None] | None = None
     limit: asyncio.Timeout | None = None
     """Until the WebSocket is open."""
@@ -85,17 +97,35 @@ class Dial(Mutable, eq=False):
         self.is_far = self.is_far or not is_on_lan(str(name[0]))
         # On a LAN one stall is more likely a laptop that was closed.
         is_stuck = self.stalls >= (1 if self.is_far else 2)
-        if (self.is_far or is_stuck) and hasattr(socket, "TCP_MAXSEG"):
-            size = SMALL_SEGMENT_BYTES if is_stuck else FAR_SEGMENT_BYTES
-            with contextlib.suppress(OSError):
-                line.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, size)
+        size = SMALL_SEGMENT_BYTES if is_stuck else FAR_SEGMENT_BYTES
+        if (self.is_far or is_stuck) and not limit_segments(line, size):
+            self.asks_small = is_stuck
+            # A web server in front of the county does not heed that request.
+            if self.is_far and self.stalls >= (2 if self.has_web_server else 3):
+                with contextlib.suppress(OSError):
+                    line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, TINY_WINDOW_BYTES)
         return line
+
+    @property
+    def protocols(self) -> tuple[str, ...]:
+        """The subprotocols to offer, the preferred one first."""
+        return (FAR, GREETED, SUBPROTOCOL) if self.is_far else (GREETED, SUBPROTOCOL, FAR)
+
+    def _headers(self, port: int) -> dict[str, str]:
+        """Headers that depend on the connection: a name tells nothing until it is resolved."""
+        headers = {"Sec-WebSocket-Protocol": ",".join(self.protocols)}
+        if self.asks_small:
+            headers[SMALL_PACKETS] = "1"
+        if self.is_village and not self.is_far:
+            headers[CALLER_PORT] = str(port)
+        return headers
 
     def session(self, connector: aiohttp.BaseConnector | None) -> aiohttp.ClientSession:
         """A session for this dial alone, without cookies, redirects or the environment's proxy."""
+        from p2pmed.aio.connector import DirectConnector
+
         return aiohttp.ClientSession(
-            connector=connector
-            or aiohttp.TCPConnector(force_close=True, socket_factory=self.make_socket),
+            connector=connector or DirectConnector(self.make_socket, self._headers),
             cookie_jar=aiohttp.DummyCookieJar(),
             middlewares=(self._keep_transport, no_redirect),
             trust_env=False,
@@ -120,15 +150,6 @@ async def no_redirect(
         response.close()
         raise aiohttp.ClientPayloadError("redirected")
     return response
-
-
-def is_far_number(host: str) -> bool:
-    """Whether ``host`` is an IP address, and on no LAN of this machine."""
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return not is_on_lan(host)
 
 
 def goes_by_proxy(endpoint: Endpoint) -> bool:

@@ -22,12 +22,11 @@ from dataclasses import dataclass, field
 from typing import Final, Protocol, TypeAlias
 
 from p2pmed.aio.certificates import client_context
-from p2pmed.aio.connection import STALLED, Connection, tune_socket
+from p2pmed.aio.connection import CUT, STALLED, Connection, tune_socket
 from p2pmed.aio.dialling import (
     Dial,
     failure_of,
     goes_by_proxy,
-    is_far_number,
 )
 from p2pmed.aio.gate import AcceptGate
 from p2pmed.aio.http import aiohttp, web
@@ -40,10 +39,12 @@ from p2pmed.aio.listener import (
     PAIRING_PATH,
     PATH,
     RELAY_PATH,
+    SMALL_PACKETS,
     SUBPROTOCOL,
     Listener,
     caller_of,
     greeting_of,
+    is_tunnelled,
     request_fault,
 )
 from p2pmed.discovery.diagnosis import Cause
@@ -65,6 +66,7 @@ from p2pmed.limits import (
 )
 from p2pmed.transport.channel import NOT_ACCEPTED, Channel
 from p2pmed.transport.events import Established, Opened, RevocationShown
+from p2pmed.transport.idle_cuts import IdleCuts
 from p2pmed.transport.proof import TWIN, VERSIONS, ChannelIdentity, renewed
 from p2pmed.values import Discreet, Value, replace
 from p2pmed.world import Clock
@@ -223,6 +225,7 @@ class Links:
         """At a county's seat with a database: serves a gateway."""
         self.relayed: dict[bytes, Way] = {}
         """Peers whose channels end at a gateway."""
+        self._idle_cuts = IdleCuts()
         self._twins = Doubles(TWINS_MAX)
         self._own_twins: dict[str, Instant] = {}
         """Hosts from which somebody with this device's key has called, and when."""
@@ -464,11 +467,12 @@ class Links:
                 return await door(request, lambda: self._gate.leave(transport))
             return web.Response(status=503)
         greeting = greeting_of(request)
+        self._heed_stalls(request)
         ws = web.WebSocketResponse(
             autoping=False,
             max_msg_size=NOISE_FRAME_BYTES_MAX + 1,  # aiohttp's bound is exclusive
             compress=False,
-            protocols=_protocols(request, remote) if greeting else (SUBPROTOCOL,),
+            protocols=self._protocols(request, remote) if greeting else (SUBPROTOCOL,),
             timeout=1.0,
         )
         try:
@@ -484,6 +488,16 @@ class Links:
         finally:
             self._gate.leave(transport)
         return ws
+
+    def _protocols(self, request: web.Request, caller: str) -> tuple[str, ...]:
+        """What a greeting request may get. The caller's first choice holds, unless it is far."""
+        is_offered = FAR in request.headers.get("Sec-WebSocket-Protocol", "")
+        is_far = not is_on_lan(caller) or (self._is_public and is_tunnelled(request))
+        return (FAR,) if is_offered and is_far else (FAR, GREETED, SUBPROTOCOL)
+
+    def _heed_stalls(self, request: web.Request) -> None:
+        if self._is_public and SMALL_PACKETS in request.headers:
+            self._listener.use_small_segments()
 
     async def _dial(
         self, dial: Dial, address: str, endpoint: Endpoint, expected: bytes | None
@@ -526,9 +540,8 @@ class Links:
         return seen is not None and self._clock.now() - seen < DOUBLE_MS
 
     def _session_for(self, dial: Dial, endpoint: Endpoint) -> aiohttp.ClientSession:
+        dial.is_village, dial.has_web_server = not self._is_public, bool(endpoint.scheme)
         if self._proxy is None or not goes_by_proxy(endpoint):
-            # Of a name it is not known yet where it leads, so the other end decides.
-            dial.is_far = is_far_number(endpoint.host)
             return dial.session(None)
         from p2pmed.aio.tunnel import Tunnels
 
@@ -546,9 +559,7 @@ class Links:
             ws = await session.ws_connect(
                 f"{'wss' if is_secure else 'ws'}://{server}{endpoint.path}{PATH}",
                 ssl=trust,
-                protocols=(FAR, GREETED, SUBPROTOCOL)
-                if dial.is_far
-                else (GREETED, SUBPROTOCOL, FAR),
+                protocols=dial.protocols,
                 headers={GREETING: greeting.hex()},
                 autoping=False,
                 compress=0,
@@ -631,6 +642,9 @@ class Links:
             self._dialling.pop(connection.address, None)
         log.info("link up %s %s", event.peer.hex()[:8], "in" if connection.inbound else "out")
         address, inbound = connection.address, connection.inbound
+        connection.keep_open(
+            self._idle_cuts.pause_ms(event.peer, self._clock.now(), inbound=inbound)
+        )
         version = connection.channel.version
         self._emit(
             LinkUp(event.peer, event.chain, address, inbound, start, version, connection.is_far)
@@ -673,6 +687,8 @@ class Links:
         if held is None or held[0] is not connection:
             return
         del self._links[peer]
+        if connection.is_far and reason in CUT:
+            self._idle_cuts.lost(peer, connection.idle_ms, self._clock.now())
         if not connection.inbound:
             cause = _cause_of_end(connection, self._clock.now())
             self._note(connection.address, cause, was_open=True)
@@ -694,12 +710,6 @@ def view_of(connection: Connection, now: Instant) -> LinkView:
         sent_per_s=connection.sent.per_s(now),
         received_per_s=connection.received.per_s(now),
     )
-
-
-def _protocols(request: web.Request, caller: str) -> tuple[str, ...]:
-    """What a greeting request may get. The caller's first choice holds, unless it is far."""
-    is_offered = FAR in request.headers.get("Sec-WebSocket-Protocol", "")
-    return (FAR,) if is_offered and not is_on_lan(caller) else (FAR, GREETED, SUBPROTOCOL)
 
 
 def _cause_of_end(connection: Connection, now: Instant) -> Cause | None:

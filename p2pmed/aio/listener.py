@@ -26,7 +26,7 @@ from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.interfaces import is_on_lan, spell_host
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
-from p2pmed.system.sockets import NO_LINGER, watch
+from p2pmed.system.sockets import NO_LINGER, limit_segments, round_trip_ms, watch
 
 log = logging.getLogger(__name__)
 
@@ -40,6 +40,17 @@ FAR: Final = "p2pmed.v1.far"
 """As ``GREETED``, and both ends use a far line's timers (``spec/channel.md``, 5.4)."""
 GREETING: Final = "P2pmed-Greeting"
 """The header with that message, in hexadecimal digits."""
+CALLER_PORT: Final = "P2pmed-Port"
+"""The header with the TCP port of a village that takes the line for near."""
+SMALL_PACKETS: Final = "P2pmed-Small"
+"""The header of a caller whose last connection stalled, and whose system cannot limit segments."""
+FAR_SEGMENT_BYTES: Final = 1_200
+"""With its headers it fits 1,280 bytes, which every IPv6 path carries."""
+SMALL_SEGMENT_BYTES: Final = 536
+"""After a connection has stalled: what every IPv4 host must take."""
+SMALL_SEGMENTS_S: Final = 900
+"""How long a county heeds that header: longer than the pause before the caller's next dial."""
+LAN_ROUND_TRIP_MS: Final = 30
 EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 (a clinic's peers are on its LAN)
 ACCEPT_BACKLOG: Final = 128
 ACCEPTS_AT_ONCE: Final = 4
@@ -77,6 +88,11 @@ class Door:
             self._stop()
             self._socket.close()
 
+    def limit_segments(self, size: int) -> None:
+        """Limit the TCP segments of later connections, unless they all come from this machine."""
+        if not ipaddress.ip_address(self._socket.getsockname()[0]).is_loopback:
+            limit_segments(self._socket, size)
+
     def _answer(self) -> None:
         for _ in range(ACCEPTS_AT_ONCE):
             try:
@@ -111,6 +127,7 @@ class Listener:
         self._runner: web.AppRunner | None = None
         self._doors: list[Door] = []
         self._arrivals: set[asyncio.Task[None]] = set()
+        self._small_until: asyncio.TimerHandle | None = None
 
     async def open(self, host: str, port: int, *, is_public: bool = False) -> int:
         """Listen; the port, which is another one if 0 was asked for.
@@ -137,7 +154,21 @@ class Listener:
             if isinstance(error, OSError):
                 raise _cannot_listen(error, host, port) from None
             raise
+        if is_public:
+            self._limit_segments(FAR_SEGMENT_BYTES)
         return port
+
+    def _limit_segments(self, size: int) -> None:
+        if self._small_until is not None:
+            self._small_until.cancel()
+        for door in self._doors:
+            door.limit_segments(size)
+
+    def use_small_segments(self) -> None:
+        """For a while, and for every new connection: an open one's size cannot be changed."""
+        self._limit_segments(SMALL_SEGMENT_BYTES)
+        later = asyncio.get_running_loop().call_later
+        self._small_until = later(SMALL_SEGMENTS_S, self._limit_segments, FAR_SEGMENT_BYTES)
 
     def _listen(self, family: int, address: tuple[str, int], admits: Callable[[str], bool]) -> int:
         listening = socket.create_server(address, family=family, backlog=ACCEPT_BACKLOG)
@@ -178,6 +209,8 @@ class Listener:
         for door in self._doors:
             door.close()
         self._doors = []
+        if self._small_until is not None:
+            self._small_until.cancel()
 
     async def close(self) -> None:
         """End what is left."""
@@ -221,6 +254,15 @@ def caller_of(request: web.Request, host: str) -> str:
     with suppress(ValueError):
         return str(ipaddress.ip_address(named)) if is_near(host) else host
     return host
+
+
+def is_tunnelled(request: web.Request) -> bool:
+    """Whether a village only seems near: a relay has changed its port, or a VPN takes long."""
+    port, peer = request.headers.get(CALLER_PORT), request.get_extra_info("peername")
+    if port is None or not isinstance(peer, tuple):
+        return False
+    is_slow = round_trip_ms(request.get_extra_info("socket")) >= LAN_ROUND_TRIP_MS
+    return is_slow or port != str(peer[1])
 
 
 def greeting_of(request: web.Request) -> bytes:

@@ -103,6 +103,10 @@ def _is_line_down(probe: Probe) -> bool:
     return probe.is_line and (is_silent or probe.cause is Cause.NO_LINE)
 
 
+def _is_line_refused(probe: Probe) -> bool:
+    return probe.is_line and (probe.port is Port.REFUSED or probe.cause is Cause.NOT_RUNNING)
+
+
 def _is_reset_on_ipv6(probe: Probe) -> bool:
     return probe.cause is Cause.TURNED_AWAY and "[" in probe.address and not probe.on_our_lan
 
@@ -111,7 +115,7 @@ RULES: Final[tuple[Rule, ...]] = (
     (
         _is_line_down,
         Cause.NO_LINE,
-        "there is no line: nothing comes back from there",
+        "nothing comes back: the line is down, or the machine there is off",
         "check the router, its cable and its data credit; if other sites answer, the machine there"
         " is off, or its firewall is closed",
     ),
@@ -126,6 +130,12 @@ RULES: Final[tuple[Rule, ...]] = (
         Cause.NOT_RUNNING,
         "the web server there answers, but the node behind it is off",
         "have the node there started",
+    ),
+    (
+        _is_line_refused,
+        Cause.NOT_RUNNING,
+        "the call is refused: no node listens there, or a sign-in page blocks the line",
+        "open any web page, and sign in if it asks; otherwise have the node there started",
     ),
     (
         _shown(Cause.STALLS),
@@ -181,13 +191,15 @@ RULES: Final[tuple[Rule, ...]] = (
         _failed("certificate not trusted: wrong date"),
         Cause.CERTIFICATE,
         "its certificate is not valid today",
-        "check this computer's date; if it is right, the county must renew its certificate",
+        "check this computer's date, and whether a web page asks you to sign in; otherwise the"
+        " county must renew its certificate",
     ),
     (
         _failed("certificate not trusted: unknown authority"),
         Cause.CERTIFICATE,
-        "its certificate is not trusted",
-        "put the certificate of the county's authority into the setting `ca_certificate`",
+        "its certificate is not trusted: it is the county's own, or a sign-in page's",
+        "open any web page, and sign in if it asks; otherwise put the certificate of the county's"
+        " authority into the setting `ca_certificate`",
     ),
     (
         _failed("certificate not trusted"),

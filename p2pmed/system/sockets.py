@@ -19,11 +19,31 @@ SHARE_PORT: Final[int] = getattr(
     socket, "SO_REUSEPORT" if sys.platform == "darwin" else "SO_REUSEADDR"
 )
 """The option with which several processes hear broadcasts on one UDP port."""
+_MIN_RTT: Final = struct.Struct("148xi")
+"""``tcpi_min_rtt`` of Linux's ``struct tcp_info``, in microseconds; -1 before the first."""
 
 
 def zone_name(index: int, name: str = "") -> str:
     """An interface as it stands after the ``%`` of an IPv6 address; Windows takes only numbers."""
     return str(index) if sys.platform == "win32" else name or socket.if_indextoname(index)
+
+
+def limit_segments(line: socket.socket, size: int) -> bool:
+    """Limit TCP segments both ways, before ``line`` connects; whether the system allows that."""
+    try:
+        line.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, size)
+    except (OSError, AttributeError):  # Windows and macOS
+        return False
+    return True
+
+
+def round_trip_ms(line: Any) -> int:
+    """A TCP connection's shortest round trip, by the kernel; 0 where that does not tell it."""
+    if sys.platform == "linux":
+        with suppress(OSError, AttributeError, ValueError, struct.error):
+            info = line.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _MIN_RTT.size)
+            return int(max(0, _MIN_RTT.unpack(info)[0]) // 1_000)
+    return 0
 
 
 def udp_listeners(port: int) -> int | None:

@@ -13,6 +13,7 @@ from typing import Any
 
 import aiohttp
 import pytest
+import skipping_time
 from aiohttp import web
 from nacl import bindings
 
@@ -20,7 +21,7 @@ from p2pmed.aio import links as module
 from p2pmed.aio.dialling import Dial
 from p2pmed.aio.links import PATH, SUBPROTOCOL, DialFailed, Frame, LinkDown, Links, LinkUp, TwinSeen
 from p2pmed.aio.listener import PAIRING_PATH, RELAY_PATH
-from p2pmed.discovery.diagnosis import Probe, diagnose
+from p2pmed.discovery.diagnosis import Cause, Probe, diagnose
 from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, CredentialError, LocalProtocolError
 from p2pmed.limits import (
@@ -30,6 +31,7 @@ from p2pmed.limits import (
     TALK_PER_S,
     VAIN,
 )
+from p2pmed.transport.idle_cuts import KEPT_MS, IdleCuts
 from p2pmed.transport.proof import make_identity
 
 NETWORK = bytes(range(32))
@@ -761,3 +763,73 @@ async def test_the_end_of_an_old_link_leaves_a_new_dial_to_its_address_alone() -
         new = one.links._dialling[two.address] = Dial(stalls=0)
         await old
         assert one.links._dialling[two.address] is new
+
+
+@contextlib.asynccontextmanager
+async def relay_to(node: Node, idle_s: float | None = None) -> AsyncIterator[str]:
+    """The address of a tunnel, which cuts a connection that is idle one way."""
+
+    async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            while data := await asyncio.wait_for(reader.read(65_536), idle_s):
+                writer.write(data)
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        answers, onward = await asyncio.open_connection("127.0.0.1", node.links.port)
+        await asyncio.gather(carry(reader, onward), carry(answers, writer))
+
+    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1", 0)) as server:
+        yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+
+
+@pytest.mark.parametrize("way", ["direct", "tunnel", "vpn", "far name"])
+@pytest.mark.parametrize("counties", [0, 1, 2])
+async def test_a_tunnel_from_a_village_to_its_county_is_far(way, counties, monkeypatch) -> None:
+    monkeypatch.setattr("p2pmed.aio.listener.round_trip_ms", lambda _: 80 if way == "vpn" else 2)
+    monkeypatch.setattr("p2pmed.aio.dialling.is_on_lan", lambda host: way != "far name")
+    one, two = Node(1, is_public=counties > 1), Node(2, is_public=counties > 0)
+    async with nodes(one, two), relay_to(two) as tunnel:
+        one.links.dial(tunnel if way == "tunnel" else f"localhost:{two.links.port}")
+        await one.until(lambda: one.of(LinkUp))
+        is_far = way == "far name" or (way != "direct" and counties == 1)
+        assert one.of(LinkUp)[0].is_far == two.of(LinkUp)[0].is_far == is_far
+
+
+@pytest.mark.parametrize("older", [0, 1])
+def test_either_end_keeps_a_link_open_behind_an_impatient_proxy(older: int) -> None:
+    async def story(_) -> None:
+        one, two = both = Node(1), Node(2, is_public=True)
+        for each in both:
+            each.links._clock.now = lambda: int(asyncio.get_running_loop().time() * 1_000)
+        both[older].links._idle_cuts.lost = lambda *_: None
+        async with nodes(one, two), relay_to(two, 20) as proxy:
+            for _ in range(3):
+                one.links.dial(proxy)
+                await asyncio.sleep(300)
+            assert (len(one.of(LinkUp)), len(one.of(LinkDown))) == (3, 2)
+
+    skipping_time.run(story, 1)
+
+
+def test_outages_bring_no_pings_and_a_proxys_are_forgotten() -> None:
+    cuts = IdleCuts()
+    for idle_ms in (100, 200, 31_000, 9_000, 20_100):
+        cuts.lost(b"county", idle_ms, Instant(0))
+        assert not cuts.pause_ms(b"county", Instant(0), inbound=False)
+    cuts.lost(b"county", 20_000, Instant(0))
+    assert cuts.pause_ms(b"county", Instant(0), inbound=False) == 14_000
+    assert not cuts.pause_ms(b"county", Instant(KEPT_MS), inbound=False)
+
+
+async def test_a_county_limits_packets_for_a_caller_that_cannot(monkeypatch) -> None:
+    sizes: list[int] = []
+    monkeypatch.setattr("p2pmed.aio.listener.Door.limit_segments", lambda _, e: sizes.append(e))
+    monkeypatch.setattr("p2pmed.aio.dialling.limit_segments", lambda *_: False)
+    monkeypatch.setattr("p2pmed.aio.dialling.is_on_lan", lambda host: False)
+    well, stalled, county = Node(1), Node(2), Node(3, is_public=True)
+    async with nodes(well, stalled, county):
+        await connect(well, county)
+        assert sizes == [1_200]
+        stalled.links._note(county.address, Cause.STALLS)
+        await connect(stalled, county)
+        assert sizes == [1_200, 536]

@@ -128,7 +128,7 @@ async def test_a_village_reaches_its_county_through_what_lies_between(tmp_path, 
                     assert await says(mu, "county.test:9") == "the proxy refuses this address"
                     assert await says(mu, f"county.test:{nobody}") == "the proxy does not reach it"
                     assert await says(mu, f"127.0.0.1:{nobody}") == "nobody answers"
-                    assert await says(mu, web) == "its certificate is not trusted"
+                    assert (await says(mu, web)).startswith("its certificate is not trusted")
                 trust = {"ca_certificate": (tmp_path / "ca.crt").read_text()}
                 async with opened(home, **trust) as mu:
                     assert "another program" in await says(mu, web + "/elsewhere")

@@ -1,4 +1,4 @@
-"""A village's day reaches its county over real lines; prints the table of ``operate/lines.md``.
+"""A village's day reaches its county over real lines; prints ``operate/line-costs.md``.
 
 ``P2PMED_OTHER_PYTHON`` names a Python with an earlier release, whose nodes must keep their links.
 """
@@ -71,6 +71,29 @@ async def test_a_days_work_is_anchored_and_a_recall_comes_within_a_minute(name, 
             return status["received_ms"] and not status["unanchored_ms"]
 
         await until(is_in_sync, "both times", 200)
+
+
+@pytest.mark.parametrize(("kbit", "rtt_ms"), [(120, 900), (24, 600), (256, 1_400)])
+async def test_a_file_uses_most_of_a_slow_line_and_a_recall_overtakes_it(kbit, rtt_ms, tmp_path):
+    async with village_and_county(tmp_path, Line(kbit=kbit, rtt_ms=rtt_ms)) as ends:
+        made = await ends.ask("patient.register", family="Htun", birth_date="1980-03-12")
+        await ends.dial()
+        await ends.anchored(made["id"], 120)
+        (scan := tmp_path / "scan.pdf").write_bytes(os.urandom(kbit * 125 * 60))
+        await ends.ask("attach.add", patient=made["patient"], file=str(scan))
+        began = time.monotonic()
+        await asyncio.sleep(30)
+        recall_s = await recall_takes_s(ends)
+
+        async def has_come():
+            await asyncio.sleep(0.5)
+            return (await ends.county.ask("attach.status", 60))["held"]
+
+        await until(has_come, "the file", 300)
+        share = 60 / (time.monotonic() - began)
+        print(f"\n| {kbit} | {rtt_ms / 1_000} s | {share:.0%} | {recall_s:.0f} s |")
+        assert share >= 0.7
+        assert recall_s < 15
 
 
 async def test_a_portal_is_named_and_the_work_follows_when_it_is_gone(tmp_path):

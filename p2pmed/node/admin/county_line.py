@@ -31,16 +31,19 @@ only a warning that stood before goes on."""
 
 _WORDS: Final = {
     "line_down": (
-        say("there is no line"),
-        say("check the router, its cable and its data credit; meanwhile a USB drive will do"),
+        say("the line is down, or the county's computer is off"),
+        say(
+            "if web pages open, call the county; if not, check the router, its cable and its data "
+            "credit. Meanwhile a USB drive will do"
+        ),
     ),
     "line_portal": (
         say("a web page answers in the county's place"),
         say("open any web page in a browser, and sign in or pay there"),
     ),
     "county_off": (
-        say("the line works, but the county's program is not running"),
-        say("go on recording, and call the county"),
+        say("the county's program is not running, or a sign-in page blocks the line"),
+        say("open any web page, and sign in if it asks; otherwise call the county"),
     ),
     "line_stalls": (
         say("the line opens, but loses large packets or is too slow"),

@@ -296,7 +296,7 @@ class Shell:
         match event:
             case wire.LinkUp(peer, chain, address, inbound, _, version, is_far):
                 host = address if inbound else read_endpoint(address).host
-                near = is_near(host, self.finder.interfaces)
+                near = not is_far and is_near(host, self.finder.interfaces)
                 # Without a port it is not passed on: older neighbours cannot dial a web address.
                 where = format_address(host, 0)[:-1] if inbound or "/" in address else address
                 self._driver.put(events.LinkUp(peer, chain, where, near, version, is_far), peer)
