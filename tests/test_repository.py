@@ -1,6 +1,7 @@
 """The lock file, and how a commit gets its version."""
 
 import runpy
+import shutil
 import subprocess
 import tomllib
 from pathlib import Path
@@ -48,6 +49,17 @@ def test_only_a_tagged_commit_is_a_release(tmp_path):
     assert version() == "1.2.0.dev1"
     git("tag", "v1.2.0")
     assert version() == "1.2.0"
+    (tmp_path / "tools").mkdir()
+    for name in (".gitattributes", "tools/archived_refs.txt"):
+        shutil.copy(ROOT / name, tmp_path / name)
+    git("add", ".")
+    git("commit", "-q", "-m", "The next release")
+    git("tag", "v1.3.0")
+    git("archive", "-o", "source.zip", "HEAD")
+    git("tag", "-d", "v1.3.0")
+    shutil.unpack_archive(tmp_path / "source.zip", tmp_path / "source")
+    version.__globals__.update(ROOT=tmp_path / "source", NEXT="1.3.0")
+    assert version() == "1.3.0"
 
 
 def test_a_release_has_at_most_forty_lines_in_the_changelog():

@@ -21,6 +21,9 @@ def version() -> str:
     if archive.is_file():
         lines = archive.read_text(encoding="utf-8").splitlines()
         return next(line.split()[1] for line in lines if line.startswith("Version:"))
+    refs = ROOT / "tools" / "archived_refs.txt"  # `git archive` writes the commit's tags into it
+    if refs.is_file() and f"tag: v{NEXT}" in refs.read_text(encoding="utf-8").strip().split(", "):
+        return NEXT
     try:
         if f"v{NEXT}" in _git("tag", "--points-at", "HEAD"):
             return NEXT

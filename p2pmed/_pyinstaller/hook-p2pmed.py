@@ -3,6 +3,7 @@
 # ruff: noqa: N999
 from __future__ import annotations
 
+from importlib.util import find_spec
 from pathlib import Path
 
 import p2pmed
@@ -21,3 +22,5 @@ datas = [
     for path in _FILES
     if path.suffix not in (".py", ".pyi")
 ]
+if (_NEPALI := find_spec("nepali_datetime")) and _NEPALI.origin:  # it brings no hook of its own
+    datas.append((str(Path(_NEPALI.origin).parent / "data"), "nepali_datetime/data"))

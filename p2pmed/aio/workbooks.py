@@ -54,7 +54,10 @@ def table_text(raw: bytes, what: str) -> str:
     """The table in a workbook or a CSV file. Blocks; raises ``ConfigError`` that names ``what``."""
     if not raw.startswith(_WORKBOOKS):
         return csv_text(raw, what)
-    if not Extra.SHEETS.is_installed or getattr(sys, "frozen", False) or not sys.executable:
+    # A workbook can exhaust the memory, so only a second interpreter may read it.
+    if getattr(sys, "frozen", False) or not sys.executable:
+        raise ConfigError("this program cannot read workbooks", hint="save the table as CSV")
+    if not Extra.SHEETS.is_installed:
         raise Extra.SHEETS.missing()
     try:
         with _ONE_AT_A_TIME, closing(Child(__name__, wait_s=WAIT_S)) as child:

@@ -33,6 +33,7 @@ from p2pmed.consensus.group.snapshots import SnapshotStore
 from p2pmed.consensus.raft.bounds import HEARTBEAT_MS
 from p2pmed.engine import DeadlineReached, Instant, Rng, earliest
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError
+from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.values import replace
 from p2pmed.wire.hashing import digest
 
@@ -359,8 +360,9 @@ class Member:
         if self._rosters.is_bft:
             self._send_heartbeat()
 
-    def receive(self, sender: int, message: bytes, now: int) -> Ready:
+    def receive(self, sender: int, message: bytes | bytearray | memoryview, now: int) -> Ready:
         """Take a message. Your transport must prove that it comes from the member ``sender``."""
+        message = bytes(message)  # a transport may hand over its own buffer
         driver, mark = self._driver, MARKS.get(message[:1])
         self._lines.now = self._scaled(now)
         if sender == self.index:
@@ -546,6 +548,8 @@ def _check_arguments(
         raise ConfigError("a secret is 32 bytes", field="secret")
     if not keys or not all(map(_is_key, keys)) or len(set(keys)) < len(keys):
         raise ConfigError("keys are a list of distinct public keys of 32 bytes", field="keys")
+    if len(keys) > VALIDATORS_MAX:  # not refused: earlier versions have stored such groups
+        warnings.warn(f"a group has at most {VALIDATORS_MAX} members", RuntimeWarning, stacklevel=3)
     if type(applied) is not int or applied < 0:
         raise ConfigError("applied is a number of commands", field="applied")
     if type(heartbeat_ms) is not int or heartbeat_ms < 1:

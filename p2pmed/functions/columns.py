@@ -151,10 +151,18 @@ def _date_lines(as_of: Mapping[str, Any]) -> list[str]:
     if as_of["time"] == _UNDATED:
         return [say_check("CAREFUL: no news with a trustworthy date has come from {0}.", place)]
     if as_of["source"] == "own" and not as_of["place"]:
-        return [say("Visits at other places are known if the county knew of them by {0}.", date)]
+        return sync_lines(as_of)
     if not as_of["old"]:
         return [say("as of {0}, by the county's answer", date)]
     return [_old_line(as_of, date, place)]
+
+
+def sync_lines(as_of: Mapping[str, Any]) -> list[str]:
+    """Up to when a place's own rows include other places' entries, if ``as_of`` has a date."""
+    if not as_of["time"] or as_of["time"] == _UNDATED:
+        return []
+    date = moment(as_of["time"])
+    return [say("Visits at other places are known if the county knew of them by {0}.", date)]
 
 
 def is_set_by_gap(as_of: Mapping[str, Any]) -> bool:

@@ -31,12 +31,16 @@ import struct
 from typing import Final
 
 from nacl import bindings
-from nacl._sodium import ffi, lib
 from nacl.exceptions import CryptoError
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import InvariantError, LocalProtocolError, RemoteProtocolError
 from p2pmed.limits import NOISE_FRAME_BYTES_MAX
+
+try:
+    from nacl._sodium import ffi, lib
+except ImportError:  # the module is private, and a later PyNaCl may lack it
+    ffi = lib = None
 
 PROTOCOL_NAME: Final = b"Noise_XX_25519_ChaChaPoly_SHA256"
 KEY_BYTES: Final = 32
@@ -96,6 +100,8 @@ class _Sodium:
         self._key = key
 
     def encrypt(self, nonce: bytes, data: bytes, ad: bytes) -> bytes:
+        if lib is None:
+            return bindings.crypto_aead_chacha20poly1305_ietf_encrypt(data, ad, nonce, self._key)
         sealed = ffi.new("unsigned char[]", len(data) + TAG_BYTES)
         lib.crypto_aead_chacha20poly1305_ietf_encrypt(
             sealed, ffi.NULL, data, len(data), ad, len(ad), ffi.NULL, nonce, self._key
@@ -103,6 +109,8 @@ class _Sodium:
         return bytes(ffi.buffer(sealed))
 
     def decrypt(self, nonce: bytes, data: bytes, ad: bytes) -> bytes:
+        if lib is None:
+            return bindings.crypto_aead_chacha20poly1305_ietf_decrypt(data, ad, nonce, self._key)
         plaintext = ffi.new("unsigned char[]", len(data) - TAG_BYTES)
         if lib.crypto_aead_chacha20poly1305_ietf_decrypt(
             plaintext, ffi.NULL, ffi.NULL, data, len(data), ad, len(ad), nonce, self._key

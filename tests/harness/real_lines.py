@@ -113,6 +113,7 @@ def _with_name(folder: Path, command: list[str]) -> list[str]:
 class Ends:
     village: RealNode
     county: RealNode
+    hospital: RealNode
     folder: Path
 
     async def ask(self, operation, /, **given):
@@ -142,8 +143,11 @@ class Ends:
 
 
 @asynccontextmanager
-async def village_and_county(folder: Path, line: Line, pythons=(sys.executable,) * 2):
-    """Both run, each with its own ledger; the village has not dialled yet."""
+async def village_and_county(folder: Path, line: Line, pythons=(sys.executable,) * 2, hospital=""):
+    """Both run, each with its own ledger; the village has not dialled yet.
+
+    The ``hospital`` is "combined" with the county, or "apart": a third node on its machine.
+    """
     create_network(folder / "authority", "a network for tests", PASSPHRASE, cheap=True)
     chain, key = issue(folder / "tls", NAME)
     parts = chain.read_text().split(BEGIN)[1:]  # they are upside down, which nginx refuses
@@ -153,10 +157,15 @@ async def village_and_county(folder: Path, line: Line, pythons=(sys.executable,)
     async with AsyncExitStack() as stack:
         hosts, nodes = stack.enter_context(lan(2)), []
         _lay(hosts, line, stack)
-        for host, (role, place) in enumerate([("clinic", "shan/mu"), ("county", "shan")]):
+        devices = [(0, "clinic", "shan/mu"), (1, "county", "shan"), (1, "hospital", "shan/town")]
+        for host, role, place in devices[: 3 if hospital == "apart" else 2]:
             policy = MeshPolicy(own_part=role == "clinic")
             config = Config(discovery=False, ca_certificate=trust, mesh=policy)
             who = {"name": role, "roles": [role], "place": place, "passphrase": PASSPHRASE}
+            if role == "hospital":
+                config = Config(discovery=False, port=0, web=0)
+            elif (role, hospital) == ("county", "combined"):
+                who["roles"].append("hospital")
             init_home(folder / role, config=config, cheap=True, **who)
             self_enrol(folder / "authority", PASSPHRASE, folder / role, PASSPHRASE)
             # Another Python must find its own release, and not the one in this folder.
@@ -168,8 +177,10 @@ async def village_and_county(folder: Path, line: Line, pythons=(sys.executable,)
             stack.push_async_callback(nodes[-1].stop)
             await nodes[-1].start()
             await nodes[-1].ask("mesh.found", 60, name=role)
+        if hospital == "apart":
+            await nodes[2].ask("general.dial", 60, address="127.0.0.1:7420")
         words = ("nginx", "-e", "stderr", "-c", folder / "nginx.conf")
         nginx = await asyncio.create_subprocess_exec(*hosts.command(1), *words)
         stack.push_async_callback(nginx.wait)
         stack.callback(nginx.kill)
-        yield Ends(*nodes, folder)
+        yield Ends(*nodes[:2], nodes[-1], folder)

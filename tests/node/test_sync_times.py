@@ -15,6 +15,8 @@ from p2pmed import MeshPolicy
 from p2pmed.cli.doctor_peers import WARN, Line, without_repeats
 from p2pmed.functions.as_of import OWN
 from p2pmed.gossip.messages import mark
+from p2pmed.medical.patient.chart.words import chart
+from p2pmed.medical.patient.registration.words import listed
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.core.partial.sync_times import ASK_MS, STORE_MS, SyncTimes, received_on
 from p2pmed.node.operations import Arguments, operation_of
@@ -40,9 +42,9 @@ def codes(node):
 
 
 @asynccontextmanager
-async def village_and_county(*, by_line=True):
+async def village_and_county(*roles, by_line=True):
     async with local_network() as network, asyncio.timeout(7_200):
-        county = await network.open(network.home("county", place="shan"))
+        county = await network.open(network.home("county", *roles, place="shan"))
         home = network.home("clinic", place="shan/mu")
         mu = await network.open(home, mesh=VILLAGE, connect=by_line)
         for node in (county, mu):
@@ -67,6 +69,26 @@ def test_a_program_awaits_the_countys_entries_and_its_own_anchors():
             assert (await mu.sync.received()).received_ms >= cut + HOUR_MS
             assert mu.find(recall.id)
             assert (await mu.sync.anchored()).unanchored_ms is None
+
+    skipping_time.run(story, 1)
+
+
+def test_a_villages_terminal_lists_no_stranger_and_dates_its_charts():
+    async def story(move_wall):
+        async with village_and_county("hospital") as (_, county, mu):
+            await ask(county, "patient.register", family="Town", birth_date="1960-02-06")
+            own = await ask(mu, "patient.register", family="Sai", birth_date="1970-01-05")
+            await mu.sync.anchored()
+            await mu.sync.received()
+            answer = await ask(mu, "patient.list")
+            first, others = listed(answer)
+            assert ("Sai" in first, others[-3:], len(answer["patients"])) == (True, ": 1", 2)
+            assert "(closed)" in str(listed(await ask(county, "patient.list")))
+            assert "knew of" not in str(chart(await ask(mu, "chart.show", patient=own["patient"])))
+            await ask(mu, "general.online", on=False)
+            move_wall(4 * HOUR_MS)
+            await asyncio.sleep(5)
+            assert "knew of" in str(chart(await ask(mu, "chart.show", patient=own["patient"])))
 
     skipping_time.run(story, 1)
 

@@ -30,6 +30,7 @@ LINES = {
     "packets over 600 bytes are lost": {"kbit": 256, "rtt_ms": 200, "mtu": 600},
 }
 MB = 1_000_000
+IDLE_MB = 25
 IDLE_S = int(os.environ.get("P2PMED_IDLE_S", "900"))
 RECALL = {"gtin": "09506000134352", "lot": "L1", "reason": "contamination"}
 
@@ -137,6 +138,50 @@ async def test_an_idle_village_costs_30_mb_a_month_at_most(tmp_path):
         )
         assert (await ends.ask("general.peers"))["peers"][0]["up_s"] > IDLE_S
         assert a_month <= 30 * MB
+
+
+async def see_patients(node, count, scan=None):
+    """One after another, so that no two share a packet; every fifth gets the ``scan``."""
+    for number in range(count):
+        who = {"family": f"Htun{number}", "birth_date": "1980-03-12", "another_person": True}
+        patient = (await node.ask("patient.register", 120, **who))["patient"]
+        await asyncio.sleep(1)
+        visit = await node.ask("visits.record", 120, patient=patient, reasons=["cough"])
+        if scan and not number % 5:
+            await node.ask("attach.add", 120, patient=patient, file=str(scan))
+        await asyncio.sleep(1)
+    return visit["id"]
+
+
+@pytest.mark.parametrize("hospital", ["apart", "combined"])
+async def test_a_working_villages_month(hospital, tmp_path):
+    """A day of each is measured, less what the idle line costs in that time."""
+    async with village_and_county(tmp_path, line := Line(), hospital=hospital) as ends:
+        (scan := tmp_path / "scan.pdf").write_bytes(os.urandom(MB))
+        await ends.dial()
+        await see_patients(ends.hospital, 1)
+        await ends.anchored(await ends.work_a_day(1), 120)
+        await asyncio.sleep(130)  # a new link has traffic of its own
+
+        async def a_month_of(work):
+            began, before = time.monotonic(), line.bytes
+            await work
+            await asyncio.sleep(10)
+            idle = IDLE_MB * (time.monotonic() - began) / 86_400
+            return 30 * (line.bytes - before) / MB - idle
+
+        async def villages_day():
+            for _ in range(30):
+                await ends.anchored(await see_patients(ends.village, 1), 120)
+
+        hospitals = await a_month_of(see_patients(ends.hospital, 100, scan))
+        print(f"\n{hospital}: the hospital's work costs {hospitals:.2f} MB a month")
+        assert (await ends.county.ask("attach.status", 60))["held"] == 20
+        assert (await ends.ask("attach.status"))["held"] == 0
+        if hospital == "apart":
+            own = await a_month_of(villages_day())
+            print(f"the village's own costs {own:.1f} MB")
+            assert 9 * hospitals < (IDLE_MB + own + hospitals) / 10
 
 
 @pytest.mark.parametrize("older", ["village", "county"])

@@ -12,6 +12,7 @@ import pytest
 
 from p2pmed.errors import LocalProtocolError, RemoteProtocolError
 from p2pmed.limits import NOISE_FRAME_BYTES_MAX
+from p2pmed.transport import noise
 from p2pmed.transport.noise import (
     LONG_FRAME_BYTES,
     NONCE_LAST,
@@ -292,3 +293,13 @@ def test_both_libraries_read_each_others_frames(size: int) -> None:
             assert receiver.decrypt(b"ad", sealed) == frame
         sender.rekey()
         receiver.rekey()
+
+
+def test_the_cipher_works_without_pynacls_private_module(monkeypatch: pytest.MonkeyPatch) -> None:
+    cipher, nonce = noise._Sodium(bytes(32)), bytes(12)
+    sealed = cipher.encrypt(nonce, b"text", b"ad")
+    monkeypatch.setattr(noise, "lib", None)
+    assert cipher.encrypt(nonce, b"text", b"ad") == sealed
+    assert cipher.decrypt(nonce, sealed, b"ad") == b"text"
+    with pytest.raises(cipher.error):
+        cipher.decrypt(nonce, sealed, b"other")

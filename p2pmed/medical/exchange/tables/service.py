@@ -294,7 +294,7 @@ class Tables:
                     raise
                 if refused.field in others and not lines_refused(refused):
                     raise
-                found = await without_refused(found, refused, rehearse)
+                found = await without_refused(found, refused, rehearse, sheet.lines_max)
 
 
 def _answers_withdrawn(written: dict[bytes, Replaced]) -> Iterator[TableWithdraw]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.functions.columns import death, is_set_by_gap, sex
+from p2pmed.functions.columns import death, is_set_by_gap, sex, sync_lines
 from p2pmed.medical.patient.search.words import outdated
 from p2pmed.medical.patient.timelines.words import missing
 from p2pmed.sentences import joined, say
@@ -50,9 +50,16 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             say("mother: {0}", other) if each["role"] == "mother" else say("child: {0}", other)
         )
-    lines += missing(answer) + _earlier_namesakes(answer)
+    lines += missing(answer) + _earlier_namesakes(answer) + _synced(answer.get("as_of"))
     lines += _awaited(answer["as_of"]) if answer["awaited"] else ()
     return lines + ([say("Some records are closed here: ask the patient.")] * answer["closed"])
+
+
+def _synced(as_of: Mapping[str, Any] | None) -> list[str]:
+    """The date of the last sync. Once that is old, it stands above every answer."""
+    if not as_of or as_of["old"] or as_of["source"] != "own" or as_of["place"]:
+        return []
+    return sync_lines(as_of)
 
 
 def _earlier_namesakes(answer: Mapping[str, Any]) -> list[str]:

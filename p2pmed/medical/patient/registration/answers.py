@@ -70,6 +70,8 @@ class PatientRow(Discreet, kw_only=True):
     """The place to which the patient belongs."""
     erased: bool = False
     """Whether the record was erased, which is why nobody may read it."""
+    stranger: bool = False
+    """In a village: whether another place registered the patient, and has not shared her here."""
 
 
 class Patients(NotedAnswer, Discreet):

@@ -795,8 +795,13 @@ class Registration:
                 readable=known is not None,
                 catchment=registered.catchment if registered else "",
                 erased=is_erased(state, patient),
+                stranger=known is None and self._is_from_elsewhere(patient),
                 **describe_person(known or b"{}", now),
             )
+
+    def _is_from_elsewhere(self, patient: bytes) -> bool:
+        desk, row = self._node.desk, patient_row(self._node.state(), patient)
+        return row is not None and desk.asking.is_foreign(desk.describe(row.author).place)
 
     def _deaths_told(self, rows: Iterable[PatientRow]) -> Iterable[PatientRow]:
         """The same, where a death in one stands in other registrations of the person too."""

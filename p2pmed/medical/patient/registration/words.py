@@ -39,7 +39,8 @@ def _why_unread(row: Mapping[str, Any]) -> str:
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
-    """A line for each patient."""
+    """A line for each patient, and one for all strangers."""
+    everybody = answer["patients"]
     rows = [
         (
             row["patient"],
@@ -49,12 +50,15 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             row["catchment"],
             death(row),
         )
-        for row in answer["patients"]
+        for row in everybody
+        if not row.get("stranger")
     ]
     shown = rows if any(row[-1] for row in rows) else [row[:-1] for row in rows]
     lines = _patient_lines(shown, is_waiting=answer.get("records_awaited", False))
+    if strangers := len(everybody) - len(rows):
+        lines.append(say("closed records of other places, which `--json` lists: {0}", strangers))
     if answer.get("more"):
-        lines.append(say("there are more: add `--after {0}`", rows[-1][0]))
+        lines.append(say("there are more: add `--after {0}`", everybody[-1]["patient"]))
     return lines
 
 

@@ -143,7 +143,7 @@ class Stocks(Value, kw_only=True):
     behind: bool = False
     """There may be less: other computers book what patients got only after midnight."""
     record_incomplete: bool = False
-    """This village holds its own part: of that place the county may know more."""
+    """The county may know more: it is another place's, or a replacement awaits its records."""
     not_counted: tuple[Step, ...] = ()
     """Left out: a lost computer's movements that came after its revocation, until a count."""
 

@@ -40,6 +40,7 @@ from p2pmed.medical.supply.stockbook.quantities import counted
 from p2pmed.medical.supply.stockbook.queries import expiry_of
 from p2pmed.medical.supply.stockbook.reasons import Why
 from p2pmed.medical.supply.stockbook.rules import (
+    QUANTITY_MAX,
     Counted,
     End,
     Kept,
@@ -136,7 +137,9 @@ class _Lots:
         line = self.lines.read(row)
         goods = line.item.item, self._lot(line)
         self.items[line.item.item] = line.item
-        self.amounts[goods] = self.amounts.get(goods, 0) + line.quantity
+        if (amount := self.amounts.get(goods, 0) + line.quantity) > QUANTITY_MAX:
+            raise Invalid.of("quantity", "more than can be")
+        self.amounts[goods] = amount
         if line.expiry and not self._date(*goods):
             self.dates[goods] = line.expiry
 

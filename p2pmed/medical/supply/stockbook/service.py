@@ -467,7 +467,7 @@ class Stockbook:
             lying=lying,
             low=low,
             behind=behind,
-            record_incomplete=is_outside,
+            record_incomplete=is_outside or desk.asking.awaits_records,
             not_counted=tuple(late),
         )
 

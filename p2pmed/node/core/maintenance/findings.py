@@ -359,7 +359,7 @@ def _backup(facts: Facts) -> Iterator[Finding]:
     if facts.needs_backup and made is None:
         says = say("this computer was never backed up")
         if facts.restored:
-            says = say("this computer was not backed up since it was restored")
+            says = say("this computer was not backed up since it was restored or set up")
         do = say("plug in a USB drive, then: `p2pmed drives add`")
         yield Finding("backup", "backup_none", "warn", says, do)
     # In either direction: a backup that a wrong clock dated ahead may be of any age.
