@@ -42,9 +42,9 @@ def codes(node):
 
 
 @asynccontextmanager
-async def village_and_county(*roles, by_line=True):
+async def village_and_county(role="county", *, by_line=True):
     async with local_network() as network, asyncio.timeout(7_200):
-        county = await network.open(network.home("county", *roles, place="shan"))
+        county = await network.open(network.home(role, place="shan"))
         home = network.home("clinic", place="shan/mu")
         mu = await network.open(home, mesh=VILLAGE, connect=by_line)
         for node in (county, mu):

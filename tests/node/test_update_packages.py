@@ -107,7 +107,7 @@ async def test_packages_come_on_request_and_through_an_outage(
     packages, tmp_path, monkeypatch
 ) -> None:
     monkeypatch.setattr(fetching, "NOBODY_MS", 100)
-    monkeypatch.setattr(downloading, "PAUSE_S", 0.2)
+    monkeypatch.setattr(downloading, "AGAIN_S", 0.2)
     async with local_network("county", "clinic") as network:
         county, village = network.nodes
         await county.updates.offer(signed(network, packages))

@@ -96,7 +96,7 @@ class AttachmentEngine:
         wanted: Iterable[tuple[bytes, Wish]],
         disk_room: int,
         is_far: Callable[[bytes], bool] = lambda _: False,
-        sites: Sites | None = None,
+        sites: Sites,
     ) -> None:
         self.me, self._is_far = me, is_far
         self.policy = policy
@@ -117,7 +117,7 @@ class AttachmentEngine:
             wall_ms=wall_ms,
             policy=policy,
             is_far=is_far,
-            sites=sites or Sites(),
+            sites=sites,
         )
         self.neighbours, self.wanted = self.copies.neighbours, self.copies.wanted
         self.fetching = Fetching(self.neighbours, self.copies.routes, self._jobs, self._hold)

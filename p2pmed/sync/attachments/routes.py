@@ -9,21 +9,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from enum import IntEnum
+from typing import Protocol
 
 from p2pmed.sync.attachments.neighbours import Neighbours
 from p2pmed.sync.attachments.shares import Wish
 
 
-class Sites:
-    """What a node knows of where devices stand. This default knows no villages and no county."""
+class Sites(Protocol):
+    """What a node knows of where devices stand."""
 
     def is_county(self, device: bytes) -> bool:
         """Whether a device is a county's or a hospital's."""
-        return False
 
     def is_foreign(self, device: bytes, wish: Wish) -> bool:
         """Whether ``device`` is a village's, and this is an encrypted file of another place."""
-        return False
 
 
 class Need(IntEnum):

@@ -15,7 +15,7 @@ from p2pmed.sync.attachments.fetching import NOBODY
 if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperator
 
-PAUSE_S: Final = 5.0
+AGAIN_S: Final = 5.0
 REFUSALS_MAX: Final = 18
 """Tries in a row, minutes in all, in which the offering device is connected and gives nothing."""
 
@@ -45,7 +45,7 @@ class Download:
                 self._check_offer(link)
                 self.is_waiting = True
                 self._report(self.done, self.total)
-                await asyncio.sleep(PAUSE_S)
+                await asyncio.sleep(AGAIN_S)
             await self._node.attachments.write(link, path, report=self._note)
             self._finished += link.size
 

@@ -6,7 +6,6 @@ not change its own program.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -368,8 +367,9 @@ class Updates:
         A village before 0.8.0 can take a release only from the device that it dials.
         """
         node = self._node
-        while node.inner.core.scope.is_county:
-            await asyncio.sleep(MIRROR_S)
+        if not node.inner.core.scope.is_county:
+            return
+        async for _ in node.inner.changes.rounds(MIRROR_S):
             with suppress(P2pmedError):  # no room, or that device has gone: the next round tries
                 for _, device, link in self._offers("", bool)[:1]:
                     if (
