@@ -296,7 +296,7 @@ class Shell:
         match event:
             case wire.LinkUp(peer, chain, address, inbound, _, version, is_far):
                 host = address if inbound else read_endpoint(address).host
-                near = not is_far and is_near(host, self.finder.interfaces)
+                near = self._is_near(event, host)
                 # Without a port it is not passed on: older neighbours cannot dial a web address.
                 where = format_address(host, 0)[:-1] if inbound or "/" in address else address
                 self._driver.put(events.LinkUp(peer, chain, where, near, version, is_far), peer)
@@ -311,6 +311,10 @@ class Shell:
             case wire.TwinSeen(peer, address):
                 whose = "this node's" if peer == self.replica.me else "a peer's"
                 self._alarm("twin", (peer,), f"another machine at {address} has {whose} identity")
+
+    def _is_near(self, up: wire.LinkUp, host: str) -> bool:
+        """A tunnel's address is near, though both ends have agreed that the line is far."""
+        return not up.is_far and is_near(host, self.finder.interfaces)
 
     def _note_link(self, up: wire.LinkUp, is_near: bool) -> None:
         # A peer before 0.7.0 agrees on no timers, so there the address alone tells.

@@ -459,7 +459,6 @@ class Stockbook:
             )
         codes = (each.code for each in lying)
         behind = self._is_behind(codes, at if place else "")
-        is_outside = bool(place) and desk.asking.is_foreign(at)
         low = () if code or gift else tuple(low_at(desk, at, unbooked, medicines.rows()))
         late = () if gift else not_counted_at(self._node.desk, at, code, below=bool(place))
         return Stocks(
@@ -467,9 +466,13 @@ class Stockbook:
             lying=lying,
             low=low,
             behind=behind,
-            record_incomplete=is_outside or desk.asking.awaits_records,
+            record_incomplete=self._is_incomplete(at, is_named=bool(place)),
             not_counted=tuple(late),
         )
+
+    def _is_incomplete(self, at: str, *, is_named: bool) -> bool:
+        asking = self._desk.asking
+        return asking.awaits_records or (is_named and asking.is_foreign(at))
 
     @act(ANYBODY, words=words.booked)
     def book(
