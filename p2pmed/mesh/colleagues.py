@@ -58,6 +58,12 @@ class FacilityKeep(Wire):
     leaving: _Devices
 
 
+class NamedClinic(Newest):
+    """The clinic that a device named last."""
+
+    place: Text
+
+
 class Joined(Newest):
     """A device's consent to one admission."""
 
@@ -73,6 +79,8 @@ class _Noted(Wire):
     """The key says it all."""
 
 
+REQUESTS: Final = Table("facility_request", NamedClinic, b"fR")
+"""Key: device (32)."""
 JOINED: Final = Table("facility_joined", Joined, b"fJ")
 """Key: device (32) + admitter (32)."""
 _DECISIONS: Final = Table("facility_kept", _Decision, b"fK")
@@ -218,8 +226,15 @@ def rightful(
     present = [each for each in devices if not is_dropped(view, each)]
     if enrolled := [e for e in present if _is_enrolled(view, sponsors(view, e), is_invited)]:
         return enrolled
+    present = [each for each in present if not is_applicant(view, each)] or present
     are_one = all(are_one_facility(view, present[0], each, is_invited) for each in present[1:])
     return present if are_one else []
+
+
+def is_applicant(view: Readable, device: bytes) -> bool:
+    """Whether a device has asked the clinic at its own place for admission: it is no rival."""
+    request, who = REQUESTS.get(view, device), member(view, device)
+    return bool(request and who and request.place == who.place) and not has_admission(view, device)
 
 
 def _is_enrolled(view: Readable, line: list[bytes], is_invited: Callable[[bytes], bool]) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.mesh.colleagues import rightful
+from p2pmed.mesh.colleagues import is_applicant, rightful
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.access.security_log import FAILURES, Event
 from p2pmed.node.core.maintenance.findings import Finding
@@ -63,6 +63,10 @@ def _twins(node: Machine) -> Iterator[tuple[str, str, str]]:
     state = node.desk.so_far
     if (me := member(state, node.key)) and me.place and node.desk.is_invited(node.key):
         there = [key for key, e in MEMBERS.scan(state) if e.place == me.place and not e.revoked]
+        there = [each for each in there if not is_applicant(state, each)]
         if len(there) > 1 and rightful(state, there, node.desk.is_invited) != there:
             says = say("{0} devices have joined under the name {1}", len(there), me.place)
-            yield "same_name", says, say("revoke all but the right one: `p2pmed revoke`")
+            do = say(
+                "on each further laptop: `p2pmed facility join`; a stranger's: `p2pmed revoke`"
+            )
+            yield "same_name", says, do

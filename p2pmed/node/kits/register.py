@@ -25,6 +25,7 @@ from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.state import Readable
+from p2pmed.mesh.colleagues import are_one_facility
 from p2pmed.mesh.kit_list import ListedKit, listed_kits
 from p2pmed.mesh.membership import MEMBERS, is_withdrawn, member_of, revocation_of
 from p2pmed.node.home.config import Config
@@ -192,6 +193,12 @@ def sites(disk: Disk, state: Readable, county: str, now_ms: int) -> Iterator[Sit
         yield _site(line, own, issued, state, now_ms, has_laptop=identity in present)
 
 
+def _are_one_clinic(ledger: Readable, laptops: list[bytes]) -> bool:
+    """Whether one laptop has started from a kit, or it has admitted all the others."""
+    first, *others = laptops
+    return all(are_one_facility(ledger, first, each, lambda device: True) for each in others)
+
+
 def _is_revoked(state: Readable, made: Made) -> bool:
     """Whether the kit is revoked, or the issuing key that made it."""
     return any(is_withdrawn(state, e.subject, member_of(e)) for e in credentials_in(made.chain))
@@ -214,7 +221,7 @@ def _site(
         key: kit for key, row, kit in devices if row.revoked and not revocation_of(ledger, key)
     }
     if laptops:
-        state = KitState.IN_USE if len(laptops) == 1 else KitState.USED_TWICE
+        state = KitState.IN_USE if _are_one_clinic(ledger, [*laptops]) else KitState.USED_TWICE
     elif valid and issued[valid.key]:
         state = KitState.LAPTOP_REVOKED
     elif valid:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme import SchemeReport
@@ -40,7 +42,9 @@ def open_admission(desk: NodeDesk) -> Admission | None:
     if accepted is not None and accepted.hlc > answer.hlc:
         return None
     # Somebody who only claims that place is not the clinic that was meant.
-    return answer if answer.admitter in devices_at(desk, place, besides=desk.key) else None
+    with suppress(LocalProtocolError):  # several claim it, and Today says so
+        return answer if answer.admitter in devices_at(desk, place, besides=desk.key) else None
+    return None
 
 
 def _open_succession(node: FacilitiesContext) -> Admission | None:

@@ -17,7 +17,16 @@ from p2pmed.kinds.roles import CARERS, SUPERVISORS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
-from p2pmed.mesh.colleagues import ADMIT, JOIN, SINCE, Joined, admitted_by, note_joined
+from p2pmed.mesh.colleagues import (
+    ADMIT,
+    JOIN,
+    REQUESTS,
+    SINCE,
+    Joined,
+    NamedClinic,
+    admitted_by,
+    note_joined,
+)
 from p2pmed.mesh.extracts import readdress
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
@@ -50,12 +59,6 @@ class FacilityJoin(Wire):
     """Whether it leaves nobody behind, so that the clinic goes on with its former place's work."""
 
 
-class Request(Newest):
-    """The clinic that a device named last."""
-
-    place: Text
-
-
 class Admission(Newest):
     """One answer of a clinic to a device."""
 
@@ -64,8 +67,6 @@ class Admission(Newest):
     key: OptionalId
 
 
-REQUESTS: Final = Table("facility_request", Request, b"fR")
-"""Key: device (32)."""
 ADMISSIONS: Final = Table("facility_admission", Admission, b"fA")
 """Key: device (32) + the transaction (32)."""
 _transaction: Final = Family(ordered=False, roles=CARERS, since=SINCE)
@@ -101,7 +102,7 @@ def may_move(who: Member, admitter: Member) -> bool:
 )
 def _ask(act: Act[FacilityAsk], view: View) -> None:
     """It names no patient, and gives no key or right. A device's newest request counts."""
-    row = Request(act.entry.envelope.hlc, act.entry.id, act.body.place)
+    row = NamedClinic(act.entry.envelope.hlc, act.entry.id, act.body.place)
     put_newest(REQUESTS, view, row, act.entry.author)
 
 

@@ -17,7 +17,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.oversight.facility.answers import Applicant, ClinicComputers, clinic_lines
 from p2pmed.medical.oversight.facility.joining import accept_admission, open_admission
 from p2pmed.medical.oversight.facility.ledgers import ledger_of, share_ledger
-from p2pmed.medical.oversight.facility.rules import REQUESTS, FacilityAdmit, FacilityAsk, may_move
+from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityAsk, may_move
 from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
@@ -29,7 +29,7 @@ from p2pmed.medical.oversight.facility.waiting import (
 )
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.facility_notes import NOTE
-from p2pmed.mesh.colleagues import ADMIT, is_dropped
+from p2pmed.mesh.colleagues import ADMIT, REQUESTS, is_dropped
 from p2pmed.mesh.membership import device_names, member
 from p2pmed.sentences import say
 

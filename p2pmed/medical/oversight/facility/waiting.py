@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARERS
-from p2pmed.medical.oversight.facility.rules import REQUESTS, last_answer, open_admissions
+from p2pmed.medical.oversight.facility.rules import last_answer, open_admissions
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys
-from p2pmed.mesh.colleagues import JOINED, is_dropped
+from p2pmed.mesh.colleagues import JOINED, REQUESTS, is_dropped
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.mesh.successors import is_or_succeeds

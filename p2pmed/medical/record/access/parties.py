@@ -79,7 +79,7 @@ def devices_at(desk: Desk, place: str, *, besides: bytes = b"") -> dict[bytes, M
         return {key: found[key] for key in own}
     raise LocalProtocolError(
         say("{0} devices have joined under the name {1}", len(found), place),
-        hint="revoke all but the right one: `p2pmed revoke`",
+        hint="on each further laptop: `p2pmed facility join`; a stranger's: `p2pmed revoke`",
     )
 
 

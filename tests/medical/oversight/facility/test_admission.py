@@ -153,6 +153,21 @@ async def test_two_that_admit_each_other_apart_both_stay_until_one_refuses(lapto
 
 
 @invited
+async def test_three_laptops_of_one_name_become_one_clinic_once_two_have_asked(laptops):
+    """As from one kit. Until the third asks, it may be the clinic that the second has meant."""
+    every = first, second, third = [await laptops.open("Mu", folder=each) for each in "abc"]
+    patient = await register(second)
+    await laptops.admit(first, second, third)
+    assert not first.opener.grants(patient)
+    await third.facility.join(place_of(first))
+    await laptops.sync(*every)
+    assert [bool(each.opener.grants(patient)) for each in every] == [True, True, False]
+    await second.facility.admit(third.key)
+    await laptops.sync(*every)
+    assert third.opener.grants(patient)
+
+
+@invited
 async def test_two_admissions_that_were_made_apart_both_hold(laptops):
     every = east, west, north, south = [await laptops.open(each) for each in "EWNS"]
     await laptops.admit(east, west, north, south)
