@@ -111,6 +111,14 @@ class Story:
         await self.later(one, other, is_cut)
         self.model.loose -= self.dice.randrange(3)
         await other.stock.count(COUNTED, str(self.model.loose))
+        await self.compare_counted()
+
+    async def compare_counted(self):
+        """At once, since the next count would hide a fault."""
+        await self.clinic.meet()
+        for node in self.clinic.nodes.values():
+            [lot] = node.stock.show(item=COUNTED).lying
+            self.faults += differences(self.model.loose, lot.quantity, "loose")
 
     async def press_left(self, desk, doctor, is_cut):
         await desk.visits.arrive(patient := await self.register(desk), pulse="70")
@@ -179,6 +187,7 @@ class Story:
         await self.clinic.meet(node, other)
         await self.clinic.restore(at, backup)
         await self.clinic.meet(self.clinic.nodes[at], other)
+        await self.compare_counted()
 
     async def night(self, node, *_):
         self.clinic.ahead += 24 * 60 * MINUTE
@@ -260,8 +269,9 @@ async def test_every_laptop_ends_with_the_models_answers(clinic, seed):
 @pytest.mark.lengthy
 @pytest.mark.timeout(300)
 async def test_they_then_agree_in_every_reading(clinic, ask):
+    """Without a restore: for its first minutes, only a restored laptop says what it may lack."""
     story = Story(clinic, 1)
-    assert not await story.run(EPISODES)
+    assert not await story.run(each for each in EPISODES if each != "restore")
     week = SimpleNamespace(hospital=clinic.nodes[0], patients=[*story.names][::6])
     first, *others = [await answers(ask, each, week) for each in clinic.nodes.values()]
     found = sorted({line for each in others for line in differences(first, each)})
@@ -282,7 +292,7 @@ PLANTED = {
     "a count is a difference": (
         "supply.stockbook.counts._excess",
         lambda *_: {},
-        "count night press_left",
+        "count",
         {"loose"},
     ),
     "left undoes a visit": (
