@@ -23,6 +23,7 @@ if TYPE_CHECKING:  # what other functions may import
         HAND_OVERS,
         Fill,
         fill_of,
+        fills_under,
         owners_of,
         written_here,
     )
@@ -47,6 +48,7 @@ __all__ = [
     "State",
     "VisitOrder",
     "fill_of",
+    "fills_under",
     "is_own_request",
     "line_of",
     "number_of",

@@ -103,6 +103,12 @@ def fill_of(desk: Desk, given: bytes) -> Fill | None:
     )
 
 
+def fills_under(desk: Desk, subject: bytes) -> list[Fill]:
+    """This facility's supplies under a prescription's name, the oldest first."""
+    entries = sorted(desk.about(subject), key=lambda each: (each.envelope.hlc, each.id))
+    return [*filter(None, (fill_of(desk, each.id) for each in entries))]
+
+
 async def owners_of(node: _WithSearch, fills: Sequence[Fill]) -> dict[bytes, bytes]:
     """By subject, the patients of those supplies whose records open here."""
     found = dict[bytes, bytes]()

@@ -11,7 +11,7 @@ from p2pmed.errors import Denied
 from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, own_place
-from p2pmed.medical.care.prescriptions import Fill
+from p2pmed.medical.care.prescriptions import Fill, fills_under
 from p2pmed.medical.care.visits import (
     ChargedVisit,
     charges_in,
@@ -133,19 +133,28 @@ class Bills:
         return next(filter(None, (*(each for each in others if each.left), bill, *others)), None)
 
     def of_customer(self, fill: Fill) -> VisitBill:
-        """Build the bill of a prescription's supply to somebody whose record does not open here."""
+        """Build the bill of a day's supplies on a prescription whose record does not open here."""
+        fills = [each for each in fills_under(self._desk, fill.subject) if each.day == fill.day]
         visit = ChargedVisit(
-            record=fill.id,
+            record=fills[0].id,
             first_day=fill.day,
             last_day=fill.day,
             emergency=False,
-            parts=((fill.id, fill.members(self._desk)),),
+            parts=tuple((each.id, each.members(self._desk)) for each in fills),
             at_counter=True,
         )
-        charges = charges_in(visit.parts, self._node.codes.catalogue())
-        told = VisitClaim(charges=tuple(ListedCharge(charge=e, name=e.name) for e in charges))
-        former = None if fill.is_undone else set[str]()
-        bill = self._bill(fill.subject, visit, told, fill.bill.hex().encode(), former)
+        charges = [*charges_in(visit.parts, self._node.codes.catalogue())]
+        undone = {each.id for each in fills if each.is_undone}
+        told = VisitClaim(
+            charges=tuple(
+                ListedCharge(charge=e, name=e.name) for e in charges if e.record not in undone
+            ),
+            names=tuple(each.bill.hex().encode() for each in fills),
+        )
+        former = {item for e in charges for name in told.names for item in receipt_items(e, name)}
+        bill = self._bill(
+            fill.subject, visit, told, told.names[0], former if told.charges else None
+        )
         return replace(bill, patient_name=fill.patient_name)
 
     def _bill(

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import ConfigError, Invalid, InvalidTransaction
@@ -28,8 +29,11 @@ from p2pmed.medical.supply.drugs import (
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, Taken, lowers_stock
 from p2pmed.medical.supply.medicines.counter_lots import barred, careful, checked_lots
 from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.medical.supply.medicines.listing import fitting, spelled_out
+from p2pmed.medical.supply.medicines.known_products import KnownProducts
+from p2pmed.medical.supply.medicines.listing import NAMES_MAX, fitting, spelled_out
+from p2pmed.medical.supply.medicines.names import names_of
 from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.stockbook import items, unfit
 from p2pmed.sentences import say, say_check
@@ -104,6 +108,8 @@ class SoldGoods:
         lying = loose.lying(loose.store, item=code).get(code) if code else None
         if lot:
             self._must_be_fit(code or line.item, lot)
+        if not code:
+            self._must_not_be_stocked(line.item)
         if not lying:
             self.notes += [_not_lowered(line)] if self._is_stock(line, code) else []
             return
@@ -121,6 +127,26 @@ class SoldGoods:
         self._taken.subtract({(loose.store, code, name): many for name, many in lots})
         day = self._desk.days.this_day()
         self.rows += loose.rows(number, code, lots, source=loose.store, day=day)
+
+    def _must_not_be_stocked(self, name: str) -> None:
+        """Ask which product a name is, if one on the shelf may be meant: it may be recalled."""
+        lying = self._loose.lying(self._loose.store)
+        if names := [each.name for each in self._alike(name) if each.code in lying]:
+            said = say("{0}: it could be {1}", name, ", ".join(names[:NAMES_MAX]))
+            raise Invalid(said, hint="pick it from the list")
+
+    def _alike(self, name: str) -> list[Medicine]:
+        """The listed medicines that a name may mean. A test of a substance has no strength."""
+        known, label = self._known, self._known.finder.describe(name)
+        substances = label.substances if label.form or label.has_strength else frozenset()
+        same = (e for e in known.rows.values() if substances and {*e.ingredients} == substances)
+        begun = (e for e in fitting(known.rows.values(), name) if _begins(e, name))
+        proposed = known.proposed(name, label, "", is_stock=True)
+        return [*dict.fromkeys(filter(None, (proposed, *begun, *same)))]
+
+    @cached_property
+    def _known(self) -> KnownProducts:
+        return KnownProducts(self._desk)
 
     def _must_be_fit(self, code: str, lot: str) -> None:
         if why := unfit(self._desk, code, lot):
@@ -143,7 +169,9 @@ class SoldGoods:
     def _is_stock(self, line: SoldItem, code: str) -> bool:
         """Whether somebody would expect the line to lower the stock, unlike a service's."""
         is_pack = any(each.gtin == line.item.zfill(14) for each in packs_at(self._desk, ""))
-        is_medicine = code or fitting([*self._node.medicines.rows().values()], line.item)
+        is_medicine = (
+            code or self._alike(line.item) or self._known.finder.describe(line.item).has_strength
+        )
         return self._loose.is_kept and bool(is_pack or is_medicine)
 
 
@@ -166,6 +194,11 @@ async def _draft(node: CashierContext, body: Wire, subject: bytes = b"") -> Draf
 
 def _name(key: bytes, line: int) -> bytes:
     return digest("booking", cbor.encode([key, line]))[:16]
+
+
+def _begins(row: Medicine, name: str) -> bool:
+    """The fee for an "injection" is no medicine, though many names have that word."""
+    return any(each.casefold().startswith(name.casefold()) for each in names_of(row))
 
 
 def _lot(line: SoldItem) -> str:

@@ -25,7 +25,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_numbers import minor_units, whole_number
 from p2pmed.identity.sealing import KEY_BYTES
-from p2pmed.medical.care.prescriptions import Fill, fill_of, owners_of, written_here
+from p2pmed.medical.care.prescriptions import Fill, fill_of, fills_under, owners_of, written_here
 from p2pmed.medical.care.visits import DAYS, FEE, ChargedVisit
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.secrecy import hints_at
@@ -309,10 +309,8 @@ class Cashier:
 
     def _fills(self, customer: bytes, given: bytes | None) -> list[Fill]:
         """The supplies under a prescription's name, which stands for a customer."""
-        entries = () if self._node.patients.is_known(customer) else self._desk.about(customer)
-        return [
-            *filter(None, (fill_of(self._desk, e.id) for e in entries if given in (None, e.id)))
-        ]
+        fills = () if self._node.patients.is_known(customer) else fills_under(self._desk, customer)
+        return [each for each in fills if given in (None, each.id)]
 
     async def money_to_settle(self, patient: bytes, record: bytes) -> tuple[str, ...]:
         """List what staff must do about a visit's receipts and claim after the visit changed.

@@ -361,7 +361,7 @@ SHEET: Final = Sheet(
     "item,xray,X-ray,60.00,50,test,,3\n",
     lines_max=LINES_MAX,
     check=terms_at,
-    prepare_at=lambda desk: partial(name_products, known=KnownProducts(desk)),
+    prepare_at=lambda desk: partial(name_products, known=KnownProducts(desk, with_shipped=True)),
     loaded_by="scheme.publish",
     too_late=say("publish the corrected product with a higher version"),
 )

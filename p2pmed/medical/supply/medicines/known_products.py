@@ -11,12 +11,12 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.kinds.fields import check_types
-from p2pmed.medical.supply.medicines import listing
+from p2pmed.medical.supply.medicines import listing, starter
 from p2pmed.medical.supply.medicines.descriptions import Described
 from p2pmed.medical.supply.medicines.matching import ProductFinder, unit_of_new
 from p2pmed.medical.supply.medicines.names import names_of
 from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK, code_for, is_counted_in
-from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.quantities import Unit, strength_of
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
 from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to
 from p2pmed.medical.supply.medicines.shared_answers import line_answers
@@ -41,13 +41,29 @@ def _finder_of(rows: list[Medicine], tables: dict[str, Substance]) -> ProductFin
     return finder
 
 
+def _with_shipped(rows: dict[str, Medicine]) -> dict[str, Medicine]:
+    """Add the starter sets' rows, but for products that the list has under a code of its own."""
+
+    def product(row: Medicine) -> object:
+        return row.ingredients, row.unit, strength_of(row.name)
+
+    shipped = starter.medicines_by_code()
+    own = {product(e) for e in rows.values() if e.code not in shipped and e.source != STOCK_BOOK}
+    listed = {code: row for code, row in shipped.items() if product(row) not in own}
+    # A clinic's stock item under a shipped code stands for that product.
+    return listed | {c: e for c, e in rows.items() if c not in listed or e.source != STOCK_BOOK}
+
+
 class KnownProducts:
     """A snapshot for one table. It is made on the event loop, and may be read in a thread."""
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, desk: Desk, *, with_shipped: bool = False) -> None:
         state, self.place = desk.state(), own_place(desk)
         self.rows = listing.medicines_at(state, self.place)
         self.tables = known_substances(state, self.place)
+        if with_shipped:  # an insurer adopts no starter set, and its clinics do
+            self.rows = _with_shipped(self.rows)
+            self.tables = {**starter.substances(), **self.tables}
         self.used_here = items_used_here(desk)
         self.items: dict[str, StockItem] = {each.item: each for each in items(state)}
         self.item_names = {each.name.casefold() for each in self.items.values()}

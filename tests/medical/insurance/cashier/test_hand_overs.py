@@ -5,11 +5,12 @@ from homes import PASSPHRASE
 from one_clinic import Laptops
 from served_pages import pages_of
 
-from p2pmed.errors import Conflict
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions.goods import FilledGoods
 from p2pmed.medical.supply.medicines import service as medicines
 from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.stockbook import Asked, End, Kept, find_goods, record
 
 TABLETS, OTHER = "Paracetamol 500 mg tablet", "Amlodipine 5 mg tablet"
 GTIN = "09506000134352"
@@ -64,7 +65,9 @@ async def test_a_sale_lowers_the_shelf_once_and_takes_no_barred_lot(shop):
     await shop.stock.receive("mask", "9", lot="M1")
     sell, lines = shop.cashier.sell, (f"{TABLETS}:60:",) * 2
     assert (await sell(lines=lines)).goods == ()  # it was handed over before
-    sold = await sell(lines=(*lines, "mask:2:1.00", "Dressing:1:5.00"), from_stock=True)
+    sold = await sell(
+        lines=(*lines, "mask:2:1.00", "Injection:1:5.00", "Blood glucose:1:3.00"), from_stock=True
+    )
     assert shelf(shop) == {"P2": 80, "M1": 7}
     assert "CAREFUL" not in str(sold.goods)
     await shop.medicines.book()
@@ -77,8 +80,11 @@ async def test_a_sale_lowers_the_shelf_once_and_takes_no_barred_lot(shop):
     assert "recalled" in (await sell(lines=lines[:1], from_stock=True)).goods[0]
     assert (
         "not lowered"
-        in (await sell(lines=("Paracetamol:5:1.00",), currency="CNY", from_stock=True)).goods[0]
+        in (await sell(lines=("Unheardof 5 mg:5:1.00",), currency="CNY", from_stock=True)).goods[0]
     )
+    for name in ("Paracetamol", "Paracetamol tablets 0.5 g", "对乙酰氨基酚片 0.5g"):
+        with pytest.raises(Invalid, match="it could be"):
+            await sell(lines=(f"{name}:5:1.00",), currency="CNY", from_stock=True)
     assert shelf(shop) == {"P1": 100, "P2": 40, "M1": 9}
 
 
@@ -131,6 +137,7 @@ async def test_a_pharmacy_bills_and_calls_a_customer_by_the_sheet_alone(shop, op
     how = {"days": 10, "pharmacy": "shan"}
     paper = await village.prescriptions.issue(await person(village), TABLETS, "1", **how)
     async with pages_of(shop, PASSPHRASE) as pages:
+        await shop.prescriptions.give(paper.code, 3)
         _, _, page = await pages.post("/dispense", code=paper.code, act="give")
         link = page.partition('href="/cashier?supply=')[2].partition('"')[0]
         assert "1.00" in await pages.get(f"/cashier?supply={link}")
@@ -145,7 +152,7 @@ async def test_a_pharmacy_bills_and_calls_a_customer_by_the_sheet_alone(shop, op
         assert (await shop.drugs.called(TABLETS, "P1", "", "stopped")).reached == 1
         await meet(shop, village)
         await shop.prescriptions.undo(paper.code)
-        assert await debts(shop) == [-100]
+        assert await debts(shop) == [-70]
 
 
 async def test_free_goods_and_earlier_hand_overs_make_no_debt(shop, monkeypatch):
@@ -211,3 +218,11 @@ async def test_a_page_hands_a_syrup_over_in_whole_bottles(shop):
         await pages.post(at, act="save", seen=seen, **order)
     assert shelf(shop)["S1"] == 355
     assert len((await shop.search.find_records(drug="对乙酰氨基酚")).records) == 2
+
+
+async def test_a_donated_lot_makes_no_debt(shop):
+    goods, store = find_goods(shop.desk, TABLETS, "G1"), End("shan", Kept.STORE)
+    gift = {"source": End("shan", Kept.OUTSIDE), "target": store, "gift": bytes(range(32))}
+    await record(shop.desk, Asked(goods=goods, quantity=50, **gift))
+    await fill(shop, await person(shop), lot="G1")
+    assert (await debts(shop), shelf(shop)["G1"]) == ([], 40)

@@ -66,3 +66,16 @@ async def test_a_packs_price_is_divided_or_questioned(opened_at, meet, is_loaded
     await meet(county, clinic)
     assert (await county.scheme.settle()).owed == {"CNY": 163}
     assert (await clinic.cashier.take(patient)).issued.total == 163
+
+
+async def test_an_insurer_without_a_list_is_offered_the_shipped_products(opened_at, meet):
+    insurer, clinic = await opened_at("i", "insurer", "shan"), await opened_at("mu")
+    await clinic.medicines.adopt()
+    await clinic.stock.receive("Amoxicillin 500 mg capsule", "100")
+    await meet(insurer, clinic)
+    names = "阿莫西林胶囊 0.5g*24粒", "Paracetamol tablets 500mg x 100", "注射用头孢曲松钠 1g*10支"
+    items = "".join(f"item,m{at},{name},24.00,50,medicine\n" for at, name in enumerate(names))
+    await insurer.tables.load("scheme.publish", HEAD + items)
+    await meet(insurer, clinic)
+    assert (await clinic.scheme.sign("rural")).untied == ()
+    assert [each.price for each in clinic.scheme.book.products()[0].terms.items] == [100, 24, 240]

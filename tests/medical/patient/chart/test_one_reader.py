@@ -34,6 +34,8 @@ CHART = "patient/chart/"
 """This folder is the one reader of everything else."""
 ALLOWED = {
     # Views over many patients cannot open each chart.
+    "care/messages/lots_apart": ("medicines", "who got a lot outside the records"),
+    "care/messages/recipients": ("medicines", "names what she got of a lot"),
     "care/messages/resources": ("medicines", "who got a lot, for a recall"),
     "care/monitoring/facts": ("problems results", "picks records for the chart's readers"),
     "care/monitoring/judging": ("problems results", "asks the chart's problems_of, for a past day"),
@@ -87,6 +89,7 @@ ALLOWED = {
     "supply/drugs/dispensed": ("medicines", "writes the entry of a pack"),
     "supply/medicines/dosage": ("values", "a doubted dose in an extension of its own"),
     "supply/medicines/fhir": ("medicines", "writes what was given"),
+    "supply/medicines/handed": ("medicines", "the lots and the bill of one hand-over"),
     "supply/medicines/service": ("medicines", "takes back what was given"),
     # They list what happened, and not what is true today.
     "care/inbox/changes": ("results", "which entries are news"),

@@ -338,6 +338,7 @@ WRITERS = {
     "supply/drugs/pack_notes.py": "copies a pack that has passed the gate on another computer",
     "care/prescriptions/fhir.py": "shows what prescription.issue and prescription.give wrote",
     "care/prescriptions/origins.py": "asks which restriction an order inherits, and writes nothing",
+    "care/prescriptions/sealing.py": "prescription.give",
     "care/prescriptions/service.py": "prescription.issue, prescription.give",
     "care/vaccines/service.py": "vaccines.give; elsewhere, skip and correct give nothing",
     "care/vaccines/counting.py": "the day's sum of doses, without patients",
