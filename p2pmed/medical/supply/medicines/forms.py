@@ -212,7 +212,9 @@ FORM_NAMED: Final = dict(zip(_NAMES, (*_FORMS, _BY_MOUTH, _UNKNOWN), strict=True
 """By the name under which records store it."""
 _HERB_PIECES: Final = ((("姜",), "slice"), (("枣", "梅", "栀子"), "fruit"))
 """Endings of the herbs that formulas count, and what one piece of them is; model-made."""
-_IU: Final = re.compile(rf"(?<![\d.,/])({NUMBER}) ?(?:iu|ui|units|单位)( ?/ ?ml)?", re.IGNORECASE)
+_IU: Final = re.compile(
+    rf"(?<![\d.,/])({NUMBER}) ?(?:iu|ui|units|单位)( ?/ ?({NUMBER})? ?ml)?", re.IGNORECASE
+)
 _MIXED: Final = re.compile(r"(?<![\d./])(\d+(?:\.\d+)?(?:/\d+(?:\.\d+)?)+) ?mg\b(?! ?/)")
 _PERCENT: Final = re.compile(rf"(?<![\d.,/])({NUMBER}) ?%")
 _SLOW: Final = re.compile(
@@ -360,7 +362,7 @@ def product_named(
         if not mass and found is INJECTION and (share := _PERCENT.search(strength or name)):
             mass = Strength(exact(share[1], "strength") * 10_000, Fraction(1))  # grams in 100 ml
         if said := _IU.search(strength or name):
-            iu = Strength(exact(said[1], "strength"), Fraction(1) if said[2] else None)
+            iu, holds = _in_units(said, found, holds)
         if found and (volume := _VOLUME.search(in_symbols(name))):
             holds = Dose(exact(volume[1], "strength"), DoseUnit.ML)
     found = found or (INJECTION if unit is Unit.AMPOULE else _UNKNOWN)
@@ -378,6 +380,16 @@ def product_named(
         iu=iu,
         holds=holds if holds and holds.number else None,
     )
+
+
+def _in_units(
+    said: re.Match[str], form: Form | None, holds: Dose | None
+) -> tuple[Strength, Dose | None]:
+    """A strength in IU, and what one holds: an injection of 300 IU/3 ml holds 3 ml."""
+    ml = exact(said[3] or "1", "strength") if said[2] else None
+    if ml and said[3] and (form is INJECTION or (form is INSULIN and ml > 1)):
+        holds = holds or Dose(ml, DoseUnit.ML)
+    return Strength(exact(said[1], "strength"), ml), holds
 
 
 def _routes(form: Form, words: str) -> tuple[Route, ...]:

@@ -63,7 +63,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     unit_in,
 )
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.medicines.unlisted import is_in_pieces, unit_of_unlisted
+from p2pmed.medical.supply.medicines.unlisted import is_in_pieces, names_insulin, unit_of_unlisted
 from p2pmed.medical.supply.medicines.wishes import (
     DIRECTIONS,
     UNSAID,
@@ -363,6 +363,9 @@ def product_of(
         return product_named(name, unit)
     unit = (unit_in(dose) or Unit.PIECE) if is_formless(name) else unit_for(name, "", None)
     product = product_named(name, unit)
+    if product.form is INJECTION and names_insulin(name):
+        # Its brand does not tell whether it may go into a vein.
+        return replace(product_named(name, Unit.PIECE, form="insulin"), routes=product.routes)
     is_insulin = re.search(INSULIN.words, name, re.IGNORECASE)
     return product_named(name, Unit.PIECE) if is_insulin else product
 

@@ -54,9 +54,14 @@ def is_in_pieces(name: str, order: MedicineOrder) -> bool:
 
 def _may_be_measured(name: str) -> bool:
     """Whether a bare dose of it may be puffs, drops, spoons or units of insulin."""
+    return bool(brand_in(name) or _OF_NO_PIECE.search(name) or names_insulin(name))
+
+
+def names_insulin(name: str) -> bool:
+    """Whether a word of a name is a known brand or kind of insulin."""
     words = re.findall(r"[a-z]+|[^\W\da-z]+", name.casefold())
-    named = {row.id for each in words for row in shipped_substances().called(each, ["allergen"])}
-    return bool(brand_in(name) or _OF_NO_PIECE.search(name) or "insulin" in named)
+    called = (row for each in words for row in shipped_substances().called(each, ["allergen"]))
+    return any(row.id == "insulin" for row in called)
 
 
 def unit_of_unlisted(name: str, dose_words: str, route: str) -> Unit:
