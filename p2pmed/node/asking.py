@@ -85,6 +85,10 @@ class Asking:
         return self._node.inner.core.component(Questions)
 
     @property
+    def _news(self) -> DeviceNews:
+        return self._node.inner.core.component(DeviceNews)
+
+    @property
     def has_county(self) -> bool:
         """Whether another ledger than this node's has the last word about other places."""
         desk = self._desk
@@ -104,7 +108,7 @@ class Asking:
     @property
     def has_lost(self) -> bool:
         """Whether records here may lack entries: there is a gap, or this computer awaits them."""
-        return self._node.inner.core.news.has_gaps or self.awaits_records
+        return self._news.has_gaps or self.awaits_records
 
     def is_foreign(self, place: str | None) -> bool:
         """Whether a place, or an unknown one, writes into another ledger than this node's."""
@@ -235,12 +239,12 @@ class Asking:
 
     def unheard_since(self, place: str, moment_ms: int) -> tuple[str, ...]:
         """Name a facility's other computers whose entries up to a moment may not all be here."""
-        found = self._node.inner.core.component(DeviceNews).absent_at(place)
+        found = self._news.absent_at(place)
         return tuple(name for heard_ms, name in found if heard_ms < moment_ms)
 
     def with_absent(self, dated: AsOf) -> AsOf:
         """Add to a result's "data as of" metadata the facility's devices that are out of sync."""
-        found = self._node.inner.core.component(DeviceNews).absent_colleagues()
+        found = self._news.absent_colleagues()
         if not found or not dated.checked:
             return dated
         now, oldest = self._desk.clock.wall_ms(), found[0][0]
@@ -290,7 +294,7 @@ class Asking:
         return [*(lookup.named if lookup else ()), *(_named_in(kept) if kept else ())]
 
     def _own_lookup(self, thing: Thing) -> CountyLookup | None:
-        if not self._node.inner.core.news.has_gaps:
+        if not self._news.has_gaps:
             return None
         return self._questions.answering.look_up(*question_of(thing), is_sent=False)
 
@@ -306,7 +310,7 @@ class Asking:
                 thing, answering.news_for(lookup), lookup.lost, lookup.named
             )
             dated = _with_gaps(self._dated("own", news), lost)
-        if (is_own and thing.is_record) or self._node.inner.core.component(DeviceNews).is_current():
+        if (is_own and thing.is_record) or self._news.is_current():
             return dated
         dated = dated.with_other(self._own_rows_of(self._desk.news_ms() or 0))
         core = self._node.inner.core
@@ -320,7 +324,7 @@ class Asking:
     @property
     def has_own_gap(self) -> bool:
         """Whether entries of a lost or restored computer of this place may be missing."""
-        own, news = self._desk.scope.own_place, self._node.inner.core.component(DeviceNews)
+        own, news = self._desk.scope.own_place, self._news
         return bool(own) and any(news.lost_periods([own]))
 
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:
@@ -342,12 +346,12 @@ class Asking:
 
     def gaps_between(self, place: str, since_ms: int, until_ms: int) -> tuple[NewsGap, ...]:
         """A place's gaps that reach into a period, unless nothing was recorded in them."""
-        lost = self._node.inner.core.news.lost_periods([place])
+        lost = self._news.lost_periods([place])
         return _with_gaps(OWN, (e for e in lost if since_ms < e.until and e.since < until_ms)).gaps
 
     def gaps_to_answer(self, places: Container[str] | None = None) -> list[DeviceGap]:
         """The gaps for which this device's word counts, answered ones too, the oldest first."""
-        desk, every = self._desk, self._node.inner.core.news.gaps(places, ended=True)
+        desk, every = self._desk, self._news.gaps(places, ended=True)
         own = (
             e for e in every if may_answer(desk.state(), desk.key, desk.scope.own_place, e.device)
         )
@@ -356,7 +360,7 @@ class Asking:
     def gaps_due(self) -> list[DeviceGap]:
         """This place's unanswered gaps, once all has come back that others held."""
         core = self._node.inner.core
-        if not core.news.has_gaps or core.trust.is_revoked(core.me):
+        if not self._news.has_gaps or core.trust.is_revoked(core.me):
             return []
         own = self.gaps_to_answer([core.scope.own_place]) if self._desk.knows(GAP_ANSWER, 1) else []
         waiting = (each for each in own if each.answers.later is LaterWork.UNANSWERED)
@@ -367,9 +371,9 @@ class Asking:
         core = self._node.inner.core
         if self.has_county:
             return core.component(SyncTimes).has_received(lost.until)
-        others = (e for e in core.news.devices_at(lost.place) if e != core.me)
-        working = [e for e in others if not core.trust.is_revoked(e) and core.news.has_worked(e)]
-        return not working or any(core.news.time_of(e) + LINE_MS >= lost.until for e in working)
+        others = (e for e in self._news.devices_at(lost.place) if e != core.me)
+        working = [e for e in others if not core.trust.is_revoked(e) and self._news.has_worked(e)]
+        return not working or any(self._news.time_of(e) + LINE_MS >= lost.until for e in working)
 
     def losses_under(self, office: str, since_ms: int) -> AsOf:
         """Name the periods in which records may be missing because a laptop was lost or restored.
@@ -377,7 +381,7 @@ class Asking:
         It covers the facilities at or below the place ``office``, from ``since_ms`` on.
         """
         places = {e.place for _, e in MEMBERS.scan(self._desk.state()) if covers(office, e.place)}
-        periods = self._node.inner.core.component(DeviceNews).lost_periods(places)
+        periods = self._news.lost_periods(places)
         if not (lost := sorted((e for e in periods if e.until > since_ms), key=lambda e: e.since)):
             return OWN
         return _with_gaps(AsOf(time=Moment(lost[0].since), place=lost[0].place, old=True), lost)

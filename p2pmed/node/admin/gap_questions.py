@@ -12,7 +12,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.mesh.gap_answers import GAP_ANSWER, LaterWork, gap_answers
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.maintenance.findings import Finding
-from p2pmed.node.core.partial.device_news import OFFICE_ROLES
+from p2pmed.node.core.partial.device_news import OFFICE_ROLES, DeviceNews
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -40,8 +40,12 @@ def may_hold_work(node: Machine, device: bytes) -> bool:
     core = node.inner.core
     if not _can_leave_gap(node, device) or core.trust.is_revoked(device):
         return False
-    is_silent = node.desk.now_ms() - core.news.time_of(device) > OLD_MS
-    return is_silent and core.news.has_worked(device) and not core.news.has_left(device)
+    is_silent = node.desk.now_ms() - core.component(DeviceNews).time_of(device) > OLD_MS
+    return (
+        is_silent
+        and core.component(DeviceNews).has_worked(device)
+        and not core.component(DeviceNews).has_left(device)
+    )
 
 
 def answer_at_revocation(
@@ -52,7 +56,7 @@ def answer_at_revocation(
         return []
     # Only this node knows of its line, and the other places would see a gap.
     is_whole = work_lost == "no" or (
-        work_lost == "unknown" and node.inner.core.news.time_on_line(device)
+        work_lost == "unknown" and node.inner.core.component(DeviceNews).time_on_line(device)
     )
     answers = gap_answers(node.state(), device)
     if is_whole and (answers.rows or not is_orderly):
@@ -68,4 +72,6 @@ def answer_at_revocation(
 def leaves_gap(node: Machine, device: bytes) -> bool:
     """Whether a device's revocation has left a gap."""
     name = gap_answers(node.state(), device).gap
-    return any(each.answers.gap == name for each in node.inner.core.news.gaps(None))
+    return any(
+        each.answers.gap == name for each in node.inner.core.component(DeviceNews).gaps(None)
+    )

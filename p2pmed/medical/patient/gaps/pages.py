@@ -31,7 +31,7 @@ async def _pressed(page: FormPage) -> None:
         case "withdraw":
             await gaps.withdraw(gap=gap)
         case "patients":
-            await gaps.answer("patients", patients=_listed(page), gap=gap)
+            await gaps.answer("patients", patients=tuple(_listed(page)), gap=gap)
         case "nothing":
             await gaps.answer("nothing", gap=gap)
         case "unknown":

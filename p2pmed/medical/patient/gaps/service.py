@@ -114,7 +114,7 @@ class RecordGaps:
         `nothing` ends its caution everywhere, and `patients` for all but those named: check them
         against the register. `unknown` keeps it. An answer replaces the earlier one as a whole.
         """
-        if bool(patients) != (later == LaterWork.PATIENTS):
+        if bool(patients) != (later == "patients"):
             raise Invalid(say("name the patients, or choose another answer"))
         await self._node.catch_up()
         # Replacing an answer needs the gap's id, or a second list would silently drop the first.
