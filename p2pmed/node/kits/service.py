@@ -30,6 +30,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
+from p2pmed.mesh.colleagues import has_admission
 from p2pmed.mesh.kit_list import KITS, KITS_MAX, CountyKits, listed_kits
 from p2pmed.mesh.membership import MEMBERS, CredentialAdmit, is_turned_away, member
 from p2pmed.mesh.qualifications import (
@@ -226,6 +227,14 @@ class Kits:
                 says = say("{0}: {1}", site.shown.name, answers.STATES[site.shown.state])
                 raise Conflict(says, hint="revoke the lost laptop by itself: `p2pmed revoke`")
             laptops = [each.device for each in site.shown.laptops]
+            # This would revoke the working laptops too, or drop those that the lost one admitted.
+            if any(has_admission(self._node.state(), each) for each in laptops):
+                raise Conflict(
+                    say(
+                        "{0} is a clinic of several laptops, and needs no new kit", site.shown.name
+                    ),
+                    hint="revoke the lost one with `p2pmed revoke`; then admit a spare",
+                )
             new = await self._make(issuer, found, [site.line], lost=laptops)  # it may still refuse
             drafts = [*map(_revocation, laptops)]
             drafts += self._revocations(site.valid, keeps_person=False) if site.valid else ()

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from p2pmed.functions.desk import Device
+from p2pmed.identity.keys import short_id
 from p2pmed.sentences import joined, say
 from p2pmed.values import Value
 
@@ -44,7 +45,7 @@ class ClinicComputers(Value, kw_only=True):
 
 def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
     """Say which computers are the clinic, and what remains to be done."""
-    names = joined("; ", sorted(each["name"] for each in answer["devices"]))
+    names = joined("; ", sorted(_told_apart(answer["devices"])))
     lines = [say("The computers of {0}: {1}", answer["place"], names)]
     if clinic := answer["waits_for"]:
         lines.append(
@@ -68,3 +69,11 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
     if count := answer["patients_to_come"]:
         lines.append(say("Patients still to come from the other computers: {0}", count))
     return lines
+
+
+def _told_apart(devices: Sequence[Mapping[str, Any]]) -> list[str]:
+    """The devices' names; with their numbers if some are equal, as those from one kit are."""
+    names = [each["name"] for each in devices]
+    if len({*names}) == len(names):
+        return names
+    return [f"{each['name']} ({short_id(bytes.fromhex(each['device']))})" for each in devices]

@@ -5,9 +5,11 @@ from one_clinic import place_of
 from served_pages import pages_of
 
 from p2pmed.errors import Conflict, Invalid
+from p2pmed.functions.answers import plain
 from p2pmed.identity.revocation import RevocationReason
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Category, ClinicVisit, MedicationOrder
+from p2pmed.medical.oversight.facility.answers import clinic_lines
 from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityJoin
 from p2pmed.medical.patient.search.service import NAMES
 from p2pmed.medical.record.consent import EPOCHS
@@ -165,6 +167,8 @@ async def test_three_laptops_of_one_name_become_one_clinic_once_two_have_asked(l
     await second.facility.admit(third.key)
     await laptops.sync(*every)
     assert third.opener.grants(patient)
+    shown = await third.facility.show()
+    assert f"Mu ({shown.short_id})" in clinic_lines(plain(shown))[0]
 
 
 @invited

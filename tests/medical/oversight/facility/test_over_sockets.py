@@ -4,6 +4,9 @@ import json
 from functools import partial
 
 import pytest
+from county_laptops import CLERK, ON_LOOPBACK, county_laptops_of
+from homes import PASSPHRASE as KIT_WORDS
+from one_clinic import Laptops
 
 import p2pmed
 from p2pmed.medical import ClinicVisit, MedicationOrder
@@ -78,3 +81,33 @@ async def test_a_laptops_own_ledger_merges_into_the_clinics(place):
         await until(east, lambda: east.opener.grants(patient))
         visit = await west.visits.record(patient, diagnoses=["Cough"])
         assert (await visit.receipt.final(timeout=WAIT_S)).verdict.applied
+
+
+async def test_two_laptops_from_one_kit_are_no_misuse_once_one_has_admitted_the_other(
+    opened_at, meet, care_authority, tmp_path
+):
+    async with county_laptops_of("kit", opened_at, meet, care_authority, tmp_path) as laptops:
+        kits, homes = laptops.county.kits, (tmp_path / "east", tmp_path / "west")
+        await kits.plan("village,name\nmu,Mu\n")
+        drives = [tmp_path / f"drive of {home.name}" for home in homes]
+        slips = [(await kits.make(drive, CLERK)).slips[0] for drive in drives]
+        for home, drive, slip in zip(homes, drives, slips, strict=True):
+            await p2pmed.start_from_kit(
+                home,
+                drive,
+                slip.code,
+                person="Aye",
+                passphrase=KIT_WORDS,
+                config=ON_LOOPBACK,
+                cheap=True,
+            )
+        opened = partial(p2pmed.open_node, passphrase=KIT_WORDS)
+        async with opened(homes[0]) as east, opened(homes[1]) as west:
+            for each in (east, west):
+                await each.sessions.unlock(KIT_WORDS)
+            await laptops.sync(east, west, laptops.county)
+            assert (await kits.show("Mu")).state == "used-twice"
+            await Laptops.admit(laptops, east, west, laptops.county)
+            assert (await kits.show("Mu")).state == "in-use"
+            with pytest.raises(p2pmed.ConfigError, match="needs no new kit"):
+                await kits.replacement("Mu", CLERK)

@@ -109,3 +109,8 @@ def test_completing_or_holding_an_order_is_no_stop():
     assert (after(5, "Amoxicillin 500 mg"), after(7, "Amoxicillin 500 mg")) == ([False], [])
     assert after(5, status="on-hold") == [False]
     assert after(400, "Amoxicillin 500 mg", courseOfTherapyType={"text": "长期"}) == [True]
+
+
+def test_three_doses_on_mondays_take_three_weeks():
+    mondays = dosed({"count": 3, "dayOfWeek": ["mon"]})
+    assert [current(order(since, **mondays))[0][1] for since in (20, 22)] == [False, True]
