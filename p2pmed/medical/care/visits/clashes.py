@@ -131,10 +131,11 @@ class Clashes:
         past = (each for each in chart.medicines.past if each.ended is not Ended.RECORD)
         taken = {e.record: e for e in (*past, *chart.medicines.items, *chart.given_today)}
         records = [*dict.fromkeys((*taken, *(each.record for each in chart.must_not_have.items)))]
-        for pair in reversed(unseen_pairs(self._node, records[-ENTRIES_MAX:])):
-            if pair.later.hlc >> 16 >= since and await self._is_clash(patient, opened, taken, pair):
-                return [_row(pair.later, _clash_text(opened, taken, pair))]
-        return []
+        pairs = unseen_pairs(self._node, records[-ENTRIES_MAX:])
+        recent = (each for each in pairs if each.later.hlc >> 16 >= since)
+        found = [each for each in recent if await self._is_clash(patient, opened, taken, each)]
+        # One answer settles all of a patient's, so her one row names them all.
+        return [_row(found[-1].later, _clash_text(opened, taken, found))] if found else []
 
     async def _is_clash(
         self, patient: bytes, opened: Opened, taken: dict[bytes, Item], pair: UnseenPair
@@ -184,10 +185,10 @@ class Clashes:
         return [replace(row, other=each) for each in alike if each in others][:1]
 
 
-def _clash_text(opened: Opened, taken: dict[bytes, Item], pair: UnseenPair) -> str:
+def _clash_text(opened: Opened, taken: dict[bytes, Item], pairs: list[UnseenPair]) -> str:
     """It names the medicines, unless one entry is restricted: others see the screen."""
     text = say("A medicine clashes with an allergy or another medicine")
-    records = pair.earlier.record, pair.later.record
+    records = dict.fromkeys(e.record for pair in pairs for e in (pair.earlier, pair.later))
     if any(each.is_restricted for each in opened.items if each.id in records):
         return text
     return say("{0}: {1}", text, " + ".join(taken[e].name for e in records if e in taken))

@@ -325,6 +325,18 @@ async def test_an_allergy_clashes_however_the_medicine_came(two, meet, monkeypat
     assert await clashes_after_meeting(meet, desk, doctor) == [0, 0]
 
 
+@pytest.mark.parametrize(("illness", "is_named"), [("Cough", True), ("HIV infection", False)])
+async def test_one_row_names_all_open_medicines_that_clash(two, meet, illness, is_named):
+    (desk, doctor, patient), names = two, ("Amoxicillin", "Ibuprofen")
+    for each in names:
+        await desk.patients.add(AllergyIntolerance(patient=patient, substance=each))
+    orders = tuple(replace(TABLETS, medicine=f"{each} 250 mg tablet") for each in names)
+    await doctor.visits.save(patient, ClinicVisit(diagnoses=(illness,), orders=orders))
+    await meet(desk, doctor)
+    [row] = (await doctor.visits.today()).clashes
+    assert [each in row.text for each in names] == [is_named] * 2
+
+
 async def test_a_report_names_a_laptop_that_is_not_heard_from(two, monkeypatch):
     desk, month = two[0], str(today(two[0]))[:7]
     assert (await desk.reports.show(month)).absent == ()
