@@ -130,12 +130,13 @@ class Clashes:
         # A short course may be over when the laptops meet; only a recorded stop is an answer.
         past = (each for each in chart.medicines.past if each.ended is not Ended.RECORD)
         taken = {e.record: e for e in (*past, *chart.medicines.items, *chart.given_today)}
-        records = [*dict.fromkeys((*taken, *(each.record for each in chart.must_not_have.items)))]
-        pairs = unseen_pairs(self._node, records[-ENTRIES_MAX:])
+        names = {each.record: each.name for each in taken.values()}
+        names |= {each.record: each.name for each in chart.must_not_have.items}
+        pairs = unseen_pairs(self._node, [*names][-ENTRIES_MAX:])
         recent = (each for each in pairs if each.later.hlc >> 16 >= since)
         found = [each for each in recent if await self._is_clash(patient, opened, taken, each)]
         # One answer settles all of a patient's, so her one row names them all.
-        return [_row(found[-1].later, _clash_text(opened, taken, found))] if found else []
+        return [_row(found[-1].later, _clash_text(opened, names, found))] if found else []
 
     async def _is_clash(
         self, patient: bytes, opened: Opened, taken: dict[bytes, Item], pair: UnseenPair
@@ -185,13 +186,13 @@ class Clashes:
         return [replace(row, other=each) for each in alike if each in others][:1]
 
 
-def _clash_text(opened: Opened, taken: dict[bytes, Item], pairs: list[UnseenPair]) -> str:
-    """It names the medicines, unless one entry is restricted: others see the screen."""
+def _clash_text(opened: Opened, names: dict[bytes, str], pairs: list[UnseenPair]) -> str:
+    """It names the entries, unless one is restricted: others see the screen."""
     text = say("A medicine clashes with an allergy or another medicine")
     records = dict.fromkeys(e.record for pair in pairs for e in (pair.earlier, pair.later))
     if any(each.is_restricted for each in opened.items if each.id in records):
         return text
-    return say("{0}: {1}", text, " + ".join(taken[e].name for e in records if e in taken))
+    return say("{0}: {1}", text, " + ".join(names[each] for each in records))
 
 
 def _row(written: TimedRecord, text: str) -> Row:

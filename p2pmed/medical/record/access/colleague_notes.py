@@ -45,7 +45,7 @@ class _Position(Wire):
     keys: Bytes32
     """A digest of the ids of the keys that were tried."""
     closed_ms: TimeMs
-    """When the last one was written that did not open."""
+    """When the last one was written that did not open; 0 if a later one did."""
 
 
 def note_readers(desk: Desk) -> list[bytes]:
@@ -144,6 +144,7 @@ def _notes_of(
         for entry in [*desk.logs.of_kinds(log, start, stop, (NOTE,))]:
             if note := _opened(node, entry):
                 batch.append((entry, note))
+                closed_ms = 0  # its author has new readers, and tells them again what waits
             else:
                 closed, closed_ms = closed or (entry.seq,), entry.envelope.wall
         yield batch

@@ -63,6 +63,7 @@ from p2pmed.medical.supply.stockbook.waiting import (
     last_count,
     recount_key,
 )
+from p2pmed.mesh.colleagues import is_dropped
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
@@ -231,6 +232,7 @@ def may_lack_dispensings(node: Records, place: str = "") -> bool:
     desk, others = node.desk, other_givers(node.desk, place)
     if not (others and node.sessions.unlocked and desk.knows(NOTE, 1)):
         return bool(others)
+    others = [each for each in others if not is_dropped(desk.state(), each)]  # after a theft
     connected = desk.peers_with(desk.own_log, 0)
     is_told = all(each in connected and are_colleagues(desk, desk.key, each) for each in others)
     return not is_told or has_closed_notes(

@@ -197,6 +197,24 @@ async def test_the_shortest_dispensings_are_as_long_as_any_entry_that_gets_a_not
     assert min(loose, packed) >= DISPENSING_BYTES_MIN
 
 
+async def test_a_laptop_that_comes_at_noon_gets_the_mornings_goods_and_no_caution(
+    clinic, monkeypatch
+):
+    [one] = await clinic.begin(1, A=100)
+    await one.drugs.commission(GTIN, "P", "2099-12-31", ("1", "2"))
+    patient = one.find(await give(one, 10)).envelope.subject
+    await one.visits.record(patient, packs=(f"(01){GTIN}(10)P(21)1",), because="x")
+    await clinic.open(1)
+    await clinic.meet()
+    two = clinic.nodes[1]
+    monkeypatch.setattr(two.desk, "peers_with", lambda *_: [one.key])
+    await one.consent.renew()
+    await clinic.meet()
+    assert (clinic.shelves(), two.stock.show().behind) == ({90}, False)
+    assert [each.serials for each in two.hooks.lots_of_packs()] == [("2",)]
+    assert await two.medicines.loose.book() + await two.desk.held_back.release() == 0
+
+
 async def test_a_stock_take_that_is_loaded_later_keeps_what_happened_since(clinic):
     [node] = await clinic.begin(1, A=100)
     await give(node, 10)
