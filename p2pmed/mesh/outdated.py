@@ -1,6 +1,6 @@
 """A county's list of the meshes whose rules do not let a laptop move to another place.
 
-Such a mesh would refuse a moved laptop's corrections, and show a visitor's wrong entries as valid.
+Such a mesh would refuse a moved laptop's corrections, and know them only from its county's answers.
 A village does not hear from other villages, so their county tells it. ``spec/facilities.md``.
 """
 

@@ -129,9 +129,10 @@ async def test_a_village_that_began_on_0_7_later_has_the_corrections_once_update
         await admit_and_correct(east, west, await east.do("save", patient, NOTES[0]))
         await north.start(old, every)
         await east.wait_for(True, "grant", patient, "shan/tam/north")
-        await north.wait_for([*NOTES], "reads", patient, *NOTES)
-        await asyncio.sleep(5)  # in which its ledger makes the refusals final
+        await north.wait_for(["Corrected"], "reads", patient, *NOTES)  # by its county's answer
+        await north.wait_for(True, "refused", patient)
         await north.start(new, every)
+        await north.wait_for(False, "refused", patient)
         await north.wait_for(["Corrected"], "reads", patient, *NOTES)
 
 

@@ -57,6 +57,13 @@ class Steps:
             if any(note.encode() in (e.resource or b"") for e in items if not e.superseded)
         ]
 
+    async def refused(self, patient):
+        """Whether this laptop's own ledger has finally refused a correction."""
+        desk = self.node.desk
+        corrections = (e for e in desk.about(bytes.fromhex(patient)) if e.kind == "record.amend")
+        receipts = [desk.receipt(each.id) for each in corrections]
+        return any(each.final_place and not each.verdict_here.applied for each in receipts)
+
     async def ask(self, clinic):
         return bool(await self.node.facility.join(clinic))
 
