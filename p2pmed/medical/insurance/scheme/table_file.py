@@ -167,10 +167,11 @@ class _Reading:
         return price.numerator
 
     def _reduce(self, item: Item) -> None:
-        """Give an item's amounts for as few units as keep them whole; earlier releases read 1."""
+        """Give an item's amounts for one unit if they stay whole: earlier releases read that."""
         scale, own = self._scale[item.code], self._own_prices[item.code]
         others = (*(each.fixed for each in item.rates), *(self.prices[e].amount for e in own))
         common = gcd(self.per[item.code], item.price, *(each * scale for each in others if each))
+        common = common if common == self.per[item.code] else 1  # people know the pack's price
 
         def reduced(amount: int | None) -> int | None:
             return amount and amount * scale // common

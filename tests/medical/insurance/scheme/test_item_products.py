@@ -24,7 +24,7 @@ item,t1,Blood glucose,3.00,50,test
     [
         ("0.12,60,medicine", 12, None, 1),
         ("6.00,60,medicine,50,5.00", 12, 10, 1),
-        ("3.50,60,medicine,100", 7, None, 2),
+        ("3.50,60,medicine,100", 350, None, 100),
         ("0.035,60,medicine,,0.03", 7, 6, 2),
     ],
 )
