@@ -19,6 +19,7 @@ from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import as_enrolled, member, standing
+from p2pmed.mesh.restore_gaps import RESTORE_GAPS
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
@@ -116,6 +117,11 @@ def may_answer(view: Readable, author: bytes, place: str, device: bytes) -> bool
         return True
     is_above = may_revoke(standing(author, by), standing(device, enrolled))
     return is_above or acts_as(view, author, device)
+
+
+def gap_entries(view: Readable) -> int:
+    """How many restores and answers about gaps a state has; it tells when one has come."""
+    return sum(1 for table in (RESTORE_GAPS, _ANSWERS) for _ in view.scan(table.prefix))
 
 
 def asked_marks(view: Readable, gap: bytes) -> tuple[bytes, ...]:

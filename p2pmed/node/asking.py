@@ -32,7 +32,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.asks import ASK, CountyAsk, Thing, last_ask
-from p2pmed.mesh.gap_answers import GAP_ANSWER, LaterWork, may_answer
+from p2pmed.mesh.gap_answers import GAP_ANSWER, LaterWork, gap_entries, may_answer
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import nodes_of
@@ -77,6 +77,8 @@ class Asking:
     ) -> None:
         self._node, self._desk, self._write = node, node.desk, write
         self._awaited: AwaitedRecords | None = None
+        self._gap_news = 0, 0
+        """How many entries about gaps are here, and when that was first seen."""
         self.must_be_asked: Callable[[bytes, NamedGap], bool] = lambda patient, gap: True
         """Whether a gap that names patients still concerns this one; it takes her keys."""
 
@@ -128,7 +130,8 @@ class Asking:
 
         An answer of the last minute is asked for again only with ``force``, and only by a line.
         """
-        kept, force = self._kept(thing), force and self._desk.has_peers
+        kept = self._kept(thing)
+        force = (force or self._is_before_gap_news(kept)) and self._desk.has_peers
         if self.is_foreign(thing.kept_at) and (force or not (kept and self._is_recent(kept))):
             await self._node.inner.ask(lambda request: AskQuestion(request, thing))
             await self._until(lambda: not self._questions.is_flying(slot_of(thing)))
@@ -138,6 +141,13 @@ class Asking:
     def is_awaited(self, thing: Thing) -> bool:
         """Whether a question about ``thing`` is on its way."""
         return self._questions.is_flying(slot_of(thing))
+
+    def _is_before_gap_news(self, kept: Kept | None) -> bool:
+        """Whether this node has heard of a restore, or an answer about a gap, since it asked."""
+        count = gap_entries(self._node.inner.core.overlay.state())
+        if count != self._gap_news[0]:
+            self._gap_news = count, self._desk.clock.wall_ms()
+        return kept is not None and kept.asked.time < self._gap_news[1]
 
     async def _until(self, is_done: Callable[[], bool]) -> None:
         await self._node.inner.changes.until(is_done, WAIT_MS / 1000)

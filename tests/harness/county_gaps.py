@@ -34,6 +34,9 @@ class Gaps:
             readers.append((visited, patient))
         await self.judge("before the answer", readers, [*own, *guests])
         await self.answer(site.first, lost)
+        if site.by_line:  # it has just asked the county about these
+            await world.rest()
+            await self.look("at once", [(site.first, each) for each in guests], lost)
         await self.judge("after the answer", readers, lost)
         if lost:
             asker = dice.choice([device for device, each in readers if each is lost[0]])
@@ -70,6 +73,9 @@ class Gaps:
             if not device.site.by_line:
                 await device.ask("chart.show", patient=patient.id)
         await self.world.spread()
+        await self.look(when, readers, cautioned)
+
+    async def look(self, when, readers, cautioned):
         for device, patient in readers:
             chart = await device.ask("chart.show", patient=patient.id)
             gaps = chart["as_of"]["gaps"]

@@ -454,6 +454,13 @@ class Reports:
                 gaps=report.gaps,
             )
 
+    def _with_gaps(self, office: str, period: Period) -> list[str]:
+        """The clinics and hospitals with a gap in a period, also those with no computer left."""
+        lost = {each.place for each in self._node.desk.asking.losses_under(office, 0).gaps}
+        members = (row for _, row in MEMBERS.scan(self._node.state()) if row.place in lost)
+        treating = (each.place for each in members if not TREATING.isdisjoint(each.roles))
+        return [place for place in treating if self._gaps(place, period)]
+
     def _gaps(self, place: str, period: Period) -> tuple[NewsGap, ...]:
         desk, days = self._node.desk, ((period.first - EPOCH).days, (period.last - EPOCH).days + 1)
         return desk.asking.gaps_between(place, *map(desk.days.begins_ms, days))
@@ -534,11 +541,13 @@ class Reports:
         rows = dict(rules.signed_under(state, span.name, office))
         rows |= {e: row for e in self._node.desk.adopted() if (row := self._row(span.name, e))}
         places, names, proposed = list[PlaceReport](), dict[str, str](), Counter[str]()
-        for place in sorted({*self.places(), *rows}):
+        for place in sorted({*self.places(), *rows, *self._with_gaps(office, span)}):
             sums = self._open(rows[place], place) if place in rows else None
             if sums is None:
                 standing = "closed" if place in rows else "missing"
-                places.append(PlaceReport(place=place, state=standing))
+                places.append(
+                    PlaceReport(place=place, state=standing, gaps=self._gaps(place, span))
+                )
                 continue
             is_same = sums.definition.lines == definition.lines
             is_same &= span.is_week or sums.definition.calendar == definition.calendar

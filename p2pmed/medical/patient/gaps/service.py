@@ -112,14 +112,13 @@ class RecordGaps:
         """Say whether anything was recorded in a gap.
 
         `nothing` ends its caution everywhere, and `patients` for all but those named: check them
-        against the register. `unknown` keeps it. An answer replaces the earlier one as a whole.
+        against the register. `unknown` keeps it. Patients who were named before stay named.
         """
         if bool(patients) != (later == "patients"):
             raise Invalid(say("name the patients, or choose another answer"))
         await self._node.catch_up()
-        # Replacing an answer needs the gap's id, or a second list would silently drop the first.
-        answers = self._chosen(gap, [LaterWork.UNANSWERED], [LaterWork.UNKNOWN])
-        marks = list[bytes]()
+        answers = self._chosen(gap, [LaterWork.UNANSWERED], [*LaterWork])
+        marks = [*answers.marks] if patients else []
         async for patient in self._node.desk.paced(patients, 20):
             if patient not in (own := marks_of(self._node, patient, answers.gap)):
                 raise Denied(

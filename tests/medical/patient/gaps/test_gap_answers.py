@@ -86,12 +86,14 @@ async def test_a_lone_clinic_is_asked_at_once_and_can_withdraw_its_answer(places
     await ask(mu, "gaps.answer", later="patients", patients=[every[0].hex()])
     assert await state() == (every[:1], False, True)
     assert every[0].hex()[:8] in await printed(mu, "gaps.show")
-    with pytest.raises(Conflict):
-        await mu.gaps.answer("patients", patients=every[1:])
     mu = await places.restore(mu)
     assert await state() == (every, True, True), "an answer speaks of one gap"
     await mu.gaps.answer("nothing")
     assert await cautioned(mu, every) == every[:1]
+    with pytest.raises(Conflict, match="which gap"):
+        await mu.gaps.withdraw()
+    await mu.gaps.answer("patients", patients=every[1:], gap=(await mu.gaps.show()).gaps[0].gap)
+    assert await cautioned(mu, every) == every
 
 
 async def test_only_her_readers_learn_that_she_was_named(places):
@@ -198,6 +200,8 @@ async def test_revoking_a_silent_laptop_asks_whether_its_work_is_lost(places, mo
     [gap] = (e for e in (await office.gaps.show()).gaps if e.device.name == "silent")
     await office.gaps.answer("nothing", gap=gap.gap[:8])
     assert len(office.desk.asking.losses_under("shan", 0).gaps) == 1
+    totals = await printed(office, "reports.totals", period=str(today(office))[:7])
+    assert "A computer of shan/mu was lost" in totals
 
 
 async def test_the_nurse_answers_on_a_page(places):
