@@ -20,8 +20,10 @@ FRAME_BYTES_MIN: Final = 4_608
 FRAME_MS: Final = 1_000
 """Frames grow until one takes this long."""
 GROWTH_MAX: Final = 4
+PATH_MS_MAX: Final = 3_000
+"""A longer round trip is a queue, which more bytes would only lengthen."""
 PINGS_MAX: Final = 64
-"""Unanswered ones that are remembered; only control messages can bring more than three."""
+"""Unanswered ones that are remembered; only control messages can bring more than six."""
 SLOW_MS: Final = 12_000
 """A confirmation that takes this much longer than a round trip halves the frames."""
 LOST_MS: Final = 60_000
@@ -44,6 +46,8 @@ class Pace:
     def __init__(self) -> None:
         self.frame_bytes = FRAME_BYTES_MIN
         self._sent = self._pinged = self._confirmed = 0
+        self._path_bytes = 0
+        """What the line carries in a round trip: under way, but in no queue."""
         self._since = Instant(0)
         """When the first byte left that no ping follows yet."""
         self._pings: deque[_Ping] = deque(maxlen=PINGS_MAX)
@@ -56,7 +60,7 @@ class Pace:
     @property
     def takes_bulk(self) -> bool:
         """Whether bulk data may leave now."""
-        return self._sent - self._confirmed < 2 * self.frame_bytes
+        return self._sent - self._confirmed < 2 * self.frame_bytes + self._path_bytes
 
     def sent(self, size: int, now: Instant) -> int:
         """Count a frame; return the number of the ping that is to follow it, or 0."""
@@ -83,3 +87,6 @@ class Pace:
             size = ping.end - ping.start
             fits = size * FRAME_MS // max(1, now - ping.began - round_trip_ms)
             self.frame_bytes = max(self.frame_bytes, min(fits, GROWTH_MAX * size, FRAME_FILL_BYTES))
+        # Frames that never grew say nothing of the line's rate, except that it is low.
+        grown = self.frame_bytes if self.frame_bytes > FRAME_BYTES_MIN else 0
+        self._path_bytes = grown * min(round_trip_ms, PATH_MS_MAX) // FRAME_MS

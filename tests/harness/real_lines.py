@@ -25,7 +25,7 @@ from p2pmed import Config, MeshPolicy, create_network, init_home
 from p2pmed.node.home.setup import self_enrol
 from p2pmed.testing.homes import PASSPHRASE
 from p2pmed.testing.namespaces import lan
-from p2pmed.testing.processes import RealNode, until
+from p2pmed.testing.processes import RealNode, Refused, until
 
 VILLAGE, COUNTY = "10.9.1.1", "10.9.1.2"
 NAME = "health.example"
@@ -104,9 +104,15 @@ def _lay(hosts, line: Line, stack: AsyncExitStack) -> None:
 
 
 def _with_name(folder: Path, command: list[str]) -> list[str]:
-    """The command, in a mount namespace of its own in which the county's name is known."""
+    """Runs a node that never locks, in a mount namespace in which the county's name is known."""
     (folder / "hosts").write_text(f"127.0.0.1 localhost\n{COUNTY} {NAME}\n")
-    return [*command, "sh", "-ec", f'mount --bind {folder}/hosts /etc/hosts; exec "$@"', "-"]
+    return [
+        *command,
+        "sh",
+        "-ec",
+        f'mount --bind {folder}/hosts /etc/hosts; exec "$@" --idle 0',
+        "-",
+    ]
 
 
 @dataclass
@@ -140,6 +146,19 @@ class Ends:
     async def cause(self):
         rows = (await self.ask("general.peers"))["trying"]
         return rows[0]["cause"] if rows else ""
+
+
+async def _follow(hospital: RealNode, county: RealNode) -> None:
+    """Without a seat: every village gets the logs of a county's validators."""
+    await hospital.ask("general.dial", 60, address="127.0.0.1:7420")
+    ledger = (await county.ask("general.status", 60))["ledger"]
+
+    async def follows():
+        with suppress(Refused):
+            await hospital.ask("mesh.follow", 60, ledger=ledger)
+        return (await hospital.ask("general.status", 60))["ledger"] == ledger
+
+    await until(follows, "the county's mesh", 120)
 
 
 @asynccontextmanager
@@ -176,9 +195,10 @@ async def village_and_county(folder: Path, line: Line, pythons=(sys.executable,)
             nodes.append(RealNode(host, folder / role, command, own, python=pythons[host]))
             stack.push_async_callback(nodes[-1].stop)
             await nodes[-1].start()
-            await nodes[-1].ask("mesh.found", 60, name=role)
-        if hospital == "apart":
-            await nodes[2].ask("general.dial", 60, address="127.0.0.1:7420")
+            if role == "hospital":
+                await _follow(nodes[-1], nodes[1])
+            else:
+                await nodes[-1].ask("mesh.found", 60, name=role)
         words = ("nginx", "-e", "stderr", "-c", folder / "nginx.conf")
         nginx = await asyncio.create_subprocess_exec(*hosts.command(1), *words)
         stack.push_async_callback(nginx.wait)

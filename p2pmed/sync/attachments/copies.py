@@ -158,13 +158,20 @@ class Copies:
         wish, neighbours = self.wanted[file], self.neighbours
         # The maker of fragments has them all: each is for the device that ranks first.
         maker = wish.author if is_fragment(wish.size) else None
-        # Those who rank before this node could not fetch it, and then nobody would.
-        is_only_way = maker is None and bool(holders) and all(map(self.is_behind_line, holders))
-        free = [] if is_only_way else self._with_room(wish, known)
+        free = self._with_room(wish, known)
+        if maker is None:
+            free = self._able(free, holders)
         pressed = frozenset(p for p in holders if neighbours[p].pressed or p == maker)
         return self._me in takers(
             file, copies=wish.copies, holders=holders, pressed=pressed, free=[self._me, *free]
         )
+
+    def _able(self, free: list[bytes], holders: list[bytes]) -> list[bytes]:
+        """Those that surely reach a holder: if this node left a copy to others, none may come."""
+        if holders and all(map(self.is_behind_line, holders)):
+            return []
+        # A village dials the county, and may have no way to its hospital.
+        return [peer for peer in free if not self.is_behind_line(peer)]
 
     def nodes_for(self, size: int) -> list[bytes]:
         """This node, and those connected that would take a file of ``size`` bytes from it."""

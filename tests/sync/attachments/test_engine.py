@@ -416,3 +416,14 @@ def test_a_county_leaves_no_copy_to_villages_that_cannot_reach_its_holder(is_cou
     files = [world.put(villages[0], 100) for _ in range(12)]
     world.run(10_000)
     assert all(world.copies(file) >= 3 for file in files) == is_county
+
+
+def test_a_county_leaves_no_copy_to_near_villages_that_cannot_reach_its_hospital() -> None:
+    world = Shelves(1, 5)
+    county, hospital, *_ = world.nodes
+    for one, other in combinations(world.nodes[1:], 2):
+        world.part(one, other, apart=True)
+    county.engine.copies.is_behind_line = lambda peer: peer != hospital.key
+    files = {world.put(hospital, 100) for _ in range(12)}
+    world.run(10_000)
+    assert set(county.files.whole) == files

@@ -7,6 +7,7 @@ import re
 from contextlib import asynccontextmanager
 from datetime import date
 from pathlib import Path
+from types import SimpleNamespace
 
 import aiohttp
 import pytest
@@ -257,3 +258,14 @@ async def test_only_a_newer_signed_stick_is_installed_and_a_failure_is_told(
     assert re.findall(r'(\w+)">\s*<label class="tick"', page) == ["new"]
     assert (page.count('value="offer"'), page.count("update sign"), old[0]) == (2, 1, 400)
     assert "<b>Full</b><br>Tidy" in page
+
+
+async def test_a_download_shows_its_progress_and_that_it_waits(home: Path):
+    async with pages(home) as clinic:
+        assert "Downloading" not in await clinic.get("/updates")
+        clinic.node.updates.download = SimpleNamespace(
+            done=3_140_000, total=8_630_000, is_waiting=True
+        )
+        page = await clinic.get("/updates")
+    assert "Downloading: 3.1 of 8.7 MB" in page
+    assert "Waiting for the line" in page
