@@ -19,6 +19,7 @@ from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.importing.cells import Cells
 from p2pmed.functions.importing.publishing import in_transactions
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
+from p2pmed.medical.countries import country_of
 from p2pmed.medical.supply.drugs import typed_code, typed_expiry
 from p2pmed.medical.supply.medicines import listing, old_items, shared_answers
 from p2pmed.medical.supply.medicines.known_products import KnownProducts
@@ -69,11 +70,13 @@ def stock_sheet(operation: str, of: TableOf) -> Sheet:
 def _lots_to_count(desk: Desk) -> str:
     """The store's lots as a table, with the quantities left to be counted."""
     state, text, lines = desk.state(), StringIO(), []
+    rows, language = listing.listed(state, own_place(desk)), country_of(desk).language
     for each in shelves_now(desk, own_place(desk)):
         if each.end.kind is Kept.STORE and each.quantity and (item := item_of(state, each.item)):
             last = expiry_of(state, each.item, each.lot)
             lot = lot_number(each.lot), day_text(last) if last else ""
-            lines.append((item.name, item.item, item.units[0].one, "", *lot))
+            name = listing.name_in(rows[each.item], language) if each.item in rows else item.name
+            lines.append((name, item.item, item.units[0].one, "", *lot))
     csv.writer(text).writerows(
         [("name", "item", "unit", "quantity", "lot", "expiry"), *sorted(lines)]
     )
