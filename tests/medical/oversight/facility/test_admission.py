@@ -8,6 +8,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.identity.revocation import RevocationReason
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.state import Layer
 from p2pmed.medical import Category, ClinicVisit, MedicationOrder
 from p2pmed.medical.oversight.facility.answers import clinic_lines
 from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityJoin
@@ -17,7 +18,7 @@ from p2pmed.medical.record.policy import Audience
 from p2pmed.medical.runtime.views.following import RENEWAL_MS
 from p2pmed.medical.supply.prices.rules import LoosePrice, LoosePrices
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
-from p2pmed.mesh.colleagues import FacilityKeep
+from p2pmed.mesh.colleagues import FacilityKeep, Joined, is_dropped, note_joined
 from p2pmed.mesh.outdated import CountyOutdated, OutdatedMesh
 from p2pmed.web.pages.rights import may_write
 
@@ -253,6 +254,16 @@ async def test_no_list_waits_while_the_keys_change_after_a_theft(
     assert nurse.views.query(NAMES, *queued) == [(0,)]
     now += RENEWAL_MS
     assert nurse.views.query(NAMES, *queued) == [(1,)]
+
+
+@invited
+async def test_two_laptops_cannot_vouch_for_each_other(laptops):
+    east, west = await laptops.open("East"), await laptops.open("West")
+    await laptops.admit(east, west)
+    view = Layer(east.state())
+    assert not is_dropped(view, west.key)
+    note_joined(view, east.key, Joined(1, bytes(32), west.key, place_of(east)), was_last=False)
+    assert [is_dropped(view, each.key) for each in (east, west)] == [True, True]
 
 
 async def test_a_laptop_that_was_dropped_by_mistake_is_kept_later(laptops, opened_at):
