@@ -305,6 +305,8 @@ class Cashier:
             raise _no_visit()
         if patient := (await owners_of(self._node, [fill])).get(fill.subject):
             return await self.bill_of(patient, given)
+        if not fill.goods.is_for_customer:  # it was billed with her record
+            raise Denied("this record is closed to this place")
         return Bills(self._node, self._receipts).of_customer(fill)
 
     def _fills(self, customer: bytes, given: bytes | None) -> list[Fill]:

@@ -5,8 +5,9 @@ from homes import PASSPHRASE
 from one_clinic import Laptops
 from served_pages import pages_of
 
-from p2pmed.errors import Conflict, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.finding import day_text
+from p2pmed.medical.care.prescriptions import hand_overs
 from p2pmed.medical.care.prescriptions.goods import FilledGoods
 from p2pmed.medical.supply.medicines import service as medicines
 from p2pmed.medical.supply.medicines.gate import Against
@@ -226,3 +227,12 @@ async def test_a_donated_lot_makes_no_debt(shop):
     await record(shop.desk, Asked(goods=goods, quantity=50, **gift))
     await fill(shop, await person(shop), lot="G1")
     assert (await debts(shop), shelf(shop)["G1"]) == ([], 40)
+
+
+async def test_a_patient_whose_record_closes_is_not_billed_again_as_a_customer(shop, monkeypatch):
+    await fill(shop, patient := await person(shop))
+    supply = (await shop.cashier.bill_of(patient)).visit
+    monkeypatch.setattr(hand_overs, "medicine_keys", lambda *_: ())
+    assert await debts(shop) == []
+    with pytest.raises(Denied):
+        await shop.cashier.bill_of_supply(supply)
