@@ -125,3 +125,20 @@ async def test_an_extra_dose_leaves_the_treatment_as_it_is(node, ago):
     ).given
     same = repeated(await node.charts.read(li), name, node.medicines.row_of)
     assert (same.times, same.days, (await node.visits.before(li)).lasts) == (1, 30, lasts)
+
+
+async def test_a_dose_that_was_ticked_for_the_wrong_patient_joins_the_right_course(node):
+    li, ko = await person(node), await person(node, "Ko")
+    await save(node, li, replace(COURSE, lasting=True), because="endocarditis")
+    await save(node, ko, replace(COURSE, frequency="as-needed"))
+    await node.visits.move((await tick(node, li, DRUG)).receipt.id, ko)
+    assert await counts(node, li) == await counts(node, ko) == [(1, 6)]
+    assert await billed(node, ko) == [("fee", 1), ("medicine", 12)]
+
+
+async def test_a_dose_is_as_restricted_as_its_order(node):
+    li, day = await person(node), today(node) - timedelta(1)
+    await node.visits.save(li, ClinicVisit(diagnoses=("Syphilis",), orders=(COURSE,), at=day))
+    await tick(node, li, DRUG)
+    items = (await node.charts.open(li)).items
+    assert [bool(e.restriction) for e in items if e.kind.startswith("Medication")] == [True, True]
