@@ -172,7 +172,8 @@ class Updates:
     ) -> tuple[ReleaseSigned | None, tuple[Package, ...]]:
         """A drive's signed index. Versions before 0.8.0 sign none, and leave an outdated one."""
         with suppress(DecodeError):
-            signed = codec.decode(await in_thread(read_file, folder / INDEX) or b"", ReleaseSigned)
+            raw = await in_thread(read_file, folder / INDEX)
+            signed = codec.decode(raw or b"", ReleaseSigned)
             packages = await in_thread(packages_in, folder / PACKAGES)
             if self._holds(signed) and signed.says == index_release(says, packages):
                 return signed, packages
