@@ -337,6 +337,16 @@ async def test_one_row_names_all_open_medicines_that_clash(two, meet, illness, i
     assert [each in row.text for each in names] == [is_named] * 2
 
 
+async def test_an_unanswered_medicine_is_listed_without_its_writers_word(two, meet, monkeypatch):
+    """As when a drive has come from the outreach laptop, and has not gone back."""
+    (desk, doctor, patient), real = two, SystemClock.wall_ms
+    monkeypatch.setattr("p2pmed.medical.record.access.written_apart.share_row", lambda *_: None)
+    await desk.patients.add(AllergyIntolerance(patient=patient, substance="Amoxicillin"))
+    await doctor.medicines.give(patient, "Amoxicillin 500 mg", "1", times=3, days=3)
+    monkeypatch.setattr(SystemClock, "wall_ms", lambda clock: real(clock) + 3_600_000)
+    assert await clashes_after_meeting(meet, desk, doctor) == [1, 1]
+
+
 async def test_a_report_names_a_laptop_that_is_not_heard_from(two, monkeypatch):
     desk, month = two[0], str(today(two[0]))[:7]
     assert (await desk.reports.show(month)).absent == ()

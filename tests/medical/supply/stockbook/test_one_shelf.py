@@ -13,6 +13,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical import ClinicVisit, Demographics, LabTest, MedicationOrder, PatientName
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
+from p2pmed.medical.supply.drugs.pack_notes import GivenPack, copy_pack, drop_pack
 from p2pmed.medical.supply.stockbook import Kept
 from p2pmed.testing import PASSPHRASE
 
@@ -213,6 +214,18 @@ async def test_a_laptop_that_comes_at_noon_gets_the_mornings_goods_and_no_cautio
     assert (clinic.shelves(), two.stock.show().behind) == ({90}, False)
     assert [each.serials for each in two.hooks.lots_of_packs()] == [("2",)]
     assert await two.medicines.loose.book() + await two.desk.held_back.release() == 0
+
+
+async def test_a_drop_that_is_read_before_its_pack_keeps_it_on_the_shelf(clinic):
+    [node] = await clinic.begin(1, A=100)
+    await node.drugs.commission(GTIN, "P", "2099-12-31", ("1",))
+    await clinic.open(1)
+    await clinic.meet()
+    note = clinic.nodes[1].desk.logs.entry(clinic.nodes[1].desk.own_log, 0)
+    assert not drop_pack(node.desk, note, bytes(12))
+    for number, waiting in ((bytes(12), 0), (b"1" * 12, 1)):
+        copy_pack(node.desk, note, GivenPack(number, GTIN, "1", bytes(16), None), bytes(16))
+        assert len(node.desk.held_back.entries()) == waiting
 
 
 async def test_a_stock_take_that_is_loaded_later_keeps_what_happened_since(clinic):
