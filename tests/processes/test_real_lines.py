@@ -75,7 +75,7 @@ async def test_a_days_work_is_anchored_and_a_recall_comes_within_a_minute(name, 
 
 
 @pytest.mark.parametrize(("kbit", "rtt_ms"), [(120, 900), (24, 600), (256, 1_400)])
-async def test_a_file_uses_most_of_a_slow_line_and_a_recall_overtakes_it(kbit, rtt_ms, tmp_path):
+async def test_a_file_uses_most_of_a_slow_line_and_a_recall_still_comes(kbit, rtt_ms, tmp_path):
     async with village_and_county(tmp_path, Line(kbit=kbit, rtt_ms=rtt_ms)) as ends:
         made = await ends.ask("patient.register", family="Htun", birth_date="1980-03-12")
         await ends.dial()
