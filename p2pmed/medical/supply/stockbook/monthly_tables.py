@@ -120,7 +120,7 @@ class _Lots:
     def __init__(self, desk: Desk, lines: StockTableLines, *, is_count: bool) -> None:
         self._desk, self.lines, self._is_count = desk, lines, is_count
         self.store = End(place=own_place(desk), kind=Kept.STORE)
-        self.day = desk.days.this_day()
+        self.day, self.may_be_sent = desk.days.this_day(), True
         self.amounts: dict[_Goods, int] = {}
         self.items: dict[str, StockItem] = {}
         self.dates: dict[_Goods, int] = {}
@@ -262,16 +262,22 @@ def _deliveries(desk: Desk, lots: _Lots, note: str) -> tuple[list[StockMove], li
     )
     if known or not note.startswith(_UNNUMBERED):
         _must_keep_its_lots(desk, lots, note)
-    known |= {e: None for e, many in lots.amounts.items() if came_without_note(desk, *e, many)}
+    known |= dict.fromkeys(_came_already(desk, lots))
     for part in _parts([e for e, many in lots.amounts.items() if many and e not in known]):
         moves = tuple(move for each in part for move in _received(desk, lots, each, note))
         bodies.append(built(partial(StockMove, day=lots.day, moves=moves, told=(), first=False)))
     return bodies, [*known]
 
 
+def _came_already(desk: Desk, lots: _Lots) -> list[_Goods]:
+    amounts = lots.amounts.items() if lots.may_be_sent else ()
+    return [goods for goods, many in amounts if came_without_note(desk, *goods, many)]
+
+
 def _received(desk: Desk, lots: _Lots, goods: _Goods, note: str) -> Iterator[Move]:
     """What is on its way here comes from there, with its gifts; only the rest is from outside."""
-    sent, place = min(on_its_way(desk, *goods), lots.amounts[goods]), lots.store.place
+    coming = on_its_way(desk, *goods) if lots.may_be_sent else 0
+    sent, place = min(coming, lots.amounts[goods]), lots.store.place
     for kind, quantity in ((Kept.WAY, sent), (Kept.OUTSIDE, lots.amounts[goods] - sent)):
         if quantity:
             yield from moves_of(
@@ -420,6 +426,9 @@ class MonthlyTables:
             Says(help="what shows it: a delivery note's number; it names no patient", limit=160),
         ] = "",
         day: Annotated[Day | None, Says(help="the day; else today")] = None,
+        again: Annotated[
+            bool, Says(help="these are further goods, and not those that another place sent")
+        ] = False,
     ) -> DeliveryLoaded:
         """Load a delivery note into the store.
 
@@ -429,11 +438,16 @@ class MonthlyTables:
         if day is not None and day > self._desk.days.this_day():
             raise Invalid.of("day", "it has not come yet")
         desk, (lots, left_out) = self._desk, await self._lots(DELIVERY, table)
-        lots.day = day or lots.day
+        lots.day, lots.may_be_sent = day or lots.day, not again
         note = evidence or _UNNUMBERED + begin(desk, DELIVERY.loaded_by, table, ()).file[:8]
         moves, known = await desk.reading(table, partial(_deliveries, lots=lots, note=note))
         if not moves:
             hint = "if the same goods have come again, give the new note's number (--evidence)"
+            if await desk.reading(table, partial(_came_already, lots=lots)):
+                hint = say(
+                    "it was received as sent; any rest is still on its way. "
+                    "If these are further goods, say so (--again)"
+                )
             raise Conflict.of("table", "the book has all of this already", hint=hint)
         count = len({(e.item, e.lot) for each in moves for e in each.moves})
         receipt = await write_table(desk, DELIVERY, [*lots.lines.bodies(), *moves], count)

@@ -122,3 +122,5 @@ async def test_sent_goods_are_received_once(opened_at, meet):
         await send("C")
         await mu.stock.receive(ZINC, "100", lot="C", sent=True)
     assert ([e for _, e in shelf(mu)], shelf(mu, "on its way here")) == ([100, 100, 200], [])
+    await load("B", again=True)
+    assert [e for _, e in shelf(mu)] == [100, 200, 200]
