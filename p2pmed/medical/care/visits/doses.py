@@ -35,7 +35,7 @@ from p2pmed.medical.supply.medicines.parts import additive_of
 from p2pmed.medical.supply.medicines.repeats import marks_in, marks_of
 from p2pmed.medical.supply.medicines.stored import as_entered, is_repeatable, is_worded, order_in
 from p2pmed.medical.supply.medicines.tables import Level
-from p2pmed.medical.supply.stockbook.keeping import unfit
+from p2pmed.medical.supply.stockbook import unfit
 from p2pmed.sentences import error_text, say, say_as
 from p2pmed.values import Discreet, replace
 

@@ -48,8 +48,8 @@ def _with_shipped(rows: dict[str, Medicine]) -> dict[str, Medicine]:
         return row.ingredients, row.unit, strength_of(row.name)
 
     shipped = starter.medicines_by_code()
-    own = {product(e) for e in rows.values() if e.code not in shipped and e.source != STOCK_BOOK}
-    listed = {code: row for code, row in shipped.items() if product(row) not in own}
+    taken = {product(e) for e in rows.values() if e.code not in shipped and e.source != STOCK_BOOK}
+    listed = {code: row for code, row in shipped.items() if product(row) not in taken}
     # A clinic's stock item under a shipped code stands for that product.
     return listed | {c: e for c, e in rows.items() if c not in listed or e.source != STOCK_BOOK}
 
@@ -67,7 +67,7 @@ class KnownProducts:
         self.used_here = items_used_here(desk)
         self.items: dict[str, StockItem] = {each.item: each for each in items(state)}
         self.item_names = {each.name.casefold() for each in self.items.values()}
-        own = (self.items[code] for code in self.used_here if code in self.items)
+        own = (self.items[code] for code in sorted(self.used_here) if code in self.items)
         self._named = {item.item: [*packs_named(desk, item, self.place)] for item in own}
         self._answers = line_answers(state, self.place)
         standing = [each for each in self.rows.values() if not each.withdrawn]

@@ -7,7 +7,7 @@ from fractions import Fraction
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
-from p2pmed.medical.supply.prices.rules import loose_price
+from p2pmed.medical.supply.prices import loose_price
 
 
 def stock_value(desk: Desk, stock: Iterable[tuple[str, int]]) -> tuple[dict[str, int], int]:
