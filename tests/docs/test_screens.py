@@ -17,7 +17,16 @@ from tests.node.test_damage import CONFIG, home, spoil  # noqa: F401 (a fixture)
 from tests.node.test_province import land  # noqa: F401 (a fixture)
 
 READERS = ("start", "clinic", "pharmacy", "insurance", "public-health", "operate")
-NO_TASK = {"concepts", "privacy", "pages", "safety-checks", "findings", "troubleshooting", "ways"}
+NO_TASK = {
+    "concepts",
+    "privacy",
+    "pages",
+    "safety-checks",
+    "findings",
+    "troubleshooting",
+    "ways",
+    "line-costs",
+}
 """Pages that explain, or are looked up in."""
 TASKS = [
     f"{folder}/{page.name}"
@@ -61,7 +70,11 @@ async def test_a_lone_clinic(home, printed) -> None:  # noqa: F811
     """What its administrator looks at."""
     (home / "p2pmed.toml").write_text(write_config(CONFIG), encoding="utf-8")
     async with open_node(home, passphrase=PASSPHRASE):
-        for page, command in (("findings", "doctor"), ("modem", "messages status")):
+        for page, command in (
+            ("findings", "doctor"),
+            ("modem", "messages status"),
+            ("files", "attach status"),
+        ):
             shown = await printed(*command.split(), "--home", home)
             must_show(f"operate/{page}.md", command, shown)
 

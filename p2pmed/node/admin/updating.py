@@ -18,6 +18,7 @@ from p2pmed.node.home.updates.trial import begin_trial
 from p2pmed.node.home.updates.turns import take_turn
 from p2pmed.storage.files import writing
 from p2pmed.storage.given import local_path
+from p2pmed.system.files import FOLDER_MODE
 from p2pmed.values import Value
 from p2pmed.wire import codec
 
@@ -157,4 +158,4 @@ class Updating:
 def _make_empty(folder: Path) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     with writing(folder):
-        folder.mkdir(mode=0o700)
+        folder.mkdir(mode=FOLDER_MODE)
