@@ -183,6 +183,10 @@ async def test_a_record_is_partial_while_its_prescriptions_cannot_be_found(mu, h
         await mu.consent.grant(patient, hospital.box_key, categories=[Category.DEMOGRAPHICS, more])
         await meet(mu, hospital)
         assert (await table.statuses(patient), table.last[patient].is_partial) == expected
+    await mu.visits.record(patient, diagnoses=["HIV infection"])
+    await meet(mu, hospital)
+    await (table := Table(hospital)).update()
+    assert table.last[patient].is_partial, "an entry is closed here"
 
 
 async def test_a_cursor_has_no_closed_records_and_an_old_one_opens(mu, hospital, meet):
