@@ -195,7 +195,13 @@ def answer_lines(answer: Mapping[str, Any], words: Callable[[Any], list[str]]) -
     found += (say_check("CAREFUL: {0}", answer[each]) for each in warnings if answer.get(each))
     found += _restriction_lines(answer)
     notes = ("found", "record_incomplete", "out_of_reach", *_RESTRICTION_NOTES, *warnings)
-    return [*found, *words({name: each for name, each in answer.items() if name not in notes})]
+    return _each_once(found, words({k: each for k, each in answer.items() if k not in notes}))
+
+
+def _each_once(notices: list[str], lines: Iterable[str]) -> list[str]:
+    """Put notices before an answer's lines, unless it has them itself, as a report has its gaps."""
+    own = [*lines]
+    return [*(each for each in notices if each not in own), *own]
 
 
 _RESTRICTION_NOTES: Final = ("restriction_unchecked", "restricted_granted")

@@ -10,7 +10,7 @@ from p2pmed import MeshPolicy
 from p2pmed.functions.answers import plain
 from p2pmed.functions.as_of import AbsentDevice, AsOf, NewsGap
 from p2pmed.functions.calendars import Calendar
-from p2pmed.functions.columns import as_of_lines
+from p2pmed.functions.columns import answer_lines, as_of_lines, gap_lines
 from p2pmed.gossip.messages import mark
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import pages
@@ -189,6 +189,8 @@ def test_news_of_an_unknown_date_is_a_caution_on_pages_and_in_commands():
         assert "with a trustworthy date has come from" in text
         assert "computer bag since an unknown date" in text
         assert "1970" not in text
+    report = answer_lines({"as_of": plain(dated)}, lambda e: gap_lines(e["as_of"]["gaps"]))
+    assert sorted(report) == sorted(as_of_lines(plain(dated))), "a gap is printed once"
 
 
 def test_a_village_that_connected_before_the_founding_is_soon_known_to_both_validators():
