@@ -40,7 +40,7 @@ from p2pmed.medical.supply.medicines.dosage import (
     order_from,
 )
 from p2pmed.medical.supply.medicines.fhir import LIST, LOT, order_extensions, pack_words
-from p2pmed.medical.supply.medicines.handed import GTIN_SYSTEM, bill_json
+from p2pmed.medical.supply.medicines.handed import GTIN_SYSTEM, bill_json, donated_json
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.repeats import marks_json
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -228,7 +228,11 @@ def goods_members(goods: FilledGoods, text: str, bill: bytes) -> dict[str, Any]:
     codes = (LIST, goods.code), (GTIN_SYSTEM, goods.gtin)
     coding = [{"system": system, "code": code} for system, code in codes if code]
     return filled(
-        identifier=[*({"system": LOT, "value": each} for each in goods.lots), *bill_json(bill)],
+        identifier=[
+            *({"system": LOT, "value": each} for each in goods.lots),
+            *bill_json(bill),
+            *donated_json(goods.donated),
+        ],
         medicationCodeableConcept=filled(coding=coding, text=text),
         quantity=amount_json(goods.count, goods.unit),
     )

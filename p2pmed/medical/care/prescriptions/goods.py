@@ -17,7 +17,8 @@ from p2pmed.wire.hashing import digest
 
 _LOT: Final = "lot "
 _PRODUCT: Final = re.compile(
-    rf"(given|sold) (\d{{1,9}}) ({'|'.join(Unit)}) (item|gtin|of) (.+)", re.DOTALL
+    rf"(given|sold) (\d{{1,9}}) ({'|'.join(Unit)}) (?:(\d{{1,9}}) free )?(item|gtin|of) (.+)",
+    re.DOTALL,
 )
 
 
@@ -30,6 +31,7 @@ class FilledGoods(Discreet, kw_only=True):
     gtin: str = ""
     name: str = ""
     lots: tuple[str, ...] = ()
+    donated: int = 0
     is_for_customer: bool = False
     """Whether the patient's record did not open at the pharmacy."""
 
@@ -37,6 +39,7 @@ class FilledGoods(Discreet, kw_only=True):
         """Spell it for ``Handed.packs``."""
         names = {"gtin": self.gtin, "item": self.code, "of": self.name}
         product = next(f"{word} {value}" for word, value in names.items() if value)
+        product = f"{self.donated} free {product}" if self.donated else product
         how = "sold" if self.is_for_customer else "given"
         return f"{how} {self.count} {self.unit.value} {product}", *(_LOT + e for e in self.lots)
 
@@ -45,10 +48,11 @@ def goods_in(handed: Handed) -> FilledGoods | None:
     """Read the goods of a supply; ``None`` for one from before version 0.8."""
     if not (found := _PRODUCT.fullmatch(handed.packs[0]) if handed.packs else None):
         return None
-    how, count, unit, word, product = found.groups()
+    how, count, unit, donated, word, product = found.groups()
     return FilledGoods(
         count=int(count),
         unit=Unit(unit),
+        donated=int(donated or 0),
         code=product if word == "item" else "",
         gtin=product if word == "gtin" else "",
         name=product if word == "of" else "",

@@ -15,6 +15,7 @@ from p2pmed.medical.care.prescriptions.in_records import patient_of
 from p2pmed.medical.care.prescriptions.packs import in_packs
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.supply.drugs import typed_code
+from p2pmed.medical.supply.medicines.billing import donated_units
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, lowers_stock
 from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.counter_lots import barred, checked_lots
@@ -78,7 +79,8 @@ async def from_shelf(
         lot=lot,
         is_answered=is_answered,
     )
-    goods = replace(goods, lots=tuple(filter(None, dict(lots))))
+    free = donated_units(node.desk, store, row.code, lots)
+    goods = replace(goods, lots=tuple(filter(None, dict(lots))), donated=free)
     taken = FromShelf(goods=goods, warnings=tuple(warnings))
     if not (goods.code and lowers_stock(lots)):  # bottles, say, for millilitres
         return replace(taken, rows=undeducted, unchecked=(OTHER_STOCK_UNIT,))

@@ -284,19 +284,20 @@ class Prescriptions:
         if 0 < count - other.count(left) < pack:
             count = other.count(left)  # the last pack is given whole, and nothing is owed
         wanted = other.booked(count, left)
+        changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         new, gaps = await self.against(found, other.prescribed)
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
 
         async def take() -> FromShelf:
             asked = renewed(self._desk, found), other.prescribed, whole, scan, lot
-            return await from_shelf(self._node, *asked, is_answered=bool(because.strip()))
+            taken = await from_shelf(self._node, *asked, is_answered=bool(because.strip()))
+            if len(taken.goods.lines()) + len(scan) + changed > PACKS_MAX:
+                raise Invalid.of("packs", "too many at once", hint="give it in two parts")
+            return taken
 
         await take()  # a barred lot refuses it before it is reserved
-        changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
-        if changed and len(scan) >= PACKS_MAX:
-            raise Invalid.of("packs", "too many at once")
         if scan:
             self._must_be_qualified(found)
         alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
@@ -305,7 +306,7 @@ class Prescriptions:
         as_given = replace(found, prescribed=other.prescribed)
         packs = await hand_out(self._node, as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
-        packs = (*taken.goods.lines()[: PACKS_MAX - len(packs)], *packs)
+        packs = (*taken.goods.lines(), *packs)
         body = supply_of(self._desk, found, wanted, medicine=medicine, reason=reason, packs=packs)
         receipt = await self._supply(found, body, taken.rows)
         after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())

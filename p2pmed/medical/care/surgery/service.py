@@ -126,6 +126,7 @@ from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.medical.record.sealed import OpenedBody, commitment
 from p2pmed.medical.record.typed_fields import DIED, record_named
 from p2pmed.medical.supply.drugs import (
+    devices_among,
     implant_of,
     is_recalled,
     read_code,
@@ -670,6 +671,7 @@ class Surgery:
         named = Implant(name=name.strip(), lot=lot.strip())
         implant = implant_of(node.state(), code, named.name) if code else named
         records = Together(node, patient)
+        await self._must_be_new(patient, implant)
         raw = implant_record(patient, implant, at, surgery)
         records.add(await take_loose(node, records, implant, raw, at), about=surgery)
         warnings = [RECALLED_IMPLANT] if is_recalled(node.desk, implant) else []
@@ -683,6 +685,15 @@ class Surgery:
         records.also([Draft(body=step, subject=patient, refs=node.consent.refs(patient, surgery))])
         [receipt] = await records.write()
         return Implanted(receipt=receipt, implant=implant.words, warnings=tuple(warnings))
+
+    async def _must_be_new(self, patient: bytes, implant: Implant) -> None:
+        """A serial number names one device, so a second scan would bill it twice."""
+        with reads_to("select"):
+            items = await self._node.timelines.of(patient) if implant.serial else []
+        if (implant.gtin, implant.serial) in [
+            (e.gtin, e.serial) for e in await devices_among(items)
+        ]:
+            raise Conflict(say("this is in the patient's record already. {0}", implant.words))
 
     async def closing(
         self, surgery: bytes, outcome: str, *, occurred_ms: int | None = None

@@ -1,6 +1,6 @@
-"""Price each charge of a bill as of the day on which it was given.
+"""Price each charge of a bill as of the moment at which it was given.
 
-Rule: a later price changes no earlier bill. A charge that had no price on its day takes the first
+Rule: a later price changes no earlier bill. A charge that had no price then takes the first
 one that was listed or charged afterwards.
 """
 
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
-from functools import cache, cached_property
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.functions.finding import own_place
@@ -16,17 +16,23 @@ from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind, day_of_
 from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.insurance.cashier.prices import SalePrices, UnitPrices, first_list_prices
+from p2pmed.medical.insurance.cashier.prices import (
+    SalePrices,
+    UnitPrices,
+    contents_of,
+    first_list_prices,
+    priced_item,
+)
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 from p2pmed.medical.insurance.cashier.visit_bill import PricedCharge, receipt_items
-from p2pmed.medical.insurance.scheme import ListedCharge, VisitClaim
+from p2pmed.medical.insurance.scheme import ListedCharge, VisitClaim, charged_ms
+from p2pmed.medical.record.origins import first_record
 from p2pmed.medical.supply.medicines import LIST
-from p2pmed.medical.supply.medicines.handed import bill_name, lots_in
+from p2pmed.medical.supply.medicines.handed import bill_name, donated_in
 from p2pmed.medical.supply.medicines.listing import meant, medicines_at
 from p2pmed.medical.supply.medicines.old_items import is_word_of
 from p2pmed.medical.supply.prices import line_price
 from p2pmed.medical.supply.products import product_of
-from p2pmed.medical.supply.stockbook import held_in
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -38,9 +44,9 @@ _OWN: Final = (ChargeKind.FEE, ChargeKind.NIGHTS)
 
 
 class _Listing(Discreet):
-    """A charge's day, and its first list prices with the day on which they began."""
+    """When a charge was given, and its first list prices with the moment at which they began."""
 
-    day: int
+    at_ms: int
     since: int
     prices: UnitPrices
 
@@ -51,7 +57,8 @@ class ChargePrices:
     def __init__(self, node: CashierContext, receipts: ReceiptBook, insurers: Book | None) -> None:
         self._desk, self._insurers = node.desk, insurers
         self._medicines = [*medicines_at(node.desk.state(), own_place(node.desk)).values()]
-        self._sales, self._listed = SalePrices(node.desk, receipts), cache(self._look_up)
+        self._sales = SalePrices(node.desk, receipts)
+        self._item = cache(partial(priced_item, rows=self._medicines))
 
     def of(
         self, visit: ChargedVisit, told: VisitClaim, secrets: Sequence[bytes], currency: str
@@ -64,38 +71,49 @@ class ChargePrices:
         currency = next(filter(None, known), "") or self._sales.currency()
         for found, record, listing in zip(told.charges, members, listed, strict=True):
             priced = self._priced(found, listing, secrets, currency)
-            is_free = visit.at_counter and self._is_donated(record)
-            charges.append(replace(priced, proposed=0) if is_free else priced)
+            charges.append(_less_donated(priced, donated_in(record)))
         return currency, charges
 
-    def _look_up(self, item: str, code: str, day: int) -> tuple[int, UnitPrices]:
-        return first_list_prices(self._desk, self._insurers, item, self._medicines, code, day)
+    def _listed(self, name: str, code: str, at_ms: int) -> tuple[int, UnitPrices]:
+        return first_list_prices(self._desk, self._insurers, self._item(name, code=code), at_ms)
 
     def _listing(
         self, found: ListedCharge, members: Members, visit: ChargedVisit, told: VisitClaim
     ) -> _Listing:
-        charge, day = found.charge, visit.first_day
+        charge, record, day = found.charge, visit.record, visit.first_day
         if charge.kind is not ChargeKind.TEST:  # a result may come long after it was ordered
-            day = day_of_care(members) or day
+            record, day = first_record(charge.record, members), day_of_care(members) or day
+        at_ms = charged_ms(self._desk, record, day)
         if charge.quantity is None:
-            return _Listing(day, day, {})
-        since, prices = self._of_one(charge, members, day)
+            return _Listing(at_ms, at_ms, {})
+        since, prices = (self._of_pack if charge.is_whole_pack else self._of_one)(
+            charge, members, at_ms
+        )
         asked = told.prices.get(found.item)
-        if (prices and since == day) or asked is None or not found.units:
-            return _Listing(day, since, prices)
-        return _Listing(day, day, {told.currency: Fraction(asked * found.units, charge.quantity)})
+        if (prices and since == at_ms) or asked is None or not found.units:
+            return _Listing(at_ms, since, prices)
+        return _Listing(
+            at_ms, at_ms, {told.currency: Fraction(asked * found.units, charge.quantity)}
+        )
 
-    def _of_one(self, charge: Charge, members: Members, day: int) -> tuple[int, UnitPrices]:
-        if charge.is_whole_pack:
-            return self._listed(charge.gtins[0], "", day)
+    def _of_pack(self, charge: Charge, members: Members, at_ms: int) -> tuple[int, UnitPrices]:
+        """Without a visit nobody is asked for a missing price, so its contents' price counts."""
+        since, prices = self._listed(charge.gtins[0], "", at_ms)
+        if prices or not bill_name(members):
+            return since, prices
+        medicine, units = contents_of(self._desk, charge.gtins[0], self._medicines)
+        since, prices = self._listed(medicine, "", at_ms) if units else (at_ms, {})
+        return since, {name: each * units for name, each in prices.items()}
+
+    def _of_one(self, charge: Charge, members: Members, at_ms: int) -> tuple[int, UnitPrices]:
         code, is_new = next(iter(codes_of(charge.concept, LIST)), ""), bool(bill_name(members))
-        since, prices = self._listed(charge.name, code, day)
+        since, prices = self._listed(charge.name, code, at_ms)
         if is_new and not code and self._is_in_other_unit(charge, members):
             prices = {}
         pack = product_of(self._desk.state(), charge.gtins[0]) if is_new and charge.gtins else None
         if prices or not (pack and pack.units):
             return since, prices
-        since, prices = self._listed(charge.gtins[0], "", day)
+        since, prices = self._listed(charge.gtins[0], "", at_ms)
         return since, {name: Fraction(each, pack.units) for name, each in prices.items()}
 
     def _is_in_other_unit(self, charge: Charge, members: Members) -> bool:
@@ -109,11 +127,11 @@ class ChargePrices:
     ) -> PricedCharge:
         charge, listed, sold = found.charge, listing.prices.get(currency), None
         items = receipt_items(charge, secrets[0])
-        if charge.kind is not ChargeKind.FEE and (listed is None or listing.since > listing.day):
-            sold = self._sales.line(items[0], currency, listing.day)
+        if charge.kind is not ChargeKind.FEE and (listed is None or listing.since > listing.at_ms):
+            sold = self._sales.line(items[0], currency, listing.at_ms)
         if listed is None or (sold and sold[0] < listing.since):
             listed = None
-            proposed = self._sales.amount(items[0], charge.quantity or 1, currency, listing.day)
+            proposed = self._sales.amount(items[0], charge.quantity or 1, currency, listing.at_ms)
         else:
             proposed = line_price(listed, charge.exact)
         is_named = self._is_named(found, is_priced=proposed is not None)
@@ -133,12 +151,13 @@ class ChargePrices:
         is_public = found.charge.kind in _OWN or bool(found.item) or is_priced
         return not found.charge.is_restricted and (is_public or self._desk.reads_records())
 
-    def _is_donated(self, members: Members) -> bool:
-        lots = lots_in(members) if bill_name(members) else []
-        return bool(lots) and all((each.code, each.lot) in self._donated for each in lots)
 
-    @cached_property
-    def _donated(self) -> set[tuple[str, str]]:
-        """The lots that have come to this facility only as donations."""
-        held = [*held_in(self._desk.state(), own_place(self._desk))]
-        return {(e.item, e.lot) for e in held} - {(e.item, e.lot) for e in held if not e.gift}
+def _less_donated(priced: PricedCharge, free: int) -> PricedCharge:
+    """Nobody pays for the units that came from donated lots."""
+    whole = priced.found.charge.exact
+    if free >= whole:
+        return replace(priced, proposed=0)
+    if not (free and priced.proposed):
+        return priced
+    of_one = priced.listed or Fraction(priced.proposed, whole)
+    return replace(priced, proposed=line_price(of_one, whole - free))

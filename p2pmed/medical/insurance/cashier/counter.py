@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
+from difflib import get_close_matches
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -111,7 +112,7 @@ class SoldGoods:
         if not code:
             self._must_not_be_stocked(line.item)
         if not lying:
-            self.notes += [_not_lowered(line)] if self._is_stock(line, code) else []
+            self.notes += [self._untaken(line, code)] if loose.is_kept else []
             return
         lots, notes = checked_lots(
             *(self._desk, loose, code, count or 1),
@@ -139,6 +140,7 @@ class SoldGoods:
         """The listed medicines that a name may mean. A test of a substance has no strength."""
         known, label = self._known, self._known.finder.describe(name)
         substances = label.substances if label.form or label.has_strength else frozenset()
+        substances = substances or _substance_called(known, name)
         same = (e for e in known.rows.values() if substances and {*e.ingredients} == substances)
         begun = (e for e in fitting(known.rows.values(), name) if _begins(e, name))
         proposed = known.proposed(name, label, "", is_stock=True)
@@ -166,13 +168,19 @@ class SoldGoods:
         named = (e.item for e in items(state) if called in (e.item.casefold(), e.name.casefold()))
         return next(named, ""), Unit.PIECE, line.quantity
 
+    def _untaken(self, line: SoldItem, code: str) -> str:
+        """Say that a line took nothing; only of goods is that a warning."""
+        if self._is_stock(line, code):
+            return _not_lowered(line)
+        return say("{0} is no item of the stock: nothing has left the shelf.", line.item)
+
     def _is_stock(self, line: SoldItem, code: str) -> bool:
         """Whether somebody would expect the line to lower the stock, unlike a service's."""
         is_pack = any(each.gtin == line.item.zfill(14) for each in packs_at(self._desk, ""))
         is_medicine = (
             code or self._alike(line.item) or self._known.finder.describe(line.item).has_strength
         )
-        return self._loose.is_kept and bool(is_pack or is_medicine)
+        return bool(is_pack or is_medicine)
 
 
 async def cancel_sale(node: CashierContext, cancel: Wire, key: bytes, lines: int) -> Receipt:
@@ -194,6 +202,13 @@ async def _draft(node: CashierContext, body: Wire, subject: bytes = b"") -> Draf
 
 def _name(key: bytes, line: int) -> bytes:
     return digest("booking", cbor.encode([key, line]))[:16]
+
+
+def _substance_called(known: KnownProducts, name: str) -> frozenset[str]:
+    """The substance that a name is, but for numbers and a slip of spelling."""
+    codes = {e.casefold(): code for code, row in known.tables.items() for e in (code, *row.names)}
+    words = "".join(each for each in name.casefold() if not each.isdecimal()).strip()
+    return frozenset(codes[each] for each in get_close_matches(words, codes, n=1, cutoff=0.88))
 
 
 def _begins(row: Medicine, name: str) -> bool:

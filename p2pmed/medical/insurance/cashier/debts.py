@@ -23,7 +23,7 @@ from p2pmed.medical.insurance.cashier.bills import Bills, operated_since
 from p2pmed.medical.insurance.cashier.rules import CANCELLED
 from p2pmed.medical.insurance.cashier.views import CHARGED, first_issued_ms
 from p2pmed.medical.supply.drugs import patient_of
-from p2pmed.medical.supply.prices import first_priced_day
+from p2pmed.medical.supply.prices import PRICES_SET, first_priced_day
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
@@ -62,7 +62,7 @@ class Debts:
     async def search(self) -> None:
         """Fill ``found`` and ``closed``."""
         desk = self._desk
-        await desk.views.refresh(CHARGED, HAND_OVERS)
+        await desk.views.refresh(CHARGED, HAND_OVERS, PRICES_SET)
         cancelled = (row.receipt for _, row in CANCELLED.scan(desk.state()))
         async for each in desk.paced([*cancelled, *self._node.scheme.drafts.decided()]):
             self._changes[self._tag(each)] += 1

@@ -86,7 +86,7 @@ def medicines_bill(
     receipts = tuple(book.opened(rows))
     listed = [*_listed(node, (*given, (FEE, "", 1)))]
     known = [*(e.currency for e in receipts), *(name for _, prices, _ in listed for name in prices)]
-    sales, day = SalePrices(node.desk, book), node.desk.days.this_day()
+    sales = SalePrices(node.desk, book)
     currency = (*known, country_of(node.desk).currency)[0] or sales.currency()
     left, charges = [line for each in receipts for line in each.lines], []
     for charge, prices, items in listed:
@@ -94,7 +94,7 @@ def medicines_bill(
         if currency in prices:
             amount: int | None = line_price(prices[currency], count)
         else:
-            amount = sales.amount(charge.item, count, currency, day)
+            amount = sales.amount(charge.item, count, currency)
         if paid := next((e for e in left if e.item in items and e.quantity == count), None):
             left.remove(paid)
         charges.append(replace(charge, amount=paid.paid if paid else amount, is_paid=bool(paid)))

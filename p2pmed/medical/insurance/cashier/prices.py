@@ -5,22 +5,24 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from itertools import chain, islice
 from math import ceil
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
+from p2pmed.functions.finding import day_at, own_place
 from p2pmed.medical.care.visits import FEE
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
-from p2pmed.medical.insurance.cashier.rules import RECEIPTS, Paid, PaidLine
+from p2pmed.medical.insurance.cashier.rules import RECEIPTS, Paid, PaidLine, ReceiptRow
 from p2pmed.medical.insurance.cashier.views import sales_beside
 from p2pmed.medical.insurance.cashier.visit_bill import usual_fee
 from p2pmed.medical.supply.medicines.listing import meant, spelled_out, twins_of, without_twins
+from p2pmed.medical.supply.medicines.old_items import is_word_of
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.prices import line_price, listed_price, loose_price, price_days
+from p2pmed.medical.supply.prices import line_price, price_at, price_days
 from p2pmed.medical.supply.products import product_of
+from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.scheme.book import Book
@@ -29,50 +31,91 @@ FEE_SALES: Final = 50
 """The usual fee is that of so many of the latest sales."""
 REMEMBERED: Final = 1_000
 """Of so many of the latest sales a price is proposed again."""
+LATEST_MS: Final = 2**62
 UnitPrices: TypeAlias = dict[str, int | Fraction]
 """By currency, in minor units: a bottle of 100 for 3.50 is 7/2 a tablet."""
 
 
-def list_prices(
-    desk: Desk,
-    book: Book | None,
-    item: str,
-    rows: Sequence[Medicine],
-    code: str = "",
-    day: int | None = None,
-) -> tuple[str, UnitPrices]:
-    """Look up an item's name and exact unit price per currency in official or insurers' lists.
+class PricedItem(Discreet):
+    """What a name or a GTIN means in the price lists."""
 
-    An authority's list comes first. ``code`` is the medicine's, if its record has one; else the
-    name must mean one row. The price is that of ``day``, or of today.
-    """
-    state, place = desk.state(), own_place(desk)
-    day = desk.days.this_day() if day is None else day
-    if gtin := _gtin(item):
-        product, price = product_of(state, gtin), listed_price(state, gtin, place, day)
-        if product or price:
-            return product.name if product else "", {price.currency: price.amount} if price else {}
+    text: str
+    name: str
+    """Its whole name, if ``text`` is not that."""
+    gtin: str
+    codes: tuple[str, ...]
+
+
+def priced_item(item: str, rows: Sequence[Medicine], code: str = "") -> PricedItem:
+    """``code`` is the medicine's, if its record has one; else the name must mean one row."""
     whole = spelled_out(rows, item)
-    name = whole * (whole != item)
-    if loose := loose_price(state, codes := _codes(rows, code, whole), place, day):
-        return name, {loose.currency: loose.of_one}
-    called, prices = _insurers_prices(desk, book, (item, *codes), day) if book else ("", {})
-    return called or name, prices
+    return PricedItem(
+        item, whole if whole != item else "", _gtin(item), (*_codes(rows, code, whole),)
+    )
+
+
+def list_prices(
+    desk: Desk, book: Book, item: str, rows: Sequence[Medicine], code: str = ""
+) -> tuple[str, UnitPrices]:
+    """Look up an item's name and exact unit price per currency in today's lists."""
+    last_ms = desk.days.begins_ms(desk.days.this_day() + 1) - 1
+    return _prices_at(desk, book, priced_item(item, rows, code), last_ms)[1:]
+
+
+def _prices_at(
+    desk: Desk, book: Book | None, item: PricedItem, at_ms: int
+) -> tuple[int, str, UnitPrices]:
+    """Since when from ``at_ms`` on, the name, and the prices. An authority's list comes first."""
+    product = product_of(desk.state(), item.gtin) if item.gtin else None
+    name = product.name if product else item.name
+    found = price_at(desk, item.gtin, (), at_ms) if item.gtin else None
+    if found is None and product is None:
+        found = price_at(desk, "", item.codes, at_ms)
+    if found:
+        return found[0], name, {found[1].currency: found[1].of_one}
+    if product or book is None:
+        return at_ms, name, {}
+    called, prices = _insurers_prices(desk, book, (item.text, *item.codes), at_ms)
+    return at_ms, called or name, prices
 
 
 def first_list_prices(
-    desk: Desk, book: Book | None, item: str, rows: Sequence[Medicine], code: str, day: int
+    desk: Desk, book: Book | None, item: PricedItem, at_ms: int
 ) -> tuple[int, UnitPrices]:
-    """Find the first day from ``day`` until today on which an item has list prices, and those."""
-    if prices := list_prices(desk, book, item, rows, code, day)[1]:
-        return day, prices
-    codes = _codes(rows, code, spelled_out(rows, item))
-    days = {*price_days(desk.state(), _gtin(item), codes, own_place(desk))}
-    days.update(each.terms.valid_from for each in (book.products() if book else ()))
-    for later in sorted(each for each in days if day < each <= desk.days.this_day()):
-        if prices := list_prices(desk, book, item, rows, code, later)[1]:
-            return later, prices
-    return day, {}
+    """Find the first moment from ``at_ms`` on at which an item has list prices, and those."""
+    for moment in chain([at_ms], _later_days(desk, book, item, day_at(desk.days, at_ms))):
+        since, _, prices = _prices_at(desk, book, item, moment)
+        if prices:
+            return since, prices
+    return at_ms, {}
+
+
+def _later_days(desk: Desk, book: Book | None, item: PricedItem, day: int) -> Iterator[int]:
+    """The beginnings of the days until today on which it may have got a price."""
+    days = price_days(desk.state(), item.gtin, item.codes, own_place(desk))
+    days += (each.terms.valid_from for each in (book.products() if book else ()))
+    yield from map(desk.days.begins_ms, sorted(e for e in days if day < e <= desk.days.this_day()))
+
+
+def contents_of(desk: Desk, gtin: str, rows: Sequence[Medicine]) -> tuple[str, int]:
+    """The listed medicine in a pack, and how many units of it; 0 if that is not known."""
+    product = product_of(desk.state(), gtin) if _gtin(gtin) else None
+    if product is None:
+        return "", 0
+    same = [each for each in rows if gtin in each.gtins] or without_twins(meant(rows, product.name))
+    is_known = len(same) == 1 and is_word_of(product.unit, same[0].unit)
+    return (same[0].name, product.units) if is_known else ("", 0)
+
+
+def pack_prices(
+    desk: Desk, book: Book, item: str, rows: Sequence[Medicine]
+) -> tuple[str, UnitPrices]:
+    """As ``list_prices``; a pack without a price of its own costs what its contents do."""
+    name, prices = list_prices(desk, book, item, rows)
+    medicine, units = contents_of(desk, _gtin(item), rows)
+    if prices or not units:
+        return name, prices
+    return name, {e: units * one for e, one in list_prices(desk, book, medicine, rows)[1].items()}
 
 
 def _gtin(item: str) -> str:
@@ -86,16 +129,17 @@ def _codes(rows: Sequence[Medicine], code: str, name: str) -> list[str]:
 
 
 def _insurers_prices(
-    desk: Desk, book: Book, names: Sequence[str], day: int
+    desk: Desk, book: Book, names: Sequence[str], at_ms: int
 ) -> tuple[str, UnitPrices]:
     """The highest price in the insurance products that this place has signed."""
     place, name, prices = own_place(desk), "", UnitPrices()
+    day = day_at(desk.days, at_ms)
     for insurer, code in dict.fromkeys((e.insurer, e.code) for e in book.products()):
         if (signed := book.in_force(insurer, code, place, day)) is None:
             continue
         known = next(filter(None, (signed.by_word.get(each.casefold()) for each in names)), None)
-        if known and (amount := signed.price(known, signed.places[place], day)) is not None:
-            name, of_one = known.name, Fraction(amount, signed.per(known.code))
+        if known and (of_one := book.price_at(signed, known.code, place, at_ms)) is not None:
+            name = known.name
             prices[signed.currency] = max(of_one, prices.get(signed.currency, 0))
     return name, prices
 
@@ -106,47 +150,46 @@ def of_line(listed: int | Fraction | None, quantity: int) -> tuple[int | None, i
 
 
 class SalePrices:
-    """What this facility charged on its receipts, as of any day. Make one for each request."""
+    """What this facility charged on its receipts, as of any moment. Make one for each request."""
 
     def __init__(self, desk: Desk, receipts: ReceiptBook) -> None:
         self._desk, self._receipts = desk, receipts
-        self._keys = cache(partial(sales_beside, desk, most=REMEMBERED))
-        self._sale, self.line, self.fee = cache(self._open), cache(self._line), cache(self._fee)
+        self._keys = lru_cache(4)(partial(sales_beside, desk, most=REMEMBERED))
+        self._sale, self.line = cache(self._open), cache(self._line)
 
     def currency(self) -> str:
         """That of the latest sale; empty without one."""
-        sales = map(self._sale, self._keys(self._desk.days.this_day(), is_later=False))
-        return next((each.currency for each in sales if each), "")
+        sales = map(self._sale, self._keys(LATEST_MS, is_later=False))
+        return next((each[1].currency for each in sales if each), "")
 
-    def amount(self, item: str, quantity: int, currency: str, day: int) -> int | None:
-        """What so many of an item, or the fee, cost on a day."""
+    def amount(self, item: str, quantity: int, currency: str, at_ms: int = LATEST_MS) -> int | None:
+        """What so many of an item, or the fee, cost at a moment."""
         if item == FEE:
-            return self.fee(currency, day)
-        found = self.line(item, currency, day)
+            return self._fee(currency, at_ms)
+        found = self.line(item, currency, at_ms)
         return found[1].paid * quantity // found[1].quantity if found else None
 
-    def _line(self, item: str, currency: str, day: int) -> tuple[int, PaidLine] | None:
-        """The day and line of an item's last sale until ``day``, or else of its first since."""
-        both = (self._lines(item, currency, day, is_later=each) for each in (False, True))
+    def _line(self, item: str, currency: str, at_ms: int) -> tuple[int, PaidLine] | None:
+        """The time and line of an item's last sale until a moment, or else of its first since."""
+        both = (self._lines(item, currency, at_ms, is_later=each) for each in (False, True))
         return next(filter(None, chain(*both)), None)
 
-    def _fee(self, currency: str, day: int) -> int | None:
-        """The usual fee on ``day``, or else the first that was taken since."""
-        earlier = islice(self._lines(FEE, currency, day, is_later=False), FEE_SALES)
-        later = islice(self._lines(FEE, currency, day, is_later=True), FEE_SALES)
-        fee = usual_fee(line.paid for _, line in filter(None, earlier))
-        return (
-            next((e.paid for _, e in filter(None, later) if e.paid), None) if fee is None else fee
-        )
+    def _fee(self, currency: str, at_ms: int) -> int | None:
+        """The usual fee at a moment, or else the first that was taken since."""
+        earlier = islice(self._lines(FEE, currency, at_ms, is_later=False), FEE_SALES)
+        if (fee := usual_fee(line.paid for _, line in filter(None, earlier))) is not None:
+            return fee
+        later = islice(self._lines(FEE, currency, at_ms, is_later=True), FEE_SALES)
+        return next((line.paid for _, line in filter(None, later) if line.paid), None)
 
     def _lines(
-        self, item: str, currency: str, day: int, *, is_later: bool
+        self, item: str, currency: str, at_ms: int, *, is_later: bool
     ) -> Iterator[tuple[int, PaidLine] | None]:
-        """For each sale, the nearest to ``day`` first: its day and its line of the item, if any."""
-        for sale in filter(None, map(self._sale, self._keys(day, is_later=is_later))):
+        """For each sale, the nearest first: its time and its line of the item, if it has one."""
+        for row, sale in filter(None, map(self._sale, self._keys(at_ms, is_later=is_later))):
             sold = [e for e in sale.lines if e.item == item and e.quantity and e.paid >= 0]
-            yield (sale.day, sold[-1]) if sold and sale.currency == currency else None
+            yield (row.time, sold[-1]) if sold and sale.currency == currency else None
 
-    def _open(self, key: bytes) -> Paid | None:
+    def _open(self, key: bytes) -> tuple[ReceiptRow, Paid] | None:
         row = RECEIPTS.get(self._desk.state(), key)
-        return next((e for _, e in self._receipts.standing([(key, row)] if row else ())), None)
+        return next(self._receipts.standing([(key, row)] if row else ()), None)

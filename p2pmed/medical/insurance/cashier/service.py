@@ -50,7 +50,7 @@ from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, cancel_sale, scan_in
 from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
-from p2pmed.medical.insurance.cashier.prices import list_prices, of_line
+from p2pmed.medical.insurance.cashier.prices import list_prices, of_line, pack_prices
 from p2pmed.medical.insurance.cashier.receipts import (
     SEE,
     ReceiptBook,
@@ -76,6 +76,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.listing import fitting, meant, medicines_at, unlisted
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.prices import PRICES_SET
 from p2pmed.mesh.asks import Thing
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say
@@ -287,7 +288,7 @@ class Cashier:
             bills = [await self.bill_of_supply(each.id) for each in fills]
             return next((each for each in bills if each.is_open), bills[-1])
         opened = opened or await self._scheme.drafts.open(patient)
-        await self._desk.catch_up()
+        await self._desk.views.refresh(PRICES_SET)
         found = Bills(self._node, self._receipts)
         bill = found.named(patient, opened, visit) if visit else found.last(patient, opened)
         if bill is None:
@@ -546,7 +547,7 @@ class Cashier:
         scans = [scan_in(self._desk, each[0]) if from_stock else None for each in typed]
         for parts, scan in zip(typed, scans, strict=True):
             parts[0] = scan.gtin if scan else parts[0]
-        paid = self._sold(typed, currency, method, reference)
+        paid = self._sold(typed, currency, method, reference, from_stock=from_stock)
         each_line = zip(typed, paid.lines, chain(lots, repeat("")), scans, strict=False)
         items = [SoldItem(e[0], line.quantity, lot, scan) for e, line, lot, scan in each_line]
         key = self._desk.entropy.token(KEY_BYTES)
@@ -560,11 +561,18 @@ class Cashier:
         return replace(await self._issue([sale], over=over), goods=tuple(goods.notes))
 
     def _sold(
-        self, typed: Sequence[Sequence[str]], currency: str, method: Method, reference: str
+        self,
+        typed: Sequence[Sequence[str]],
+        currency: str,
+        method: Method,
+        reference: str,
+        *,
+        from_stock: bool,
     ) -> Paid:
         """Price a sale's lines of item, quantity and amount."""
         rows = list(medicines_at(self._desk.state(), own_place(self._desk)).values())
-        found = [list_prices(self._desk, self._book, each[0], rows) for each in typed]
+        look_up = pack_prices if from_stock else list_prices
+        found = [look_up(self._desk, self._book, each[0], rows) for each in typed]
         named = {currency.strip().upper()} if currency.strip() else {c for _, e in found for c in e}
         named = named or {country_of(self._desk).currency} - {""}
         if len(named) != 1:

@@ -47,11 +47,11 @@ def first_issued_ms(desk: Desk) -> int | None:
     return min((at for e in places for (at,) in desk.views.query(ISSUED, sql, (e,))), default=None)
 
 
-def sales_beside(desk: Desk, day: int, *, is_later: bool, most: int) -> list[bytes]:
-    """The ids of this facility's sales until a day ends, or after that; the nearest first."""
+def sales_beside(desk: Desk, at_ms: int, *, is_later: bool, most: int) -> list[bytes]:
+    """The ids of this facility's sales until a moment, or after that; the nearest first."""
     sales = "SELECT key FROM patient_receipt WHERE place = ? AND length(claim) = 0 AND time"
     side = ">= ? ORDER BY time, number" if is_later else "< ? ORDER BY time DESC, number DESC"
-    values = own_place(desk), desk.days.begins_ms(day + 1), most
+    values = own_place(desk), at_ms + 1, most
     return [key for (key,) in desk.views.query(ISSUED, f"{sales} {side} LIMIT ?", values)]
 
 

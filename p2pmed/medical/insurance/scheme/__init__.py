@@ -18,6 +18,7 @@ from p2pmed.identity.roles import Role
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.insurance.scheme.asked import ClaimId
     from p2pmed.medical.insurance.scheme.billing import ListedCharge, VisitClaim
+    from p2pmed.medical.insurance.scheme.book import charged_ms
     from p2pmed.medical.insurance.scheme.judged import Judged, Order, Status, cost_of
     from p2pmed.medical.insurance.scheme.rules import (
         CLAIMS,
@@ -45,6 +46,7 @@ __all__ = [
     "SchemeShow",
     "Status",
     "VisitClaim",
+    "charged_ms",
     "claim_head",
     "cost_of",
     "note_dispute",

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from fractions import Fraction
 from typing import Final
 
 from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
+from p2pmed.functions.finding import day_at, own_place
 from p2pmed.identity import sealing
 from p2pmed.medical.insurance.scheme import rules, views
 from p2pmed.medical.insurance.scheme.family import Family, Opened, facts, has_signed, premiums
@@ -41,6 +42,7 @@ from p2pmed.medical.insurance.scheme.terms import Product, unpacked
 from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.successors import acts_as, with_predecessors
@@ -97,6 +99,31 @@ class Book:
             if has_signed(self._desk.state(), each, place)
         ]
         return found[-1] if found else None
+
+    def price_at(self, product: Product, item: str, place: str, at_ms: int) -> Fraction | None:
+        """The price of one unit of a product's item, for care at a moment.
+
+        A version that was published later raises no price, unless it is dated back.
+        """
+        day, state = day_at(self._desk.days, at_ms), self._desk.state()
+        newest = price = product.of_one(item, place, day)
+        same = (
+            e for e in self.products() if (e.insurer, e.code) == (product.insurer, product.code)
+        )
+        older = [e for e in same if e.terms.version < product.terms.version and item in e.items]
+        for each in reversed(older):
+            if each.terms.valid_from <= day and has_signed(state, each, place):
+                if not self._is_later(product, each, at_ms):
+                    break
+                product, price = each, each.of_one(item, place, day)
+        return newest if newest is None or price is None else min(newest, price)
+
+    def _is_later(self, product: Product, before: Product, at_ms: int) -> bool:
+        entry = self._desk.find(product.id)
+        if entry is None or (published := entry.envelope.hlc >> 16) <= at_ms:
+            return False
+        its_day = day_at(self._desk.days, published)
+        return not before.terms.valid_from < product.terms.valid_from < its_day
 
     async def premiums(self) -> list[Premium]:
         """All premiums of all insurers, by day. Every member can read them."""
@@ -333,6 +360,15 @@ class Book:
                 own = [(family.id, c) for c, use in uses if use and use.member == keys.name]
                 found += self.judged(own, keys)
         return sorted(found, key=lambda each: (each.first_day, each.claim), reverse=True)
+
+
+def charged_ms(desk: Desk, record: bytes, day: int) -> int:
+    """The moment whose prices a record is billed at: when it was first written, within its day."""
+    last, entry = (
+        desk.days.begins_ms(day + 1) - 1,
+        record and desk.find(first_version(desk.state(), record)),
+    )
+    return max(desk.days.begins_ms(day), min(entry.envelope.hlc >> 16, last)) if entry else last
 
 
 def by_family(claims: Iterable[tuple[bytes, bytes]]) -> dict[bytes, list[bytes]]:

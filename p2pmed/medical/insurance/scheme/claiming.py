@@ -8,6 +8,7 @@ from contextlib import suppress
 from datetime import timedelta
 from difflib import get_close_matches
 from fractions import Fraction
+from math import ceil
 from typing import Any, Final
 
 from p2pmed.aio.turns import give_way
@@ -37,7 +38,7 @@ from p2pmed.medical.insurance.scheme.billing import (
     in_product,
     is_excluded,
 )
-from p2pmed.medical.insurance.scheme.book import Book
+from p2pmed.medical.insurance.scheme.book import Book, charged_ms
 from p2pmed.medical.insurance.scheme.context import SchemeContext
 from p2pmed.medical.insurance.scheme.family import Family, told_lines
 from p2pmed.medical.insurance.scheme.insuring import Insuring, is_child
@@ -178,7 +179,9 @@ class Claiming:
             is_covered=here is not None,
             currency=product.currency if product else "",
             prices={
-                each.item: Fraction(_asked(product, each.item, here, day), product.per(each.item))
+                each.item: Fraction(
+                    self._asked(product, each.item, here, visit), product.per(each.item)
+                )
                 for each in found
                 if product and here and each.item
             },
@@ -451,7 +454,7 @@ class Claiming:
         _must_have_lived(patient, opened.died, seen.first_day)
         family, keys, terms = self._insured_on(patient, seen.first_day, product)
         found, catalogue = self._found(terms, seen), self._node.codes.catalogue()
-        lines, unclaimed, closed = self._lines(terms, seen.first_day, found, items)
+        lines, unclaimed, closed = self._lines(terms, seen, found, items)
         named = [terms.items[each.item] for each in lines]
         person = parse(opened.registration, "Patient")
         age = age_of(plain(person.get("birthDate")), EPOCH + timedelta(days=seen.first_day))
@@ -518,8 +521,17 @@ class Claiming:
                 *sums,
             )
 
+    def _asked(self, product: Product, code: str, place: Place, visit: ChargedVisit) -> int:
+        at_ms = charged_ms(self._desk, visit.record, visit.first_day)
+        listed = self._book.price_at(product, code, place.path, at_ms)
+        return product.items[code].price if listed is None else ceil(listed * product.per(code))
+
     def _lines(
-        self, product: Product, day: int, found: Sequence[ListedCharge], items: Sequence[str]
+        self,
+        product: Product,
+        visit: ChargedVisit,
+        found: Sequence[ListedCharge],
+        items: Sequence[str],
     ) -> tuple[list[Line], list[Unclaimed], bool]:
         """What the record says, as the clerk changed it; what is left out; if a line is closed."""
         recorded, units, unclaimed = dict[str, int](), dict[str, int](), []
@@ -542,7 +554,12 @@ class Claiming:
                 unclaimed.append(told)
         place = product.places[own_place(self._desk)]
         lines = [
-            Line(code, count, _asked(product, code, place, day), count <= recorded.get(code, 0))
+            Line(
+                code,
+                count,
+                self._asked(product, code, place, visit),
+                count <= recorded.get(code, 0),
+            )
             for code, count in (units | dict(typed)).items()
             if count
         ]
@@ -615,11 +632,6 @@ def item_code(product: Product, name: str) -> str:
 
 def _counter_name(day: int, place: str) -> bytes:
     return f"counter {day} {place}".encode()
-
-
-def _asked(product: Product, code: str, place: Place, day: int) -> int:
-    listed = product.price(product.items[code], place, day)
-    return product.items[code].price if listed is None else listed
 
 
 def _left_out(found: ListedCharge) -> str:

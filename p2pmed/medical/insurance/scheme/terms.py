@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import IntFlag
+from fractions import Fraction
 from functools import cached_property, lru_cache
 from typing import Annotated, Final, Literal, TypeAlias
 
@@ -205,6 +206,13 @@ class Product:
         """Items by their codes and names in lower case, without words that two of them share."""
         found = self.meanings
         return {word: next(iter(each.values())) for word, each in found.items() if len(each) == 1}
+
+    def of_one(self, item: str, place: str, day: int) -> Fraction | None:
+        """The exact agreed price of one unit of the item with this code, or ``None``."""
+        price = (
+            self.price(self.items[item], self.places[place], day) if place in self.places else None
+        )
+        return None if price is None else Fraction(price, self.per(item))
 
     def price(self, item: Item, place: Place, day: int) -> int | None:
         """The agreed price of ``per`` units there on that day, or ``None``."""

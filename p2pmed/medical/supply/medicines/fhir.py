@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.medical.fhir.display.checked import PRODUCT
@@ -28,7 +28,6 @@ from p2pmed.medical.supply.medicines.dosage import (
     dosages_json,
     dose_json,
 )
-from p2pmed.medical.supply.medicines.handed import bill_json
 from p2pmed.medical.supply.medicines.ingredients import portion_words
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.objections import sentences, was_given
@@ -63,7 +62,7 @@ def dispense_json(
     encounter: Mapping[str, Any] | None = None,
     booking: bytes = b"",
     infusion: bytes = b"",
-    bill: bytes = b"",
+    billing: Iterable[dict[str, str]] = (),
     because: str = "",
 ) -> bytes:
     """A MedicationDispense with its product code, the row of the list, the amount and the lots."""
@@ -75,7 +74,7 @@ def dispense_json(
     named = {"use": NAMED} if judged.ordered.lot else {}
     numbers += [{**named, "system": LOT, "value": lot} for lot, _ in judged.lots if lot]
     numbers += [{"system": INFUSION, "value": infusion.hex()}] if infusion else []
-    numbers += bill_json(bill)
+    numbers += billing
     counted = amount_json(judged.order.exact_amount, judged.unit)
     # Of a line that was not understood, only a count that it names is certain.
     is_counted = judged.order.quantity if judged.ordered.is_in_words else amounts.quantity

@@ -20,6 +20,8 @@ BILL: Final = "urn:p2pmed:bill"
 Records from before version 0.8 have none. They were paid at the counter, and make no debt.
 """
 BILL_BYTES: Final = 16
+DONATED: Final = "urn:p2pmed:donated"
+"""The system of the number of units that came from donated lots."""
 
 
 class HandedLot(Discreet):
@@ -45,6 +47,16 @@ def bill_json(name: bytes) -> list[dict[str, str]]:
 def bill_name(members: Mapping[str, Any]) -> str:
     """Read the name of a hand-over's bill; empty if it has none."""
     return next(_numbers(members, BILL), "")
+
+
+def donated_json(units: int) -> list[dict[str, str]]:
+    """The FHIR identifier that says how many units were donated; none for 0."""
+    return [{"system": DONATED, "value": str(units)}] if units else []
+
+
+def donated_in(members: Mapping[str, Any]) -> int:
+    """Read how many of a hand-over's units were donated."""
+    return next((int(each[:9]) for each in _numbers(members, DONATED) if each.isdecimal()), 0)
 
 
 def lots_in(members: Mapping[str, Any]) -> list[HandedLot]:

@@ -81,12 +81,12 @@ from p2pmed.medical.supply.medicines.asked import (
     asked_for,
     with_options,
 )
+from p2pmed.medical.supply.medicines.billing import billing_json
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots, lowers_stock
 from p2pmed.medical.supply.medicines.booking import Taken as Shelved
 from p2pmed.medical.supply.medicines.bottles import in_whole_bottles
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, check_of, for_others, is_delicate
-from p2pmed.medical.supply.medicines.handed import new_bill
 from p2pmed.medical.supply.medicines.incoming import agreeing, how_asked, products_in
 from p2pmed.medical.supply.medicines.infusions import (
     running_with,
@@ -566,7 +566,7 @@ class Medicines:
                 encounter=encounter,
                 booking=number,
                 infusion=bags.get(each.ordered.infusion, b""),
-                bill=new_bill(self._node.desk.entropy, encounter),
+                billing=billing_json(self._node.desk, each, source, encounter),
                 because=why,
             )
             with written.following(origin_of(each.ordered)):

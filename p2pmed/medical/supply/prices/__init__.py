@@ -13,6 +13,7 @@ from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.prices.comparing import line_price
+    from p2pmed.medical.supply.prices.history import PRICES_SET, price_at
     from p2pmed.medical.supply.prices.rules import (
         first_priced_day,
         listed_price,
@@ -23,11 +24,13 @@ if TYPE_CHECKING:  # what other functions may import
 
 __all__ = [
     "FUNCTION",
+    "PRICES_SET",
     "first_priced_day",
     "line_price",
     "listed_price",
     "loose_gtin",
     "loose_price",
+    "price_at",
     "price_days",
 ]
 if not TYPE_CHECKING:
@@ -41,5 +44,6 @@ FUNCTION: Final = Function(
     public=True,
     places=GOODS,
     kinds=("p2pmed.medical.supply.prices.rules",),
+    views=("p2pmed.medical.supply.prices.history:PRICES_SET",),
     pages=("p2pmed.medical.supply.prices.pages:add_prices",),
 )

@@ -23,13 +23,14 @@ from p2pmed.kinds.fields import (
     gtin_check_digit,
     period_fault,
 )
-from p2pmed.kinds.published import Published
+from p2pmed.kinds.published import WITHDRAWN, Published
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.successors import acts_as
+from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
@@ -54,6 +55,11 @@ class ListPrice(Wire):
     def fault(self) -> str:
         """A period that is over before it begins."""
         return period_fault(self.since, self.until)
+
+    @property
+    def of_one(self) -> Fraction:
+        """The price of one pack or unit, as ``LoosePrice`` gives it."""
+        return Fraction(self.amount)
 
 
 class PriceList(Wire):
@@ -155,11 +161,37 @@ def loose_price(view: Readable, codes: Iterable[str], place: str, day: int) -> L
     return found.price if found else None
 
 
+class PublishedPrice(Value):
+    """A price, with the time and the id of its transaction."""
+
+    hlc: int
+    id: bytes
+    price: ListPrice | LoosePrice
+
+
+def published(view: Readable, gtin: str, codes: Iterable[str]) -> list[PublishedPrice]:
+    """The prices of a pack, or else of a medicine, for all places and days."""
+    if gtin:
+        return [PublishedPrice(e.hlc, e.id, e.price) for _, e in _LISTED.scan(view, gtin.encode())]
+    return [PublishedPrice(each.hlc, each.id, each.price) for each in _loose_rows(view, codes)]
+
+
+def in_force(rows: Iterable[PublishedPrice], place: str, day: int) -> list[PublishedPrice]:
+    """Those that hold at a place on a day; the first one counts."""
+    return sorted((e for e in rows if _holds(e.price, place, day)), key=_rank, reverse=True)
+
+
+def is_taken_back(view: Readable, price: ListPrice | LoosePrice, entry: bytes) -> bool:
+    """Whether the price that a transaction published was withdrawn."""
+    is_pack = isinstance(price, ListPrice)
+    product = price.gtin if isinstance(price, ListPrice) else f"{price.code}\0"
+    key = f"{product}{price.place}\0".encode() + price.since.to_bytes(4, "big")
+    return WITHDRAWN.get(view, _LISTED.prefix if is_pack else _LOOSE.prefix, key, entry) is not None
+
+
 def price_days(view: Readable, gtin: str, codes: Iterable[str], place: str) -> list[int]:
     """The days on which a price of a pack, or else of a medicine, begins at a place, in order."""
-    if gtin:
-        return _first_days((row for _, row in _LISTED.scan(view, gtin.encode("ascii"))), place)
-    return _first_days(_loose_rows(view, codes), place)
+    return _first_days(published(view, gtin, codes), place)
 
 
 def first_priced_day(view: Readable, place: str) -> int | None:
@@ -168,7 +200,7 @@ def first_priced_day(view: Readable, place: str) -> int | None:
     return min(days + _first_days((row for _, row in _LOOSE.scan(view)), place), default=None)
 
 
-def _first_days(rows: Iterable[_ListedRow | _LooseRow], place: str) -> list[int]:
+def _first_days(rows: Iterable[_ListedRow | _LooseRow | PublishedPrice], place: str) -> list[int]:
     return sorted({e.price.since for e in rows if _holds(e.price, place, e.price.since)})
 
 
@@ -201,7 +233,7 @@ def _holds(price: ListPrice | LoosePrice, place: str, day: int) -> bool:
     return is_here and price.since <= day and (not price.until or day < price.until)
 
 
-def _rank(row: _ListedRow | _LooseRow) -> tuple[int, int, int, bytes]:
+def _rank(row: _ListedRow | _LooseRow | PublishedPrice) -> tuple[int, int, int, bytes]:
     return len(row.price.place), row.price.since, row.hlc, row.id
 
 

@@ -100,7 +100,7 @@ def is_held(desk: Desk, code: str, lot: str, place: str, recalls: Recalls | None
 def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
     if held := is_held(desk, code, lot, own_place(desk)):
-        return error_text(say_check("This lot is set aside ({0}): do not use it.", held))
+        return error_text(say_check("This lot is set aside ({0}): do not use it.", say(held)))
     last = expiry_of(desk.state(), code, lot)
     expired = last and (desk.days.this_day() if day is None else day) > last
     return (

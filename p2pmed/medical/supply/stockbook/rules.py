@@ -334,6 +334,13 @@ def held_in(
                 yield held
 
 
+def is_donated(state: Readable, end: End, item: str, lot: str) -> bool:
+    """Whether all that the book has of a lot at one end came as gifts."""
+    rows = _BALANCES.scan(state, goods_key(end, item, lot))
+    gifts = [gift for gift, row in rows if row.quantity > 0]
+    return bool(gifts) and all(gifts)
+
+
 def lot_balance(state: Readable, end: End, item: str, lot: str) -> int:
     """What the book has of one lot at one end, of all gifts together."""
     return sum(row.quantity for _, row in _BALANCES.scan(state, goods_key(end, item, lot)))

@@ -6,6 +6,7 @@ from datetime import date
 import pytest
 from one_clinic import Laptops
 
+from p2pmed.errors import Conflict
 from p2pmed.medical.pages.mending import take_back
 
 TABLETS, SECRET, GTIN = "Paracetamol 500 mg tablet", "Dolutegravir 50 mg tablet", "09506000134352"
@@ -61,8 +62,10 @@ async def test_all_that_a_hospital_gave_a_referred_patient(county, opened_at, me
     plan = {"resourceType": "Procedure", "status": "preparation", "code": {"text": "Repair"}}
     plan["subject"] = {"reference": f"Patient/{patient.hex()}"}
     surgery = await county.surgery.plan(patient, json.dumps(plan).encode())
-    for _ in range(2):
-        last = await county.surgery.implant(surgery.id, f"(01){GTIN}(10)M1", name="Mesh")
+    for scan in (f"(01){GTIN}(10)M1", f"(01){GTIN}(10)M1(21)J1"):
+        last = await county.surgery.implant(surgery.id, scan, name="Mesh")
+    with pytest.raises(Conflict):
+        await county.surgery.implant(surgery.id, scan)
     [mistake] = await county.timelines.of(patient, only={last.receipt.id})
     await take_back(county, mistake, "typing-error")
     assert [each.quantity for each in county.stock.show(item="mesh").lying] == [4]

@@ -9,7 +9,7 @@ from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions import hand_overs
 from p2pmed.medical.care.prescriptions.goods import FilledGoods
-from p2pmed.medical.supply.medicines import service as medicines
+from p2pmed.medical.supply.medicines import billing
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.stockbook import Asked, End, Kept, find_goods, record
 
@@ -83,7 +83,13 @@ async def test_a_sale_lowers_the_shelf_once_and_takes_no_barred_lot(shop):
         "not lowered"
         in (await sell(lines=("Unheardof 5 mg:5:1.00",), currency="CNY", from_stock=True)).goods[0]
     )
-    for name in ("Paracetamol", "Paracetamol tablets 0.5 g", "对乙酰氨基酚片 0.5g"):
+    for name in (
+        "Paracetamol",
+        "扑热息痛",
+        "Paracetmol 500",
+        "Paracetamol tablets 0.5 g",
+        "对乙酰氨基酚片 0.5g",
+    ):
         with pytest.raises(Invalid, match="it could be"):
             await sell(lines=(f"{name}:5:1.00",), currency="CNY", from_stock=True)
     assert shelf(shop) == {"P1": 100, "P2": 40, "M1": 9}
@@ -159,7 +165,7 @@ async def test_a_pharmacy_bills_and_calls_a_customer_by_the_sheet_alone(shop, op
 async def test_free_goods_and_earlier_hand_overs_make_no_debt(shop, monkeypatch):
     await fill(shop, await person(shop), OTHER)
     monkeypatch.setattr(FilledGoods, "lines", lambda _: ())  # as version 0.7 wrote them
-    monkeypatch.setattr(medicines, "new_bill", lambda *_: b"")
+    monkeypatch.setattr(billing, "new_bill", lambda *_: b"")
     await fill(shop, await person(shop, "Li"))
     await shop.medicines.give(await person(shop, "Zhao"), TABLETS, "1", times=1, days=3)
     assert await debts(shop) == []
@@ -227,6 +233,9 @@ async def test_a_donated_lot_makes_no_debt(shop):
     await record(shop.desk, Asked(goods=goods, quantity=50, **gift))
     await fill(shop, await person(shop), lot="G1")
     assert (await debts(shop), shelf(shop)["G1"]) == ([], 40)
+    await visit(shop, "Li", TABLETS, 0)  # the bought lot expires first, and has 90 left
+    await shop.visits.record(await person(shop, "Ma"), gives=(f"{TABLETS}, 95 tablets",))
+    assert await debts(shop) == [100, 900]
 
 
 async def test_a_patient_whose_record_closes_is_not_billed_again_as_a_customer(shop, monkeypatch):
@@ -236,3 +245,23 @@ async def test_a_patient_whose_record_closes_is_not_billed_again_as_a_customer(s
     assert await debts(shop) == []
     with pytest.raises(Denied):
         await shop.cashier.bill_of_supply(supply)
+
+
+async def test_a_price_of_the_afternoon_leaves_the_mornings_bills(shop):
+    for name, amount in (("Wang", "0.20"), ("Li", "0.30"), ("Ma", "0.40")):
+        await visit(shop, name, TABLETS, 0)
+        await visit(shop, f"{name}o", OTHER, 0)
+        await shop.prices.set(TABLETS, amount)
+        await shop.cashier.sell(lines=(f"{OTHER}:10:{amount}",), currency="CNY")
+    assert await debts(shop) == [20, 20, 30, 100, 200, 300]
+
+
+async def test_a_pack_costs_what_its_contents_do_and_is_recorded_whole_or_refused(shop):
+    await shop.products.publish(f"gtin,name,unit,units\n{GTIN},{TABLETS},tablet,20\n")
+    await shop.drugs.commission(GTIN, "Z1", "2090-03", serials := tuple("ABCDEFGHJKLMNPQRSTU"))
+    scans = tuple(f"(01){GTIN}(21){each}" for each in serials)
+    with pytest.raises(Invalid, match="too many"):
+        await fill(shop, await person(shop, "Li"), scan=scans)
+    await shop.drugs.dispense(GTIN, "A", await person(shop))
+    sold = await shop.cashier.sell(lines=(f"{scans[1]}::",), from_stock=True)
+    assert (await debts(shop), sold.issued.total) == ([200], 200)

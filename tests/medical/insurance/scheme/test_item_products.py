@@ -61,6 +61,9 @@ async def test_a_packs_price_is_divided_or_questioned(opened_at, meet, is_loaded
         [doubt] = (await clinic.scheme.claim(patient)).quote.doubts
         assert "163.20 CNY in the claim, and 3.26 CNY" in doubt.replace("\xa0", " ")
         return
+    await county.tables.load("scheme.publish", table.replace("6.80", "9.90") + "version,,,2\n")
+    await meet(county, clinic)
+    await clinic.scheme.sign("rural")  # its higher price is for later care
     sent = await clinic.scheme.claim(patient, sure=False)
     assert (sent.quote.insurer_pays, sent.quote.patient_pays) == (163, 163)
     await meet(county, clinic)
