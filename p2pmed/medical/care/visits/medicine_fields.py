@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
-from itertools import pairwise, product, starmap, zip_longest
+from itertools import chain, pairwise, product, starmap, zip_longest
 from typing import Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Invalid
@@ -249,7 +249,8 @@ def _ticked(
     if late := next((e for e in texts_of(typed, "running") if due.get(e) == []), ""):
         raise Invalid(say("{0}: its course has no dose left", late))
     same = [*(name for name, some in due.items() if not some), *texts_of(typed, "anew")]
-    doses = [next_dose(each) for some in due.values() for each in some]
+    ticked = [*chain(*due.values())]  # a bag and its additive name one course
+    doses = [next_dose(each) for each in courses if each in ticked]
     return doses, repeats(chart, same, texts_of(typed, "stop"), new, row_of)
 
 

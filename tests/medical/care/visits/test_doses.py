@@ -35,8 +35,8 @@ async def save(node, patient, *orders, ago=0, **more):
     return await node.visits.save(patient, ClinicVisit(orders=orders, at=at), **more)
 
 
-async def tick(node, patient, name, **more):
-    typed = {"give": [name], "running": [name]}
+async def tick(node, patient, *names, **more):
+    typed = {"give": names, "running": names}
     orders = orders_in(typed, node.medicines.row_of, await node.charts.read(patient))
     return await save(node, patient, *orders, **more)
 
@@ -85,7 +85,7 @@ async def test_a_drip_goes_on_without_a_fee_until_its_last_dose(node):
     visit = await save(node, li, drip, ago=2)
     bill = await billed(node, li)
     await save(node, li, MedicationOrder(medicine=BAG, is_dose=True), ago=1)
-    assert (await tick(node, li, BAG)).given == (BAG, DRUG)
+    assert (await tick(node, li, BAG, DRUG)).given == (BAG, DRUG)
     assert (await counts(node, li), await billed(node, li)) == ([(3, 3)], bill)
     with pytest.raises(ConfigError, match="no dose left"):
         await tick(node, li, BAG)

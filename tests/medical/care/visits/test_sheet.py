@@ -163,7 +163,7 @@ async def test_a_visit_is_given_prescribed_and_billed_from_one_form(desk: Desk) 
     head, row = csv.reader(table.splitlines())
     assert (head[-2:], row[-1]) == (["referred", "prescribed"], line.prescribed)
 
-    again = [("give", SALINE), ("give", CEFTRIAXONE), ("give", METFORMIN)]
+    again = [("anew", SALINE), ("anew", CEFTRIAXONE), ("give", METFORMIN)]
     await node.stock.receive(CEFTRIAXONE, "10", lot="C2", expiry="2090-02")
     await desk.send(f"{desk.at}/visit", again)
     await desk.sheet()
