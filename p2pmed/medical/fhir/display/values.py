@@ -177,7 +177,16 @@ def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:
     if is_said:  # in our words, which may lack its route or its length
         rest = {name: each for name, each in repeat_in(dosage).items() if name not in RATE}
         dosage = {**dosage, "doseAndRate": None, "timing": {"repeat": rest}}
-    return [each for each in _dosage(dosage) if each not in text.split(", ")]
+    coded = [each for each in _dosage(dosage) if each not in text.split(", ")]
+    return _with_limit(coded, dosage) if text else coded
+
+
+def _with_limit(coded: list[str], dosage: Mapping[str, Any]) -> list[str]:
+    """Behind a text that has said "as needed", a bare rate would read as a schedule."""
+    if not (is_as_needed(dosage) and "period" in {**coded_repeat(dosage), **repeat_in(dosage)}):
+        return coded
+    timing = timing_text(dosage.get("timing"))
+    return [say("at most {0}", each) if each == timing else each for each in coded]
 
 
 def _says_dose(sentence: str, dosage: Mapping[str, Any]) -> bool:
@@ -202,9 +211,10 @@ def _says_rate(sentence: str, dosage: Mapping[str, Any]) -> bool:
     if "when" in repeat:
         named = all(PARTS_OF_DAY.get(each, "?") in sentence for each in _words(repeat, "when"))
         return named and (times, every) == (1, 1)
-    often = {1: "once", 2: "twice"}.get(times, f"{times} times")
+    # Earlier releases wrote "2 times a day", and a limit as "at most 4 a day".
+    often = {1: "once", 2: "twice"}.get(times, "?"), f"{times} times", f"at most {times}"
     on = {1: "a day", 7: "on one day a week"}.get(every, f"on one day in {every}:")
-    is_said = repeat.get("periodUnit") == "d" and f" {often} {on}" in f" {sentence}"
+    is_said = repeat.get("periodUnit") == "d" and any(f" {e} {on}" in f" {sentence}" for e in often)
     return is_said or repeat.keys().isdisjoint(RATE)
 
 

@@ -8,10 +8,12 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical import ClinicVisit, DoseStep, MedicationOrder
 from p2pmed.medical.care.visits.repeating import repeated, words_only
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.parts import with_parts
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.supply.medicines.dosage import is_unedited
 from p2pmed.medical.supply.medicines.stored import order_in
+from p2pmed.sentences import say
 
 WARFARIN = "Warfarin 5 mg"
 DAILY = {"frequency": 1, "period": 1, "periodUnit": "d"}
@@ -196,3 +198,14 @@ async def test_our_own_dosages_are_shown_once_and_can_be_repeated(opened_at):
         order = order_in(members).order
         assert dosage_text(members["dosageInstruction"]) == order.directions()
         assert is_unedited(members, order), fields
+
+
+def test_an_earlier_releases_sentence_stands_alone_and_a_rate_as_needed_is_a_limit():
+    def shown(text, **more):
+        said = with_parts(dosage(DAILY | {"frequency": 2}, text=text, **more))
+        return dosage_text(parse(json.dumps(said).encode(), "record"))
+
+    limit = say("{0}, at most {1} a day", say("{0} as needed", "1 tablet"), 2)
+    assert shown(limit, asNeededBoolean=True, route=route("26643006")) == limit
+    assert shown("1 tablet 2 times a day") == "1 tablet 2 times a day"
+    assert shown("PRN", asNeededBoolean=True) == "PRN, 1 tablet, at most 2 times every day"
