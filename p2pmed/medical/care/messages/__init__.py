@@ -26,7 +26,6 @@ FUNCTION: Final = Function(
         "linking",
         "medicines",
         "monitoring",
-        "prescriptions",
         "search",
         "timelines",
         "vaccines",

@@ -10,7 +10,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.appointments.service import Appointments
     from p2pmed.medical.care.messages.service import Messages
     from p2pmed.medical.care.monitoring.service import Monitoring
-    from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.patient.linking.service import Linking
@@ -29,7 +28,6 @@ class MessagesContext(Records, Protocol):
     medicines: Medicines
     messages: Messages
     monitoring: Monitoring
-    prescriptions: Prescriptions
     search: Search
     timelines: Timelines
     vaccines: Vaccines

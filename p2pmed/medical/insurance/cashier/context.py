@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Protocol
 from p2pmed.medical.context import Records
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.insurance.cashier.service import Cashier
     from p2pmed.medical.insurance.scheme.service import Scheme
@@ -21,6 +20,5 @@ class CashierContext(Records, Protocol):
     cashier: Cashier
     codes: Terminology
     medicines: Medicines
-    prescriptions: Prescriptions
     scheme: Scheme
     search: Search

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
 from p2pmed.functions.finding import day_at, day_text, own_place
-from p2pmed.functions.local import LocalTable
 from p2pmed.functions.purposes import reads_to
 from p2pmed.identity.sealing import derive
 from p2pmed.medical.care.prescriptions import HAND_OVERS, Fill, fill_of, owners_of, written_here
 from p2pmed.medical.insurance.cashier.answers import VisitBill
 from p2pmed.medical.insurance.cashier.bills import Bills, operated_since
+from p2pmed.medical.insurance.cashier.rows import LISTED_ON, SETTLED
 from p2pmed.medical.insurance.cashier.rules import CANCELLED
 from p2pmed.medical.insurance.cashier.views import CHARGED, first_issued_ms
 from p2pmed.medical.supply.drugs import patient_of
@@ -29,10 +29,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
 
 RECENT_DAYS: Final = 31
-SETTLED: Final = LocalTable(b"bills.settled", erased="never")
-"""By the tag of a patient or prescription: the stamp, then the tags of its receipts and claims."""
-LISTED_ON: Final = LocalTable(b"bills.listed", erased="never")
-"""The day on which all debts were last listed."""
 _TAG_BYTES: Final = 8
 
 

@@ -8,10 +8,7 @@ from typing import Any, Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.views import OpenedRecord, Row, View
-from p2pmed.medical.care.visits import day_of_care
-from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.insurance.cashier.rules import RECEIPTS, ReceiptRow
-from p2pmed.medical.supply.medicines.handed import BILL
 from p2pmed.mesh.colleagues import places_of
 
 ISSUED: Final = View(
@@ -56,6 +53,11 @@ def sales_beside(desk: Desk, at_ms: int, *, is_later: bool, most: int) -> list[b
 
 
 def _charged(record: OpenedRecord) -> Iterator[Row]:
+    # An idle node loads this module for ``ISSUED`` and needs none of these.
+    from p2pmed.medical.care.visits import day_of_care
+    from p2pmed.medical.fhir.json import parse
+    from p2pmed.medical.supply.medicines.handed import BILL
+
     if record.ours and record.type != "Patient":
         has_bill = record.type == "Encounter" or BILL.encode() in record.raw
         day = day_of_care(parse(record.raw, "record")) if has_bill else None
