@@ -61,7 +61,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.disputes.service import Disputes
     from p2pmed.medical.patient.emergencies.service import Emergencies
     from p2pmed.medical.patient.erasure.service import Erasure
-    from p2pmed.medical.patient.gaps.service import RecordGaps
+    from p2pmed.medical.patient.gaps.service import Gaps
     from p2pmed.medical.patient.linking.service import Linking
     from p2pmed.medical.patient.registration.service import Registration
     from p2pmed.medical.patient.roster.service import Roster
@@ -149,7 +149,7 @@ if TYPE_CHECKING:
         feedback: Feedback
         forms: Forms
         fraud: Fraud
-        gaps: RecordGaps
+        gaps: Gaps
         hooks: Hooks
         imports: Imports
         inbox: Inbox
@@ -273,7 +273,7 @@ if TYPE_CHECKING:
             @overload
             def service(self, attribute: Literal["fraud"]) -> Fraud: ...
             @overload
-            def service(self, attribute: Literal["gaps"]) -> RecordGaps: ...
+            def service(self, attribute: Literal["gaps"]) -> Gaps: ...
             @overload
             def service(self, attribute: Literal["imports"]) -> Imports: ...
             @overload

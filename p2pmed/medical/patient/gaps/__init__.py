@@ -12,7 +12,7 @@ from p2pmed.functions.function import Function
 FUNCTION: Final = Function(
     name="gaps",
     help="say what a lost or restored computer had recorded",
-    service="p2pmed.medical.patient.gaps.service:RecordGaps",
+    service="p2pmed.medical.patient.gaps.service:Gaps",
     attribute="gaps",
     context="records",
     pages=("p2pmed.medical.patient.gaps.pages:add_gaps",),

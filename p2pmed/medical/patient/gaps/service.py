@@ -57,7 +57,7 @@ class GapList(Discreet):
     gaps: tuple[ListedGap, ...]
 
 
-class RecordGaps:
+class Gaps:
     """``node.gaps``: end the cautions that a lost or restored computer leaves on charts."""
 
     def __init__(self, node: Records) -> None:
