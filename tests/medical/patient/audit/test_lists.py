@@ -279,7 +279,7 @@ async def test_an_act_names_its_caller_only_if_it_shows_something(clinic: Any) -
         ("refer.send", {"to": "nowhere", "reason": "cough"}, "no clinic", False),
         ("outcomes.begin", {"until": str(today(node) + timedelta(days=999))}, "two years", False),
         ("messages.agree", example_of(every["messages.agree"][1]), "no such telephone", True),
-        ("visits.leave", {}, "nobody wrote", True),
+        ("visits.leave", {}, "saved already", True),
     ):
         refusal, was_read = await outcome(operation, **given)
         assert (says in refusal, was_read) == (True, is_reading), operation
