@@ -12,6 +12,7 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, own_place
 from p2pmed.functions.views import Row, View
+from p2pmed.ledger.state import VerdictStatus
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.prices.rules import (
     ListPrice,
@@ -67,7 +68,7 @@ def price_at(
 def _set(desk: Desk, product: str, day: int) -> Iterator[PublishedPrice]:
     sql = "SELECT key, price FROM price_set WHERE product = ? AND since = ?"
     for key, raw in desk.views.query(PRICES_SET, sql, (product, day)):
-        if (entry := desk.find(key)) and desk.verdict_of(entry).applied:
+        if (entry := desk.find(key)) and desk.verdict_status(entry) is VerdictStatus.APPLIED:
             is_pack = entry.kind == "price.list"
             price = codec.decode(raw, ListPrice) if is_pack else codec.decode(raw, LoosePrice)
             if not is_taken_back(desk.state(), price, key):
