@@ -40,7 +40,8 @@ async def test_every_template_is_previewed_and_saved(clinic):
     pytest.importorskip("xlsxwriter")
     listed = set(re.findall(r'href="/tables/([^"]+)"', await clinic.get("/tables")))
     assert KINDS - listed == {"claim.product"}, "the earlier insurance has only its address"
-    for kind in sorted((listed | KINDS) - set(OPERATIONS.values())):
+    count = "stock.stocktake"  # only an empty store's template has the example
+    for kind in (count, *sorted((listed | KINDS) - {count, *OPERATIONS.values()})):
         before = clinic.node.stock.show()
         for ending in ("xlsx", "csv"):
             async with clinic.client.get(f"/tables/{kind}/template.{ending}") as file:
@@ -57,6 +58,9 @@ async def test_every_template_is_previewed_and_saved(clinic):
             assert status == 200, text
             assert "Written down." in text
             assert "lines read:" in text
+    lots = await clinic.get(f"/tables/{count}/template.csv")
+    _, text = await sent(clinic, f"/tables/{count}", "file", lots.encode(), filename="t")
+    assert ("gloves-m" in lots, 'value="load"' in text) == (True, False), "nothing is counted yet"
 
 
 @EVERYTHING
