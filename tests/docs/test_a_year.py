@@ -257,6 +257,7 @@ def test_somebody_joins_and_leaves(tmp_path: Path) -> None:
     assert "does not open this keystore" in shown
 
 
+@pytest.mark.lengthy
 def test_a_laptop_is_lost(tmp_path: Path) -> None:
     """A new one takes the words on the paper, and reads the lost one's patients."""
     commands = printed("operate/lost-devices.md", "A device is lost")

@@ -239,6 +239,7 @@ RUBBISH = (
 
 @pytest.mark.timeout(180)
 @pytest.mark.usefixtures("records")
+@pytest.mark.lengthy
 def test_rubbish_changes_nothing_and_is_said_in_a_sentence(
     clinics: Clinics, capfd: pytest.CaptureFixture[str]
 ) -> None:

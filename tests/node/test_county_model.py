@@ -32,7 +32,9 @@ async def ask(node, operation, **given):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(
+    "seed", [SEEDS[-1], *(pytest.param(each, marks=pytest.mark.lengthy) for each in SEEDS[:-1])]
+)
 def test_answers_are_true_rights_end_and_all_becomes_final(seed):
     assert not "\n".join(faults_of(seed))
 
@@ -44,11 +46,13 @@ def test_a_guardians_blocked_card_closes_the_record_at_a_visited_clinic(holds):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.lengthy
 def test_laptops_that_began_apart_go_on_when_their_validator_is_stolen():
     assert not "\n".join(faults_of(176, only="a_theft"))
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.lengthy
 def test_a_restored_follower_goes_on_when_its_validator_is_stolen():
     assert not "\n".join(faults_of(783))
 

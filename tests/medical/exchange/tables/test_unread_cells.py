@@ -95,6 +95,7 @@ async def faults_of(preview, rows, at, cell, needed):
             yield f"cannot be left empty: {asked(shown)} {shown.fault}"
 
 
+@pytest.mark.lengthy
 async def test_no_line_is_lost_and_no_file_refused_for_a_cell(samples):
     faults = [
         f"{kind} {name}={cell}: {fault}"
