@@ -14,7 +14,6 @@ import msgspec
 
 from p2pmed.errors import DiskFull, LocalProtocolError
 from p2pmed.ledger.epochs import epoch_of
-from p2pmed.ledger.stored import block_time_ms
 from p2pmed.mesh.machines import groups, leases, villages
 from p2pmed.mesh.merging import awaited
 from p2pmed.node.core import events
@@ -60,8 +59,7 @@ async def tend(node: Operator, queues: list[CallQueue]) -> None:
 def _is_replaying(node: Operator, started_ms: int) -> bool:
     """Whether the node is stuck at a block from before its start, perhaps of an older class."""
     home = node.inner.core.home
-    block = home.proven.following() if home is not None and home.is_astray else None
-    return block is not None and block_time_ms(block) < started_ms
+    return home is not None and home.is_astray and home.astray_ms < started_ms
 
 
 class _Upkeep:

@@ -39,7 +39,7 @@ from p2pmed.ledger.chain import Chain, Decided
 from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import StateMachine
-from p2pmed.ledger.stored import StoredBlock, carried_height, next_epoch
+from p2pmed.ledger.stored import StoredBlock, block_time_ms, carried_height, next_epoch
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import ANCHOR
 from p2pmed.mesh.merging import IMPORT
@@ -171,6 +171,8 @@ class LocalLedger:
         self.proven = ProvenBlocks(self.chain, carried_height(world.disk, self.ledger), end)
         self._registry = anchoring.registry
         self._skippable, self._astray_at = anchoring.registry.skippable, 0
+        self.astray_ms = 0
+        """While it ``is_astray``: the time of its next block, which may not stay at hand."""
         self._is_standing_in = False
         """Whether it has led a block with calls of a machine that this program lacks."""
         self._room = ENTRIES_A_TURN
@@ -402,7 +404,7 @@ class LocalLedger:
             if invalid:
                 height, kinds = self.chain.differing
                 if height == invalid and self._may_differ(height, kinds):
-                    self._astray_at = invalid
+                    self._go_astray(invalid)
                     return
                 cause = f": {other_result(kinds)}" if kinds and height == invalid else ""
                 self.halt(turn, f"certified block {invalid} is invalid{cause}")
@@ -413,6 +415,10 @@ class LocalLedger:
                 self.runner.apply(turn, stored.block, stored.tail, stored.certificate)
             if self._room <= 0:
                 turn.when_durable(self._go_on)
+
+    def _go_astray(self, height: int) -> None:
+        block = self.proven.following()
+        self._astray_at, self.astray_ms = height, block_time_ms(block) if block else 0
 
     def _may_differ(self, height: int, kinds: Collection[str]) -> bool:
         """Whether other code of the application may explain another result for this block."""
