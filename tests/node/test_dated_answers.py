@@ -28,6 +28,7 @@ OTHER_MEANINGS = {
     "arbitration.show": "it is this reader's turn",
     "payments.owed": "all postings open on this device",
     "quality.show": "all places have counted the period that it names",
+    "gaps.show": "this clinic is to answer the question",
     "import.fhir": "all of the given files was read",
     "import.hl7": "all of the given files was read",
 }

@@ -72,6 +72,7 @@ class Desk:
         self._hamlet, self._name = hamlet, name
         self.key, self.days = hamlet.key(name), Days(hamlet)
         self.views = StateViews(self)
+        self.asking = SimpleNamespace(awaits_records=False)
         self.disk = SimpleNamespace(scan=lambda *_, **__: [])  # no dispensing waits for the book
 
     def state(self) -> Any:
