@@ -256,7 +256,7 @@ class Facilities:
             )
         # The county's list may be older than the update of these two.
         request = REQUESTS.get(state, device)
-        updated = self._node.ledger, ledger_of(self._node, request.id) if request else b""
+        updated = self._node.ledger or b"", ledger_of(self._node, request.id) if request else b""
         _must_wait_for(", ".join(self._node.mesh.awaited_updates.places(besides=updated)))
 
     def _must_have_edition(self, body: FacilityAsk | FacilityAdmit) -> None:
