@@ -153,7 +153,7 @@ class Connection:
         return self._clock.now() - max(self.channel.heard_at, self._pinged_at)
 
     def keep_open(self, pause_ms: int) -> None:
-        """Ping after each such pause, unless it is 0: a proxy then sees traffic both ways."""
+        """Ping at this interval, so that a proxy keeps the idle link open; 0 means never."""
         if not pause_ms or self.reason:
             return
         if (left_ms := pause_ms - self.idle_ms) <= 0:

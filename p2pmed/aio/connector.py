@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class DirectConnector(aiohttp.TCPConnector):
-    """Adds ``headers(port)`` to each request; ``port`` is its connection's on this machine."""
+    """An HTTP connector that adds ``headers(port)`` to each request, for its local port."""
 
     def __init__(self, make_socket: MakeSocket, headers: Callable[[int], dict[str, str]]) -> None:
         super().__init__(force_close=True, socket_factory=make_socket)

@@ -20,7 +20,7 @@ EXECUTIONS_MAX: Final = 4_096
 
 
 class Replay(Value):
-    """One execution of a block, and what became of its transactions of an application's types."""
+    """Records which application transactions ran or failed while a block was executed."""
 
     failed: frozenset[bytes] = frozenset()
     """The transactions of an application's types to refuse without running their rules."""

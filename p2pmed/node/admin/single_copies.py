@@ -18,7 +18,7 @@ DAILY_MS: Final = 36 * 3_600_000
 
 
 def single_copy_findings(node: Machine, home: Path, facts: Facts) -> Iterator[Finding]:
-    """At most one. Villages keep no copies for a county, so it needs its own."""
+    """Warn a county of files that have only one copy: its villages keep none for it."""
     if not node.inner.core.scope.is_county or not facts.needs_backup:
         return
     engine = node.desk.files

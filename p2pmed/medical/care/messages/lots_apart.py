@@ -1,5 +1,4 @@
-"""The lots in a patient's timeline that are in no record: what prescriptions and packs gave her,
-and what a hospital sent back.
+"""Index the lots that patients got on prescriptions, as packs or during referrals, for recalls.
 
 Prescriptions and packs name nobody. So the view also keeps the names that her keys give, and she
 is read again when an entry comes under one of them. It is built only once a lot is recalled.

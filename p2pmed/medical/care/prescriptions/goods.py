@@ -23,7 +23,10 @@ _PRODUCT: Final = re.compile(
 
 
 class FilledGoods(Discreet, kw_only=True):
-    """What left the shelf for one supply. One of ``code``, ``gtin`` and ``name`` is stored."""
+    """The product, amount and lots with which a prescription was filled.
+
+    One of ``code``, ``gtin`` and ``name`` is stored.
+    """
 
     count: int
     unit: Unit

@@ -182,7 +182,7 @@ class Product:
         self._per = dict(terms.per_units) if isinstance(terms, TermsByUnits) else {}
 
     def per(self, item: str) -> int:
-        """For how many units the amounts of the item with this code are."""
+        """The number of units that an item's price is for."""
         return self._per.get(item, 1)
 
     @cached_property

@@ -376,7 +376,7 @@ class Follower:
                 self.store.sql.execute(queue, (name, patient))
 
     def _only_renews_keys(self, entry: Entry, stamp: bytes) -> bool:
-        """Whether a key rotation leaves all rows of its patient as they are, and opens no more."""
+        """Whether a key rotation neither changes a patient's rows nor makes more readable."""
         patient = entry.envelope.subject
         body = self._node.body(entry) if entry.kind == "access.rotate" else None
         if getattr(body, "reason", "") != READER_LEFT:
