@@ -33,6 +33,13 @@ ABBREVIATIONS: Final = {
     "MO": (1, 1, "mo"),
 }
 """The codes of a Timing, each as the elements of ``RATE``."""
+_AMBIGUOUS: Final = frozenset({"MO", "WK", "AM", "PM", "BED"})
+"""Institutions define their own timing codes, and one's ``MO`` may mean "morning"."""
+_HL7_SYSTEMS: Final = (
+    "http://terminology.hl7.org/CodeSystem/v3-GTSAbbreviation",
+    "http://hl7.org/fhir/v3/GTSAbbreviation",  # before R4
+    "urn:oid:2.16.840.1.113883.5.1022",
+)
 RATE: Final = ("frequency", "period", "periodUnit")
 _WEEK: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 _ANY_MEAL: Final = frozenset({"C", "AC", "PC"})
@@ -43,6 +50,8 @@ _WITHIN: Final = {
     "HS": "NIGHT",
 }
 """In the morning and before breakfast are one time of day."""
+DAY_PARTS: Final = {"MORN": "04", "NOON": "11", "AFT": "14", "EVE": "17", "NIGHT": "21"}
+"""Each with the hour at which it begins; model-made, since FHIR gives none."""
 
 
 class Rate(NamedTuple):
@@ -97,9 +106,27 @@ def rate_of(dosage: Members) -> Rate:
 
 def coded_repeat(dosage: Members) -> Members:
     """The ``repeat`` that a code such as ``BID`` stands for; empty without one."""
-    codings = _listed(inner(inner(dosage, "timing"), "code"), "coding")
-    codes = (str(each.get("code")) for each in codings if isinstance(each, dict))
-    return dict(zip(RATE, next(filter(None, map(ABBREVIATIONS.get, codes)), ()), strict=False))
+    code = abbreviation_in(inner(dosage, "timing"))
+    return dict(zip(RATE, ABBREVIATIONS.get(code, ()), strict=False))
+
+
+def abbreviation_in(timing: Members) -> str:
+    """The first code of a Timing that is known to mean one of ``ABBREVIATIONS``, or ``""``."""
+    for each in _listed(inner(timing, "code"), "coding"):
+        code = str(each.get("code")) if isinstance(each, dict) else ""
+        if code in ABBREVIATIONS and (code not in _AMBIGUOUS or each.get("system") in _HL7_SYSTEMS):
+            return code
+    return ""
+
+
+def day_parts_of(dosage: Members) -> set[str]:
+    """The ``DAY_PARTS`` in which a Dosage may be taken: all of them, unless it names some."""
+    repeat = repeat_in(dosage)
+    parts = {_WITHIN.get(e, e.partition(".")[0]) for e in map(str, _listed(repeat, "when"))}
+    parts -= _ANY_MEAL if parts - _ANY_MEAL - {"NIGHT"} else set()  # "morning, before meals"
+    for hour in map(str, _listed(repeat, "timeOfDay")):
+        parts.add(["NIGHT", *(part for part, since in DAY_PARTS.items() if since <= hour)][-1])
+    return parts if parts and parts <= DAY_PARTS.keys() else {*DAY_PARTS}
 
 
 def period_days(repeat: Members, name: str = "period") -> Fraction:

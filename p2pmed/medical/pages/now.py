@@ -14,6 +14,7 @@ from p2pmed.medical.fhir.display.sections import section_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Chart, moment_of, orders_of
 from p2pmed.medical.patient.chart.medicines import is_refill_late, is_single_dose, with_other_parts
+from p2pmed.medical.patient.chart.order_ends import may_have_expired
 from p2pmed.medical.record.origins import event_in
 from p2pmed.values import Discreet, replace
 
@@ -64,7 +65,12 @@ def is_listed(members: Mapping[str, Any], chart: Chart) -> bool:
     """Whether ``now`` shows a record; the others need not be put into words for it."""
     if members.get("resourceType") in NEVER_LISTED or not chart.holds(members):
         return False
-    return section_of(dict(members)) in Now.__struct_fields__
+    return _section_of(members) in Now.__struct_fields__
+
+
+def _section_of(members: Mapping[str, Any]) -> str:
+    """The chart may hold an order that its sender calls stopped, though it has only expired."""
+    return "medications" if may_have_expired(members) else section_of(dict(members))
 
 
 def repeated_diagnosis(members: Mapping[str, Any]) -> str:
@@ -91,7 +97,7 @@ def now(records: Iterable[tuple[Described, Mapping[str, Any]]], chart: Chart) ->
     ids = {id(e.resource): e.record for e in (*chart.medicines.items, *chart.problems.items)}
     doses = _last_doses(chart)
     for described, members in _main_diagnosis_last(records):
-        section = section_of(dict(members))
+        section = _section_of(members)
         if section not in found:
             continue
         if not chart.holds(members):

@@ -11,13 +11,14 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text, concept_words
+from p2pmed.medical.fhir.display.codes import codings_of, concept_text, concept_words
 from p2pmed.medical.fhir.display.elements import element_words
 from p2pmed.medical.fhir.display.names import name_text
 from p2pmed.medical.fhir.display.parts import listed, objects, plain, worded
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.timing import (
     RATE,
+    abbreviation_in,
     coded_repeat,
     figure,
     inner,
@@ -309,11 +310,14 @@ def timing_text(value: Any) -> str:
         return ""
     repeat, code = value.get("repeat"), value.get("code")
     repeat = repeat if isinstance(repeat, dict) else {}
-    words = next((say(OFTEN[each]) for each in codes_in(code) if each in OFTEN), "")
+    words = say(OFTEN[known]) if (known := abbreviation_in(value)) else ""
     words = plain(code.get("text")) or words if isinstance(code, dict) else ""
     words = words or concept_text(code)
     parts = [*filter(None, (words, *_repeated(_beside_code(value))))]
-    parts = parts or [data_text(value.get("event"))]
+    if events := data_text(value.get("event")):
+        # Beside a rate, one event is the day on which it begins.
+        is_start = parts and len(_words(value, "event")) == 1
+        parts.append(say("from {0}", events) if is_start else events)
     return listed(", ", (*parts, _bounds(repeat)))
 
 

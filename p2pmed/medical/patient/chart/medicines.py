@@ -20,7 +20,14 @@ from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.timing import is_once
-from p2pmed.medical.patient.chart.order_ends import used_up_on, valid_until
+from p2pmed.medical.patient.chart.order_ends import (
+    OrderEnd,
+    first_day_of,
+    guessed_end,
+    may_have_expired,
+    told_end,
+    valid_until,
+)
 from p2pmed.medical.patient.chart.sources import (
     Ended,
     Item,
@@ -116,6 +123,8 @@ def medicines_of(
     found = [
         medicine_item(record, members, codes) for record, members in records if _is_listed(members)
     ]
+    ends, expired = _stops_until(today, stops, codes)
+    found += expired
     barred = [replace(each, product=product_of(each, codes)) for each in barred if found]
     orders = {
         number: each
@@ -123,7 +132,6 @@ def medicines_of(
         if each.resource.get("resourceType") == ORDERED
         for number in orders_of(each.resource)
     }
-    ends = [end for end in (_stop(*each, codes) for each in stops) if "" < end.day <= str(today)]
     products = (each.product for each in (*ends, *found))
     coded = {each.words: each for each in products if not each.base.startswith(UNKNOWN)}
     ends = [_as_coded(each, coded) for each in ends]
@@ -155,6 +163,35 @@ def _is_listed(members: Mapping[str, Any]) -> bool:
     """A dose under an order is listed as that order."""
     is_medicine = members.get("resourceType") in MEDICINES
     return is_medicine and members.get("doNotPerform") is not True and not is_dose(members)
+
+
+def _stops_until(
+    today: date, stops: Iterable[Source], codes: MedicineCodes
+) -> tuple[list[Item], list[Item]]:
+    """The stops that hold by ``today``, and the orders among the records that have only expired."""
+    ends, expired = list[Item](), list[Item]()
+    for each in stops:
+        if order := _expired(*each, today, codes):
+            expired.append(order)
+        elif "" < (end := _stop(*each, codes)).day <= str(today):
+            ends.append(end)
+    return ends, expired
+
+
+def _expired(
+    record: bytes, members: Mapping[str, Any], today: date, codes: MedicineCodes
+) -> Item | None:
+    """The order of a lasting medicine that is called stopped only because its days have passed."""
+    if members.get("resourceType") != ORDERED or not may_have_expired(members):
+        return None
+    item = medicine_item(record, members, codes)
+    end, _ = _end_of_order(item, today)
+    return item if end and end.day <= today and _is_listed(members) and _lasts(item) else None
+
+
+def _lasts(item: Item) -> bool:
+    """Whether its record or its substance makes a medicine lasting, whatever its length."""
+    return may_last(says_lasting(item.resource), None, item.product)
 
 
 def is_single_dose(members: Mapping[str, Any]) -> bool:
@@ -296,16 +333,24 @@ def _ordered_on(item: Item, today: date) -> Item:
     """An order or a statement, with whether it is taken ``today``."""
     members = item.resource
     if is_over(members) and not _may_go_on(item):
-        return replace(item, state=State.NONE)
+        # Without a date, a completed order may have ended on any day.
+        is_undated = _is_supplied_in_full(item) and not told_end(members, dosages_of(members))
+        return replace(item, state=State.NONE, guessed_end=str(today) if is_undated else "")
     end, days = _end_of_order(item, today)
-    if end is None or today < end:
+    if end is None or today < end.day:
         return replace(item, state=State.MAYBE) if _is_unsure(members, today) else item
     # A plan was never taken, and a supply that still lasts stands for its order.
     if is_only_planned(members) or item.until > str(today):
         return replace(item, state=State.NONE)
-    over = _used_up(replace(item, until=max(item.until, str(end))), days, today)
-    is_history = _is_supplied_in_full(item) and _is_history(over, today)
-    return over if over.ran_out and not is_history else replace(item, state=State.NONE)
+    return _after_end(item, end, days, today)
+
+
+def _after_end(item: Item, end: OrderEnd, days: int | None, today: date) -> Item:
+    """An order whose days have passed has run out, is over, or is only assumed to be over."""
+    over = _used_up(replace(item, until=max(item.until, str(end.day))), days, today)
+    if over.ran_out and not (_is_supplied_in_full(item) and _is_history(over, today)):
+        return over
+    return replace(item, state=State.NONE, guessed_end="" if end.is_told else str(end.latest))
 
 
 def _is_unsure(members: Mapping[str, Any], today: date) -> bool:
@@ -315,7 +360,11 @@ def _is_unsure(members: Mapping[str, Any], today: date) -> bool:
 
 def _may_go_on(item: Item) -> bool:
     """An order that is on hold is not stopped either."""
-    return _is_supplied_in_full(item) or (item.is_order and status_of(item.resource) == "on-hold")
+    members = item.resource
+    if _is_supplied_in_full(item):
+        is_dated = first_day_of(members, dosages_of(members), item.day) is not None
+        return is_dated or bool(says_lasting(members))
+    return item.is_order and status_of(members) == "on-hold"
 
 
 def _is_history(item: Item, today: date) -> bool:
@@ -329,22 +378,35 @@ def _is_history(item: Item, today: date) -> bool:
 def _is_supplied_in_full(item: Item) -> bool:
     """Another program may complete an order once it is dispensed, and that stops nothing."""
     members = item.resource
-    is_completed = item.is_order and status_of(members) == "completed"
-    return is_completed and bool(item.day or says_lasting(members)) and not is_own_request(members)
+    is_completed = status_of(members) == "completed" or may_have_expired(members)
+    return item.is_order and is_completed and not is_own_request(members)
 
 
-def _end_of_order(item: Item, today: date) -> tuple[date | None, int | None]:
-    """The day on which an order is used up, and for how many days it is, as far as it says."""
+def _end_of_order(item: Item, today: date) -> tuple[OrderEnd | None, int | None]:
+    """When an order ends, and for how many days it is, as far as it says."""
     members, dosages = item.resource, dosages_of(item.resource)
-    begun, paper = days_of(start_of(members) or item.day), valid_until(members)
+    first, paper = first_day_of(members, dosages, item.day), valid_until(members)
+    if end := told_end(members, dosages):
+        begun = days_of(start_of(members) or item.day)
+        return end, (end.day - begun[1]).days if begun else None
     # The ledger would know if our own prescription was filled: its days have not begun.
-    is_waiting = is_own_request(members) and (paper or today) >= today
-    first = begun[1] if begun and not is_waiting else None
-    if end := used_up_on(members, dosages, first):
-        return end, (end - begun[1]).days if begun else None
+    if is_own_request(members) and (paper or today) >= today:
+        return None, None
+    if first and (end := guessed_end(members, dosages, first, lasts=_lasts(item))):
+        return end, (end.day - first).days
+    return _end_without_length(item, first, today), None
+
+
+def _end_without_length(item: Item, first: date | None, today: date) -> OrderEnd | None:
+    """An order of unknown length goes on, unless its validity has expired or it is completed."""
+    paper = valid_until(item.resource)
     if paper and paper < today:
-        return paper + timedelta(1), None
-    return first if _is_supplied_in_full(item) else None, None
+        day = max(paper + timedelta(1), first or paper)
+    elif first and _is_supplied_in_full(item):
+        day = first
+    else:
+        return None
+    return OrderEnd(day=day, latest=max(day, paper or day))
 
 
 def _without_followed(items: Sequence[Item], stops: Sequence[Item], today: date) -> list[Item]:
@@ -355,7 +417,7 @@ def _without_followed(items: Sequence[Item], stops: Sequence[Item], today: date)
     prior = objects([each.resource.get("priorPrescription") for each in begun])
     followed.update(_numbers_in(prior))
     return [
-        replace(each, state=State.NONE, ran_out=False)
+        replace(each, state=State.NONE, ran_out=False, guessed_end="")
         if _is_spent_order(each) and followed.intersection(orders_of(each.resource))
         else each
         for each in items
@@ -366,7 +428,14 @@ def _has_begun(item: Item, today: date) -> bool:
     """An order replaces nothing while it is only proposed, is on hold, or starts later."""
     members = item.resource
     is_ordered = not is_only_planned(members) and status_of(members) != "on-hold"
-    return not item.is_order or (is_ordered and max(item.day, start_of(members)) <= str(today))
+    return not item.is_order or (is_ordered and begins_on(item) <= str(today))
+
+
+def begins_on(item: Item) -> str:
+    """The day of a medicine's record, or the later one on which an order is to begin."""
+    members = item.resource
+    first = first_day_of(members, dosages_of(members), "") if item.is_order else None
+    return max(item.day, str(first or ""))
 
 
 def _is_spent_supply(item: Item) -> bool:
@@ -374,7 +443,7 @@ def _is_spent_supply(item: Item) -> bool:
 
 
 def _is_spent_order(item: Item) -> bool:
-    return item.is_order and (item.ran_out or _is_supplied_in_full(item))
+    return item.is_order and (item.ran_out or bool(item.guessed_end) or _is_supplied_in_full(item))
 
 
 def ordered_days(members: Mapping[str, Any]) -> int | None:
@@ -390,11 +459,28 @@ def _is_ingredient(item: Item) -> bool:
 
 
 def assumed_over(medicines: Listed, since: str) -> list[Item]:
+    """The orders and supplies that are only assumed to have ended, on a day or later."""
+    return [*_guessed_orders(medicines, since), *_unsaid_supplies(medicines, since)]
+
+
+def _guessed_orders(medicines: Listed, since: str) -> list[Item]:
+    """Each medicine's last order whose end is a guess, unless a dispensing has filled it."""
+    given = filter(_is_given, (*medicines.past, *medicines.replaced))
+    filled = {number for each in given for number in orders_of(each.resource)}
+    guessed = (each for each in medicines.past if each.guessed_end >= since and not each.ended)
+    unfilled = (each for each in guessed if filled.isdisjoint(orders_of(each.resource)))
+    last = {medicine_of(each): each for each in sorted(unfilled, key=lambda e: e.guessed_end)}
+    for each in medicines.items:
+        last.pop(medicine_of(each), None)
+    return sorted(last.values(), key=lambda each: each.guessed_end, reverse=True)
+
+
+def _unsaid_supplies(medicines: Listed, since: str) -> list[Item]:
     """The last supplies that ended since a day, and of which nobody said that they were courses."""
     given = (
         each
         for each in medicines.past
-        if each.resource.get("resourceType") == HANDED_OUT and _was_handed_out(each.resource)
+        if _is_given(each)
         if (each.until or each.day) >= since and supply_days(each.resource) != 1
     )
     last = {medicine_of(each): each for each in sorted(given, key=lambda each: each.day)}
@@ -445,6 +531,10 @@ def _is_same_row(one: Item, other: Item) -> bool:
     return rows[0] == rows[1] and all(rows[0])
 
 
+def _is_given(item: Item) -> bool:
+    return item.is_supply and _was_handed_out(item.resource)
+
+
 def _was_handed_out(members: Mapping[str, Any]) -> bool:
     return members.get("status", "completed") == "completed" or "whenHandedOver" in members
 
@@ -457,12 +547,12 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     newest: dict[tuple[str, str, bool], str] = {}
     doses = [(begun, each, _dose_of(each)) for begun, each in group]
     for begun, each, own in doses:
-        if _sets_dose(each) and begun <= str(today):
+        if _sets_dose(each) and _first_taken(begun, each) <= str(today):
             dose = *own, each.state is not State.NONE and not _is_spent_supply(each)
             newest[dose] = max(newest.get(dose, ""), begun)
 
     def stands(begun: str, item: Item, own: tuple[str, str]) -> bool:
-        days = days_of(begun)
+        days = days_of(_first_taken(begun, item))
         return days is None or not any(
             day > str(days[1])
             and (is_taken or item.state is State.NONE or item.ran_out)
@@ -472,6 +562,11 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
         )
 
     return [each for begun, each, own in doses if stands(begun, each, own)]
+
+
+def _first_taken(begun: str, item: Item) -> str:
+    """An order that starts later neither replaces a dose, nor is replaced, before that day."""
+    return begins_on(item) if item.is_order and not is_own_request(item.resource) else begun
 
 
 def _sets_dose(item: Item) -> bool:
@@ -498,11 +593,11 @@ def _last_supply(group: Sequence[Item]) -> list[Item]:
     A later supply, prescription or statement answers that; a single dose does not.
     """
     later = (e for e in group if e.state is not State.NONE and not is_only_planned(e.resource))
-    days = (each.day for each in later if supply_days(each.resource) != 1 and not _is_extra(each))
-    newest = max(days, default="")
+    lasting = (each for each in later if supply_days(each.resource) != 1 and not _is_extra(each))
+    newest = max((_first_taken(each.day, each) for each in lasting), default="")
     return [
         replace(each, state=State.NONE, ran_out=False)
-        if each.ran_out and each.day < newest
+        if each.ran_out and _first_taken(each.day, each) < newest
         else each
         for each in group
     ]

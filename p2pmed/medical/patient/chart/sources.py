@@ -80,6 +80,8 @@ class Item(Discreet, kw_only=True):
     """Of a supply: its own first day, and the day after its last. A refill follows the last one."""
     ran_out: bool = False
     """Of a medicine: its supply is used up, and nobody has stopped the treatment."""
+    guessed_end: str = ""
+    """Of a past order whose last day nobody has told: the latest day on which it may end."""
     ended: Ended | None = None
     """Of what is past: what ended it, if it was neither time nor the record itself."""
     product: ProductCode = ProductCode(base="")

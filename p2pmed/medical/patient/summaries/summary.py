@@ -185,6 +185,11 @@ def _is_traditional(each: Kept) -> bool:
     return any(e.get("system") == FORMULAS for kind in kinds for e in objects(kind.get("coding")))
 
 
+def _section_of(kept: Kept, ran_out: set[bytes]) -> str:
+    """A medicine that has run out is listed, even if its sender calls that stopped."""
+    return "medications" if kept.record in ran_out else section_of(kept.members)
+
+
 def _is_formula(each: Kept) -> bool:
     return each.type == "CarePlan" and _is_traditional(each)
 
@@ -254,7 +259,7 @@ class _Document(Mutable):
         placed = {"not_to_be_given": self._reactions(chart)}
         self.kept = (*self.kept, *self._found_allergies(chart))
         for each in self.kept:
-            section = section_of(each.members)
+            section = _section_of(each, ran_out)
             if section == "problems" and each.record in past:
                 section, each = "past_problems", replace(each, marks=(*each.marks, PAST))
             elif section == "medications" and each.type in MEDICINES:

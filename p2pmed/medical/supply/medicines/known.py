@@ -39,12 +39,13 @@ from p2pmed.medical.patient.chart.medicines import (
     ORDERED,
     STATED,
     assumed_over,
+    begins_on,
     fills_order,
     orders_of,
 )
 from p2pmed.medical.patient.chart.results import RECENT_DAYS, UNNAMED, Measured
 from p2pmed.medical.patient.chart.sources import first_day
-from p2pmed.medical.patient.chart.treatments import may_last, start_of
+from p2pmed.medical.patient.chart.treatments import may_last, says_lasting, start_of
 from p2pmed.medical.record.origins import first_record, is_dose, origin_in
 from p2pmed.medical.supply.medicines.names import Resolver
 from p2pmed.medical.supply.medicines.orders import Frequency, Intake, Schedule
@@ -90,6 +91,10 @@ class Taken(Discreet, kw_only=True):
     is_lasting: bool = False
     """It goes on until somebody stops it, so more of the same dose is a refill."""
     is_prescribed: bool = False
+    guessed_days_ago: int | None = None
+    """Of an order that is assumed to be over: the days since its latest possible end."""
+    is_course: bool = False
+    """Its record says that it is one."""
     as_needed: bool = False
     given_today: tuple[Intake, ...] = ()
     """Each dose that was given for today only."""
@@ -121,7 +126,7 @@ class Known(Discreet, kw_only=True, dict=True):
     """Whether anybody has recorded an answer about allergies."""
     taken: tuple[Taken, ...] = ()
     assumed_over: tuple[Taken, ...] = ()
-    """Supplies of the last year that are used up; nobody said whether the treatment goes on."""
+    """Orders and supplies of the last year of which nobody said when the treatment ends."""
     supplies: tuple[PastSupply, ...] = ()
     """All that was taken within the longest time for which an interaction may go on."""
     days_since: Mapping[str, int] = field(default_factory=dict)
@@ -360,7 +365,7 @@ def _ordered_today(chart: Chart) -> set[bytes]:
     today = [
         each
         for each in medicines.items
-        if each.day == day and start_of(each.resource) <= day
+        if each.day == day and max(start_of(each.resource), begins_on(each)) <= day
         if not fills_order(each.resource) or not filled.isdisjoint(orders_of(each.resource))
     ]
     return set(_last_of_each_treatment(today))
@@ -401,10 +406,16 @@ def _taken(item: Item, today: date) -> Taken:
         begins_in=_days_until(item, today),
         is_lasting=may_last(order.lasting, order.days, item.product),
         is_prescribed=item.is_order,
+        guessed_days_ago=_days_since(item.guessed_end, today),
+        is_course=says_lasting(item.resource) is False,
         as_needed=order.frequency is Frequency.AS_NEEDED,
         given_today=_doses_of_day(stored) if is_today else (),
         rest=rest if order.frequency and rest.days > 0 else None,
     )
+
+
+def _days_since(day: str, today: date) -> int | None:
+    return (today - date.fromisoformat(day)).days if day else None
 
 
 def _days_until(item: Item, today: date) -> int:

@@ -114,3 +114,97 @@ def test_completing_or_holding_an_order_is_no_stop():
 def test_three_doses_on_mondays_take_three_weeks():
     mondays = dosed({"count": 3, "dayOfWeek": ["mon"]})
     assert [current(order(since, **mondays))[0][1] for since in (20, 22)] == [False, True]
+
+
+ERYTHROMYCIN = "Erythromycin 250 mg"
+WEEK = {"duration": 7, "durationUnit": "d", **DAILY}
+
+
+def taken(*repeats, **timing):
+    return {"dosageInstruction": [{"timing": {"repeat": e, **timing}} for e in repeats]}
+
+
+def last_day_on_chart(**more):
+    """Counted from the day of writing; ``None`` if the order has no end."""
+    record = order(0, "acute", ERYTHROMYCIN, **more)
+    for days in range(40):
+        day = TODAY + timedelta(days)
+        if not chart_of({}, [(b"1", record)], day).medicines.items:
+            return days - 1
+    return None
+
+
+def in_the(*times):
+    return taken(*({"boundsDuration": length(7), **each} for each in times))
+
+
+def amounts(dose, quantity):
+    dosage = {"timing": {"repeat": DAILY}, "doseAndRate": [{"doseQuantity": {"value": 1, **dose}}]}
+    return {
+        "dosageInstruction": [dosage],
+        "dispenseRequest": {"quantity": {"value": 4, **quantity}},
+    }
+
+
+MORNING, EVENING = {"when": ["MORN"]}, {"when": ["EVE"]}
+
+
+@pytest.mark.parametrize(
+    ("spelled", "last"),
+    [
+        (taken(WEEK), 6),
+        (taken(WEEK, event=[f"{ago(-7)}T12:00:00Z"]), 13),
+        (taken(WEEK, event=[ago(30)]), 6),
+        (taken(WEEK, event=[ago(0), ago(-21)]), 27),
+        (taken(WEEK) | {"dispenseRequest": {"validityPeriod": {"start": ago(-5)}}}, 11),
+        (taken(WEEK) | {"dispenseRequest": {"numberOfRepeatsAllowed": 1}}, 13),
+        (taken(WEEK) | {"dispenseRequest": {"expectedSupplyDuration": length(30)}}, 6),
+        (taken(WEEK | {"durationMax": 10}), 9),
+        (in_the(MORNING, MORNING, MORNING), 20),
+        (in_the(MORNING, EVENING), 6),
+        (in_the(MORNING, EVENING, MORNING, EVENING), 13),
+        (in_the({"when": ["MORN", "EVE"]}, MORNING), 13),
+        (in_the({"when": ["MORN", "AC"]}, {"when": ["EVE", "AC"]}), 6),
+        (in_the({"when": ["CM"]}, {"timeOfDay": ["08:00:00"]}), 13),
+        (in_the({"timeOfDay": ["08:00:00"]}, {"timeOfDay": ["20:00:00"]}), 6),
+        (in_the({"when": ["PC"]}, EVENING), 13),
+        (amounts({"unit": "tablet"}, {"unit": "tablets"}), 1),
+        (amounts({}, {}), None),
+        (amounts({"code": "1"}, {"code": "1"}), None),
+        (taken({"duration": 72, "durationUnit": "h"}, code={"text": "every 3 days"}), None),
+        (taken({"duration": 7, "durationUnit": "d"}), None),
+        (taken({"duration": 7, "durationUnit": "d"}, code={"text": "Twice daily"}), 6),
+    ],
+)
+def test_a_guessed_end_is_the_latest_that_fits(spelled, last):
+    assert last_day_on_chart(**spelled) == last
+
+
+def test_a_statement_ends_with_the_last_day_that_it_names():
+    def stated(last):
+        period = {"start": ago(20), "end": ago(last)}
+        dosage = [{"timing": {"repeat": {"boundsDuration": length(5)}}}]
+        more = {"effectivePeriod": period, "dosage": dosage}
+        return order(20, "", ERYTHROMYCIN, resourceType="MedicationStatement", **more)
+
+    assert (current(stated(0)), current(stated(1))) == ([(ERYTHROMYCIN, False)], [])
+
+
+def test_a_step_that_starts_later_does_not_replace_the_one_that_runs():
+    def step(written, starts, name):
+        return order(written, name=name, **taken(WEEK, event=[ago(starts)]))
+
+    now, later = step(3, 3, "Warfarin 5 mg"), step(1, -4, "Warfarin 3 mg")
+    assert {name for name, _ in current(now, later)} == {"Warfarin 5 mg", "Warfarin 3 mg"}
+    assert current(step(9, 9, "Warfarin 5 mg"), step(9, 2, "Warfarin 3 mg")) == [
+        ("Warfarin 3 mg", False)
+    ]
+
+
+def test_an_order_that_openmrs_calls_stopped_has_only_expired():
+    expired = order(40, "", status="stopped", **taken(WEEK, code={"text": "Twice daily"}))
+    assert current(expired) == [("Warfarin 5 mg", True)]
+    assert current(expired | {"authoredOn": ago(3)}) == []
+    assert current(expired | {"statusReason": {"text": "Bleeding"}}) == []
+    assert current(expired | taken(WEEK)) == []
+    assert current(expired, order(20, status="stopped")) == []

@@ -13,9 +13,11 @@ from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks.allergies import check_allergies, check_never
 from p2pmed.medical.supply.medicines.checks.combinations import (
+    ask_if_over,
     check_others,
     is_recognised,
     products_taken,
+    unknown_contents,
 )
 from p2pmed.medical.supply.medicines.checks.doses import check_dose
 from p2pmed.medical.supply.medicines.checks.findings import (
@@ -189,12 +191,23 @@ def _of_medicine(
         "the same medicine twice": twice,
         "interactions": interactions,
         "age": check_age(rules, known),
-        "dose": check_dose(rules.order, own, known, same, rules.book),
+        "dose": _beside_unknown(
+            check_dose(rules.order, own, known, same, rules.book), rules, known, codes
+        ),
         "pregnancy": check_pregnancy(rules, known),
         "kidneys": check_kidneys(rules, known),
         "illnesses": check_illnesses(rules, known),
         "test results": check_results(rules, known),
     }
+
+
+def _beside_unknown(dose: Look, rules: Rules, known: Known, codes: Resolver) -> Look:
+    """A day's total is not clear beside a medicine that may add to it, and was not counted."""
+    if dose.uncovered or is_local(rules.order):
+        return dose
+    guessed = (each for each in known.assumed_over if each.guessed_days_ago is not None)
+    same = (e for e in guessed if codes.product(e.words[0], e.substances).suspects & {*rules.codes})
+    return replace(dose, uncovered=ask_if_over(same) or unknown_contents(known, codes))
 
 
 def _during(order: Order, known: Known) -> Known:

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from p2pmed.medical.catalogue.medicines import ProductCode, stands_in
+from p2pmed.medical.patient.chart.treatments import LONG_DAYS, SHORT_DAYS
 from p2pmed.medical.supply.medicines.alike import herb_key
+from p2pmed.medical.supply.medicines.checks.amounts import doubt
 from p2pmed.medical.supply.medicines.checks.conditions import meets
 from p2pmed.medical.supply.medicines.checks.exposures import lasting_level
 from p2pmed.medical.supply.medicines.checks.findings import (
@@ -35,6 +37,8 @@ from p2pmed.values import replace
 UNLISTED: Final = "other-medicine"
 """The code of contents that no table can name, such as herbs: there is nothing to look up."""
 INTERACTION: Final = "interaction"
+NAMED_MAX: Final = 12
+"""Medicines that one sentence names."""
 AFTER_ILLNESS: Final = say("An illness, now or earlier, may raise this risk.")
 """It names none, since a pharmacy reads the finding."""
 
@@ -68,14 +72,9 @@ def check_others(
     )
     no_rule = [say("interactions with {0}: the table has no rule", unlisted)] if unlisted else []
     alone = say("the rules list all its interactions") if others else say("it is taken alone")
-    ended = [(e, codes.product(e.words[0], e.substances)) for e in known.assumed_over]
-    over = [(e, rows) for e, its in ended if (rows := rows_in(its, codes.tables)) != own]
-    assumed = _if_over(one.words[0] for one, _ in over)
-    clashing = _if_over(
-        one.words[0]
-        for one, rows in over
-        if any(found.level for e in rows for found in _together(order, own, one, e, known, book))
-    )
+    over = _assumed_over(own, known, codes)
+    assumed = ask_if_over(one for one, _ in over)
+    clashing, doubts = _clashes_if_taken(order, own, over, known, book)
     now = [each for _, found in clashes for each in found]
     return (
         Look(
@@ -87,12 +86,12 @@ def check_others(
         ),
         Look(
             _with_earlier(now, _after_treatments(order, own, known, codes, book)),
-            gaps + no_rule + [gap("interactions", clashing)] * bool(clashing),
+            gaps + no_rule + clashing,
             takes,
             alone if order.is_last else "",
             assumed,
-            to_check=_to_look_up(order, product, taken, codes)
-            + [gap("interactions", clashing)] * bool(clashing),
+            doubts,
+            to_check=_to_look_up(order, product, taken, codes) + clashing,
         ),
     )
 
@@ -122,6 +121,17 @@ def _to_look_up(
     return _in_no_table(others, codes) if is_unknown else []
 
 
+def unknown_contents(known: Known, codes: Resolver) -> str:
+    """Name the medicines that may contain any substance, as a brand may; empty without any."""
+    names = [
+        each.words[0]
+        for each, its in products_taken(known, codes)
+        if not (its.substances or is_local(each) or is_recognised(each.words[0], its, codes))
+    ]
+    said = names_text(names[:NAMED_MAX])
+    return say("{0} may contain it too, and was not counted", said) if said else ""
+
+
 def is_recognised(name: str, product: ProductCode, codes: Resolver) -> bool:
     """Whether the checks had all of a medicine's substances, by its row or by its whole name."""
     if codes.is_in_tables(product):
@@ -129,10 +139,63 @@ def is_recognised(name: str, product: ProductCode, codes: Resolver) -> bool:
     return not product.substances and names_only(name, rows_in(product, codes.tables))
 
 
-def _if_over(names: Iterable[str]) -> str:
-    """The question about medicines that are only assumed to be over; empty without any."""
-    said = names_text([*names][:4])
-    return say("nobody said whether {0} was a course, so ask about it", said) if said else ""
+def _assumed_over(
+    own: Sequence[Substance], known: Known, codes: Resolver
+) -> list[tuple[Taken, tuple[Substance, ...]]]:
+    """What may still be taken, with its substances. A used-up supply of the same is refilled."""
+    rows = (
+        rows_in(codes.product(e.words[0], e.substances), codes.tables) for e in known.assumed_over
+    )
+    over = zip(known.assumed_over, rows, strict=True)
+    return [(one, its) for one, its in over if its != own or one.guessed_days_ago is not None]
+
+
+def _clashes_if_taken(
+    order: Order,
+    own: Sequence[Substance],
+    over: Sequence[tuple[Taken, Sequence[Substance]]],
+    known: Known,
+    book: RuleBook,
+) -> tuple[list[str], list[Finding]]:
+    """The gap and the questions about medicines that are assumed to be over, and would interact."""
+    clashing, doubts = list[Taken](), list[Finding]()
+    for one, rows in over:
+        found = [e for row in rows for e in _together(order, own, one, row, known, book) if e.level]
+        if found and _may_be_running(one):
+            doubts += (doubt(order, then(_ask_if_running(one), each.text)) for each in found)
+        elif found and not one.is_course:
+            clashing.append(one)
+    return [gap("interactions", ask_if_over(clashing))] if clashing else [], doubts
+
+
+def _may_be_running(one: Taken) -> bool:
+    """Whether an order would still be taken if it was begun a little late; model-made."""
+    late_days = SHORT_DAYS if one.is_course else LONG_DAYS
+    return one.guessed_days_ago is not None and one.guessed_days_ago < late_days
+
+
+def _ask_if_running(one: Taken) -> str:
+    return say("Ask whether {0} is still taken.", medicine_word(one.words[0]))
+
+
+def ask_if_over(over: Iterable[Taken]) -> str:
+    """Name the medicines that are only assumed to be over; empty without any."""
+    orders, supplies = list[str](), list[str]()
+    for each in over:
+        (supplies if each.guessed_days_ago is None else orders).append(each.words[0])
+    said = []
+    if orders:
+        said.append(
+            say(
+                "no last day is recorded for {0}, which may still be taken",
+                names_text(orders[:NAMED_MAX]),
+            )
+        )
+    if supplies:
+        said.append(
+            say("nobody said whether {0} was a course, so ask about it", names_text(supplies[:4]))
+        )
+    return joined("; ", said) if said[1:] else next(iter(said), "")
 
 
 def products_taken(known: Known, codes: Resolver) -> list[tuple[Taken, ProductCode]]:
