@@ -63,6 +63,8 @@ def signed(network, packages: Path, names=(RELEASE, INDEX)) -> Path:
 
 
 def test_only_what_is_needed_and_not_installed_is_fetched(packages, tmp_path, monkeypatch) -> None:
+    for name in ("FORCE_COLOR", "PIP_VERBOSE", "PIP_USER"):  # a user's settings change nothing
+        monkeypatch.setenv(name, "1")
     if not (pip := next(Path(ensurepip.__file__).parent.glob("_bundled/pip-*.whl"), None)):
         pytest.skip("this Python brings no pip")
     shutil.copy(pip, packages)

@@ -24,6 +24,7 @@ from collections.abc import Iterable
 from importlib.metadata import entry_points
 from importlib.util import find_spec
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 from urllib.parse import unquote
 
@@ -220,8 +221,11 @@ def installation() -> Installation:
 
 def chosen_by_pip(pip_folder: Path, packages: Path, version: str) -> set[str]:
     """The names of the wheels in ``packages`` that ``version`` needs on this machine."""
-    words = ["--dry-run", "--ignore-installed", "--report=-", *_wanted(packages, version)]
-    report = json.loads(_pip_install(sys.executable, pip_folder, words))
+    with TemporaryDirectory() as folder:
+        path = Path(folder, "report.json")  # pip may colour its output, or add to it
+        words = ["--dry-run", "--ignore-installed", f"--report={path}", *_wanted(packages, version)]
+        _pip_install(sys.executable, pip_folder, words)
+        report = json.loads(path.read_bytes())
     return {unquote(each["download_info"]["url"].rpartition("/")[2]) for each in report["install"]}
 
 
@@ -230,7 +234,7 @@ def _wanted(packages: Path, version: str) -> list[str]:
     return [f"--find-links={packages}", f"p2pmed[{extras}]=={version}"]
 
 
-def _pip_install(python: str, pip_folder: Path, words: list[str]) -> str:
+def _pip_install(python: str, pip_folder: Path, words: list[str]) -> None:
     """Run the release's own pip, whose wheel is in ``pip_folder``."""
     pip = next(pip_folder.glob("pip-*.whl"), None)
     if pip is None:
@@ -238,7 +242,8 @@ def _pip_install(python: str, pip_folder: Path, words: list[str]) -> str:
             "the new version cannot be installed here", hint="make it with `make stick`"
         )
     offline = ["install", "--no-index", "--only-binary=:all:", "--quiet", "--no-cache-dir"]
-    return _run([python, "-m", "pip", *offline, *words], PYTHONPATH=str(pip))
+    # The user's settings for pip, such as PIP_USER, are not meant for this environment.
+    _run([python, "-m", "pip", "--isolated", *offline, *words], PYTHONPATH=str(pip))
 
 
 def _extras_in_use(packages: Path) -> list[str]:
