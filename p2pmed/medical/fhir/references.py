@@ -23,6 +23,7 @@ _UUID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.ASCII
 _ONE_MACHINE: Final = re.compile(r"https?://(localhost|127\.[0-9.]+|\[::1\])(:[0-9]+)?/", re.ASCII)
 """What a server calls itself when nobody told it its name: the next hospital's does the same."""
 _URN: Final = "urn:uuid:"
+_MADE_UP: Final = f"{_URN}7032706d-6564-8"  # "p2pmed" in ASCII
 _BY_NUMBER: Final = "identifier="
 
 
@@ -63,13 +64,22 @@ def is_uuid(text: str) -> bool:
     return _UUID.fullmatch(text) is not None
 
 
+def made_up_url(digest: str) -> str:
+    """A ``fullUrl`` for an entry that has no address; an import knows it as if it had none.
+
+    It is a UUID of version 8 (RFC 9562), with 18 hexadecimal digits of ``digest``.
+    """
+    return f"{_MADE_UP}{digest[:3]}-8{digest[3:6]}-{digest[6:18]}"
+
+
 def is_everywhere(name: str) -> bool:
     """Whether a reference in full spelling means the same in every document: an address at a server
     that has a name, or a UUID. ``Patient/1`` does not.
     """
     pointer = read_pointer(name)
     if pointer is None:
-        return name.startswith(_URN) and is_uuid(name.removeprefix(_URN))
+        is_urn = name.startswith(_URN) and is_uuid(name.removeprefix(_URN))
+        return is_urn and not name.startswith(_MADE_UP)
     return is_uuid(pointer.id) or (bool(pointer.base) and not _ONE_MACHINE.match(name))
 
 

@@ -45,7 +45,10 @@ from p2pmed.values import Discreet, Value, replace
 NEVER: Final = frozenset({"refuted", "entered in error", "not done", "did not come"})
 """How a record stands that says what was not so."""
 OTHERS: Final = frozenset(
-    {"Device", "Location", "Medication", "Organization", "Practitioner", "PractitionerRole"}
+    {
+        *("Device", "Location", "Medication", "Organization", "Practitioner", "PractitionerRole"),
+        *("MessageHeader", "Provenance"),
+    }
 )
 """What files bring along to explain their entries: it did not happen to the patient."""
 STEPS: Final = frozenset(

@@ -18,9 +18,11 @@ import gzip
 import os
 import time
 import unicodedata
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
+from hashlib import sha256
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
@@ -43,6 +45,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.exchange.fhir_files.sources import ENDINGS
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import KEPT, kept_as
+from p2pmed.medical.fhir.references import made_up_url
 from p2pmed.medical.fhir.resources import SKELETON_TYPE, join_bundle, read_skeleton
 from p2pmed.medical.patient.importing.file_record import FILE_TYPE, FileName, read_file_record
 from p2pmed.medical.patient.importing.plan import directory
@@ -353,12 +356,14 @@ def collection(
     Without ``who``, which may be closed here, the resources stay as they are.
     """
     if who is None:
-        return _bundle(resources)
+        return _bundle(resources, pseudonym)
     own = parse(who, "Patient").get("id")
     if not url and not own:
         url = f"urn:uuid:{UUID(bytes=pseudonym)}"
     address = url or f"Patient/{own}"
-    return _bundle([(url, who), *((name, _led(raw, address)) for name, raw in resources)])
+    return _bundle(
+        [(url, who), *((name, _led(raw, address)) for name, raw in resources)], pseudonym
+    )
 
 
 def _led(resource: bytes, address: str) -> bytes:
@@ -367,15 +372,27 @@ def _led(resource: bytes, address: str) -> bytes:
     return resource if led == members else spelled(led)
 
 
-def _bundle(entries: Sequence[tuple[str, bytes]]) -> bytes:
-    urls = [url for url, _ in entries]  # two documents may have called two things the same
-    named = [
-        b'"fullUrl":' + msgspec.json.encode(url) + b"," if url and urls.index(url) == at else b""
-        for at, url in enumerate(urls)
-    ]
+def _full_urls(entries: Sequence[tuple[str, bytes]], pseudonym: bytes) -> Iterator[str]:
+    """FHIR wants a different ``fullUrl`` for each entry. One that is made up is the same in every
+    export, so that a receiver knows the entry again.
+    """
+    seen = Counter[str]()
+    for url, resource in entries:
+        seen[url] += 1
+        if url and seen[url] == 1:  # two documents may have called two things the same
+            yield url
+            continue
+        members = parse(resource, "resource")
+        own = members.get("id")
+        name = f"{members.get('resourceType')}/{own}" if own else sha256(resource).hexdigest()
+        seen[name] += 1
+        yield made_up_url(sha256(pseudonym + f"{name} {seen[name]}".encode()).hexdigest())
+
+
+def _bundle(entries: Sequence[tuple[str, bytes]], pseudonym: bytes) -> bytes:
     made = b",".join(
-        b"{" + name + b'"resource":' + resource + b"}"
-        for name, (_, resource) in zip(named, entries, strict=True)
+        b'{"fullUrl":' + msgspec.json.encode(url) + b',"resource":' + resource + b"}"
+        for url, (_, resource) in zip(_full_urls(entries, pseudonym), entries, strict=True)
     )
     return b'{"resourceType":"Bundle","type":"collection","entry":[' + made + b"]}"
 

@@ -221,7 +221,9 @@ class OrderReader:
         when = when or (self._stamp[:10] if number else taken or sent)
         code = concept(obr.repeats(4)[0], self._sender.loinc) or filled(text=obr.words(4))
         organism = self._organism(obr, number)
-        results = [*self._results(group, code, status, shared, organism)]
+        # In an order message, an OBX answers a question about the order, and is no result.
+        is_order = self._header.get(9) == "ORM"
+        results = [] if is_order else [*self._results(group, code, status, shared, organism)]
         files = [each.obx for each in group.results if each.obx[0].get(2) == "ED"]
         ended = [e for e in files if RESULT_STATUSES.get(e[0].get(11)) in ENDED]
         marks = {"filler": filler, "placer": placer, "tube": " ".join(tubes)}

@@ -49,6 +49,12 @@ _ANNOTATION: Final = re.compile(r"\{([^{}]*)\}")
 _WRITTEN_BY_US: Final = frozenset(
     {*RATE, "when", "count", "duration", "durationUnit", "boundsDuration", "boundsPeriod"}
 )
+_COUNTABLE: Final = frozenset(
+    {
+        *("tablet", "capsule", "sachet", "ampoule", "drop", "puff", "piece", "pill"),
+        *("application", "hour", "day", "week", "month", "year"),
+    }
+)
 _QUARTERS: Final[Mapping[Any, str]] = {1: "¼", 2: "½", 3: "¾"}
 _KINDS: Final = {"instance": "entry", "status": "name"}
 """Parts that hold a suspected medicine's name, or a code."""
@@ -178,8 +184,15 @@ def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:
     if is_said:  # in our words, which may lack its route or its length
         rest = {name: each for name, each in repeat_in(dosage).items() if name not in RATE}
         dosage = {**dosage, "doseAndRate": None, "timing": {"repeat": rest}}
-    coded = [each for each in _dosage(dosage) if each not in text.split(", ")]
+    phrases = _phrases(text)
+    coded = [each for each in _dosage(dosage) if not _phrases(each) <= phrases]
     return _with_limit(coded, dosage) if text else coded
+
+
+def _phrases(text: str) -> set[str]:
+    """The parts of a dosage's words, with one spelling of a rate. The NHS parts them by dashes."""
+    same = text.casefold().replace(" every day", " a day").replace("twice", "2 times")
+    return {*re.split(", | - ", same)}
 
 
 def _with_limit(coded: list[str], dosage: Mapping[str, Any]) -> list[str]:
@@ -234,11 +247,24 @@ def _dosage(dosage: Mapping[str, Any]) -> Iterator[str]:
     doses = objects(dosage.get("doseAndRate"))
     yield quantity_text(dosage.get("dose"))  # of an administration
     # A server may say one dose in several ways, as ordered and as tablets.
-    dose, *same = dict.fromkeys(filter(None, (choice_text(each, "dose") for each in doses))) or [""]
+    dose, *same = dict.fromkeys(
+        filter(None, (choice_text(_in_plural(each, "doseQuantity"), "dose") for each in doses))
+    ) or [""]
     yield say("{0} ({1})", dose, listed(", ", same)) if same else dose
     yield from (choice_text(each, "rate") for each in (dosage, *doses))
     yield timing_text(dosage.get("timing"))
     yield from (concept_text(dosage.get(name)) for name in ("route", "site", "method"))
+
+
+def _in_plural(members: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+    """Senders name a unit in the singular, whatever the number is: "8 tablet"."""
+    quantity = inner(members, name)
+    if (
+        figure(quantity.get("value")) <= 1
+        or (unit := plain(quantity.get("unit"))) not in _COUNTABLE
+    ):
+        return members
+    return {**members, name: {**quantity, "unit": f"{unit}s"}}
 
 
 def _most(dosage: Mapping[str, Any]) -> Iterator[str]:
@@ -379,7 +405,7 @@ def _up_to(repeat: Mapping[str, Any], name: str) -> str:
 
 def _bounds(repeat: Mapping[str, Any]) -> str:
     """For how long, or from when to when."""
-    limits = choice_text(repeat, "bounds")
+    limits = choice_text(_in_plural(repeat, "boundsDuration"), "bounds")
     if "boundsPeriod" not in repeat:
         return say_as("record", limits, english="for {0}") if limits else ""
     return say("from {0}", limits) if limits[:1].isdecimal() else limits

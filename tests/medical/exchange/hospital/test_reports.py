@@ -399,3 +399,9 @@ async def test_a_grave_value_is_critical_with_an_unknown_field_and_its_end_is_re
         assert "no check can read: compare it yourself" in checked
         assert "not coded" not in checked
     assert await ranks(obr(f25="X"), minute=1) == ["abnormal"]
+
+
+def test_the_questions_of_a_cancelled_order_are_no_findings():
+    sent = Sent()("ORC|CA||S1", obr(), obx(1), obx(2, f3="B^B"), kind="ORM^O01")
+    assert sent.of("Observation") == []
+    assert [each["status"] for each in sent.of("DiagnosticReport")] == ["cancelled"]

@@ -9,6 +9,7 @@ import pytest
 
 from p2pmed.medical.fhir.display import describe, details, person_name
 from p2pmed.medical.fhir.display.standing import AS_IT_READS
+from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import Number, parse
 from p2pmed.medical.fhir.schema import _table
 
@@ -393,3 +394,16 @@ def test_what_has_no_line_of_its_own_says_what_it_has() -> None:
     """A diet without peanuts is no empty line."""
     diet = {"excludeFoodModifier": [{"text": "peanut"}], "dateTime": "2026-01-02"}
     assert "peanut" in line_of("NutritionOrder", status="active", intent="order", **diet)
+
+
+def test_a_dosage_has_plurals_and_does_not_repeat_its_text():
+    days = {"boundsDuration": {"value": Number("2"), "unit": "day"}}
+    dosage = {
+        "doseAndRate": [{"doseQuantity": {"value": Number("8"), "unit": "tablet"}}],
+        "timing": {"repeat": {"frequency": 4, "period": 1, "periodUnit": "d", **days}},
+        "route": {"text": "Oral"},
+    }
+    assert dosage_text(dosage) == "8 tablets, 4 times every day, for 2 days, Oral"
+    said = "4 times a day - oral - for 2 days"
+    assert dosage_text(dosage | {"text": said}) == f"{said}, 8 tablets"
+    assert "4 times every day" in dosage_text(dosage | {"text": "3 times a day - for 2 days"})
