@@ -18,6 +18,10 @@ RELEASES = {
 }
 
 
+def git(*arguments):
+    return subprocess.check_output(["git", "-C", ROOT, *arguments], encoding="utf-8")
+
+
 def install(commit, site):
     """Install a commit's package, without its dependencies, into the folder ``site``."""
     packed = subprocess.check_output(["git", "-C", ROOT, "archive", commit])

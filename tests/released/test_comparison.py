@@ -1,10 +1,11 @@
 """Two versions get the same generated inputs, and answer alike (``tox -e compare``)."""
 
 import os
+from types import ModuleType
 
 import pytest
 
-from tests.released.comparison.cases import FAMILIES
+from tests.released.comparison import probes, unrun
 from tests.released.comparison.differences import (
     CHANGES,
     Change,
@@ -14,10 +15,23 @@ from tests.released.comparison.differences import (
     unexplained,
     unused,
 )
-from tests.released.comparison.versions import answers, commit_of
+from tests.released.comparison.families import FAMILIES
+from tests.released.comparison.versions import (
+    KEPT,
+    answers,
+    cases_of,
+    code_for,
+    commit_of,
+    lines_run,
+    root_of,
+)
 from tests.released.releases import RELEASES
 
 VERSIONS = [*RELEASES, "next"]
+OLD, NEW = os.environ.get("P2PMED_OLD") or VERSIONS[-2], os.environ.get("P2PMED_NEW", "")
+BROKEN = [
+    (each, family) for each in RELEASES for family in FAMILIES if listed(each, "break", family)
+]
 
 
 def name_of(version):
@@ -26,13 +40,19 @@ def name_of(version):
     return next((name for name, each in RELEASES.items() if commit.startswith(each)), "next")
 
 
+def around_breaks(release, family):
+    """How a release differs from the one before it, in the cases that its breaks name."""
+    named = "|".join(sorted({each.case for each in listed(release, "break", family)}))
+    before = answers(VERSIONS[VERSIONS.index(release) - 1], family, named)
+    is_kept = release == VERSIONS[-2]  # all its cases are played anyway
+    return [*differences(before, answers(release, family, "" if is_kept else named))]
+
+
 def breaks_of(release, family):
     """The answers that a release has broken, each with its earlier value."""
     if release not in RELEASES or not (breaks := listed(release, "break", family)):
         return []
-    before = VERSIONS[VERSIONS.index(release) - 1]
-    found = differences(answers(before, family), answers(release, family))
-    return [each for each in found if not unexplained([each], breaks)]
+    return [each for each in around_breaks(release, family) if not unexplained([each], breaks)]
 
 
 def faults(found, changes, broken):
@@ -47,26 +67,103 @@ def faults(found, changes, broken):
     ]
 
 
+def crashes(played, cases):
+    """The cases that end early without a refusal. If both versions do, nothing would differ."""
+    for case, steps in cases.items():
+        last = (played[case] or [{}])[-1]
+        if last.get("code") == "crash":
+            yield f"CRASH {case}: {last['words']}"
+        elif len(played[case]) < len(steps) and "refused" not in last:
+            yield f"CRASH {case}: step {len(played[case]) + 1} names something that does not exist"
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("family", FAMILIES)
 def test_only_corrected_answers_differ(family):
-    old, new = os.environ.get("P2PMED_OLD") or VERSIONS[-2], os.environ.get("P2PMED_NEW", "")
-    found = [*differences(answers(old, family), answers(new, family))]
-    corrections = listed(name_of(new), "correction", family) if name_of(old) in RELEASES else []
-    if lines := faults(found, corrections, breaks_of(name_of(old), family)):
+    old, new = answers(OLD, family), answers(NEW, family)
+    corrections = listed(name_of(NEW), "correction", family) if name_of(OLD) in RELEASES else []
+    lines = faults([*differences(old, new)], corrections, breaks_of(name_of(OLD), family))
+    if lines := [*lines, *crashes(new, cases_of(family) if name_of(NEW) == "next" else {})]:
         pytest.fail("\n".join(lines), pytrace=False)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("family", FAMILIES)
-def test_the_known_breaks_of_0_7_are_found(family):
+@pytest.mark.parametrize(("release", "family"), BROKEN)
+def test_the_known_breaks_are_found(release, family):
     """They are this judge's planted faults, and no correction may hide one."""
-    found = [*differences(answers("0.6.0", family), answers("0.7.0", family))]
-    corrections, breaks = (listed("0.7.0", kind, family) for kind in ("correction", "break"))
-    lines = faults(unexplained(found, corrections), breaks, ()) + unused(found, corrections)
-    assert not lines, "\n".join(map(str, lines))
+    corrections, breaks = (listed(release, kind, family) for kind in ("correction", "break"))
+    lines = faults(unexplained(around_breaks(release, family), corrections), breaks, ())
+    assert not lines, "\n".join(lines)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_lines_that_no_case_ran_are_reported():
+    runs = [lines_run(NEW, family) for family in FAMILIES]
+    assert all(runs), "a family ran no medical code, or the probes are missing"
+    old, new = (unrun.sources(root_of(each)) for each in (OLD, NEW))
+    text = "\n".join(unrun.report(unrun.changed_statements(old, new), runs))
+    (KEPT / "not-run.txt").write_text(text + "\n")
+    print(text)
+
+
+RELEASED = """
+def price(many):
+    if many < 0:
+        raise ValueError
+    return many
+"""
+CHANGED = """
+def price(many):
+    if many < 0:
+        raise ValueError
+    if many > 9:
+        return _rebate(
+            many)
+    return many + 1
+
+def _rebate(many):
+    "A docstring is no statement."
+    return many - 1
+
+def new_operation():
+    return 0
+"""
+
+
+@pytest.mark.parametrize(("many", "missed"), [(1, ["price: 6", "_rebate: 12"]), (10, ["price: 8"])])
+def test_only_changed_lines_that_a_release_can_reach_are_reported(tmp_path, many, missed):
+    folder = tmp_path / "p2pmed" / "medical"
+    folder.mkdir(parents=True)
+    for name in ("bills.py", "bill_pages.py"):
+        (folder / name).write_text(CHANGED)
+    module = ModuleType("bills")
+    probes.Loader("bills", str(folder / "bills.py")).exec_module(module)
+    assert module.price(many) == {1: 2, 10: 9}[many]
+    changed = unrun.changed_statements(
+        {"p2pmed/medical/bills.py": RELEASED}, unrun.sources(tmp_path)
+    )
+    *lines, _, total = unrun.report(changed, [probes.lines_run(tmp_path)])
+    assert lines == [f"NOT RUN p2pmed/medical/bills.py {each}" for each in missed]
+    assert total == f"{len(missed)} of 4 changed statements were not run"
+
+
+def test_kept_answers_depend_only_on_the_steps_that_a_family_uses():
+    before = code_for(RELEASED, {"price"})
+    assert code_for(f"{RELEASED}def other(): pass", {"price"}) == before
+    assert code_for(f"{RELEASED}LIMIT = 2", {"price"}) != before
+    assert code_for(CHANGED.replace("- 1", "- 2"), {"price"}) != code_for(CHANGED, {"price"})
+
+
+def test_a_crash_is_a_fault_even_if_both_versions_have_it():
+    crash = {"refused": "save", "code": "crash", "words": "KeyError"}
+    played = {"one": [{}, crash], "two": [crash | {"code": "invalid"}], "three": []}
+    assert [*crashes(played, dict.fromkeys(played, ("save", "read")))] == [
+        "CRASH one: KeyError",
+        "CRASH three: step 1 names something that does not exist",
+    ]
 
 
 def test_an_emptied_value_a_new_reader_and_a_new_refusal_are_differences():

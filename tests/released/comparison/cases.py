@@ -313,20 +313,3 @@ def readers(dice):
         words = ["Wang", *illnesses, *map(TREATED.get, illnesses), f"Note {len(steps) - 1}"]
         name = f"{shared[0]}, {'with' if has_key else 'without'} a facility's key"
         yield name, [*steps, shared, ("readers", words)]
-
-
-FAMILIES = {
-    each.__name__: each
-    for each in (
-        orders,
-        findings,
-        checks,
-        hospital,
-        histories,
-        letters,
-        prices,
-        stock,
-        restores,
-        readers,
-    )
-}

@@ -1,22 +1,28 @@
 """Plays cases with whichever p2pmed is importable, and writes down the facts of each.
 
-``python player.py CASES ANSWERS``. It uses only what every release since 0.6.0 offers.
+The arguments are the files of cases and of answers. Steps use only what 0.6.0 already offered.
 The date and all entropy are fixed, so a commit's answers can be kept.
 """
 
+import asyncio
 import html
+import inspect
+import io
 import json
 import logging
 import re
 import sys
+import traceback
 from collections import Counter
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, chdir, redirect_stdout
 from datetime import date
 from decimal import Decimal
 from itertools import count, permutations
 from pathlib import Path
+from tempfile import mkdtemp
 
 import aiohttp
+import probes
 import skipping_time
 
 import p2pmed
@@ -28,6 +34,13 @@ from p2pmed.web.server import serve_http
 
 NUMBERS = count(1000)
 DOSAGE = "dose unit evening_dose times frequency every days route lasting amount directions steps"
+VILLAGE = {
+    "county": ("county", "shan"),
+    "clinic": ("clinic", "shan/mu"),
+    "desk": ("clinic", "shan/mu"),
+    "pharmacy": ("pharmacy", "shan/mu"),
+    "town": ("pharmacy", "shan/town"),
+}
 
 
 class UnknownFieldError(Exception):
@@ -60,6 +73,19 @@ def flat(name, value):
     return {k: e for key, each in value.items() for k, e in flat(f"{name}.{key}", each).items()}
 
 
+def found_at(value, path):
+    """A field of an answer, or of each item of a list. ``#`` counts, and ``a+b`` joins two."""
+    if path == ["#"]:
+        return len(value)
+    if not path or value is None:
+        return plain(value)
+    if isinstance(value, list | tuple):
+        return sorted((found_at(each, path) for each in value), key=repr)
+    if "+" in path[0]:
+        return " | ".join(str(found_at(value, [each])) for each in path[0].split("+"))
+    return found_at(getattr(value, path[0]), path[1:])
+
+
 def by_name(pairs):
     """A dict in which equal names are numbered."""
     found, seen = {}, Counter()
@@ -78,8 +104,9 @@ def measured(value):
 class Facility:
     """A node. Its public methods are the steps of cases; each returns its facts."""
 
-    def __init__(self, network, stack):
-        self._network, self._stack = network, stack
+    def __init__(self, network, stack, move_wall):
+        self._network, self._stack, self._move_wall = network, stack, move_wall
+        self._devices, self._answers = {}, {}
         self._others, self._shelf, self._client = {}, Counter(), None
 
     async def _open(self, home):
@@ -262,6 +289,150 @@ class Facility:
             facts[name] = [each for each in words if each in text]
         return facts
 
+    # --- any operation, at any device of a village ------------------------------------------------
+
+    async def village(self, stock):
+        """Begin at the clinic of a running village, which is set up for the family's first case."""
+        if not self._devices:
+            await self._set_up_village(stock)
+        self._answers.clear()
+        self.node = self._devices["clinic"]
+
+    async def _set_up_village(self, stock):
+        for name, (role, place) in VILLAGE.items():
+            self._devices[name] = await self._network.open(self._network.home(role, place=place))
+        await self._network.found_mesh(engine="raft")
+        for node in self._devices.values():
+            await node.medicines.adopt()
+        await self.at("clinic")
+        await self.node.consent.renew(devices=(self.node.key, self._devices["desk"].key))
+        for device in ("clinic", "pharmacy", "town"):
+            await self.at(device)
+            for name in stock:
+                await self.node.stock.receive(name, "9000", lot="L1", day=date(2026, 9, 1))
+        for name, price in stock.items():
+            await self._devices["county"].prices.set(name, price, currency="CNY")
+        await self.at("clinic")
+
+    async def at(self, device):
+        """Go on at this device, once all have exchanged their entries."""
+        nodes = self._network.nodes
+        for _ in range(20):  # the loop's clock jumps only when nothing is left to do
+            await asyncio.sleep(0.25)
+            if all(e.desk.logs.frontier() == nodes[0].desk.logs.frontier() for e in nodes):
+                break
+        for node in nodes:
+            await node.catch_up()
+        self.node = self._devices[device]
+
+    async def insured(self, terms):
+        """Like ``village``, for a clinic that has signed an insurer's terms."""
+        if not self._devices:
+            for role in ("insurer", "clinic"):
+                home = self._network.home(role, place="shan/mu")
+                self._devices[role] = await self._network.open(home)
+            await self._devices["insurer"].scheme.publish(terms)
+            await self.at("clinic")
+            await self.node.medicines.adopt()
+            await self.node.scheme.sign("basic")
+        await self.at("clinic")
+
+    async def switch(self, device):
+        """Change places with a device of ``meet``, which has not seen what came since."""
+        self.node, self._others[device] = self._others[device], self.node
+
+    async def remember_visit(self):
+        self._answers["remembered"] = self.visits[-1]
+
+    async def later(self, hours):
+        self._move_wall(hours * 3_600_000)
+
+    def _resolved(self, value):
+        """``@issue.number`` is that field of the last answer of ``issue``."""
+        if isinstance(value, tuple):
+            return tuple(map(self._resolved, value))
+        if not (isinstance(value, str) and value.startswith("@")):
+            return value
+        visit = self.visits[-1] if self.visits else None
+        found = self._answers | self._devices | {"patient": self.patient, "visit": visit}
+        for name in value[1:].split("."):
+            if name.isdigit():
+                found = found[int(name)]
+            else:
+                found = found[name] if isinstance(found, dict) else getattr(found, name)
+        return found
+
+    async def do(self, operation, given, named, fields):
+        """Call an operation. The facts are these ``fields`` of its answer."""
+        service, name = operation.split(".")
+        try:
+            method = getattr(getattr(self.node, service), name)
+            inspect.signature(method).bind(*given, **named)
+        except (AttributeError, TypeError):
+            raise UnknownFieldError from None
+        answer = method(*self._resolved(given), **{k: self._resolved(e) for k, e in named.items()})
+        self._answers[name] = answer = await answer if inspect.isawaitable(answer) else answer
+        return {operation: {path: found_at(answer, path.split(".")) for path in fields.split()}}
+
+    async def attempt(self, operation, *rest):
+        """Like ``do``, but the case goes on after a refusal."""
+        try:
+            return await self.do(operation, *rest) | {"outcome": "done"}
+        except p2pmed.P2pmedError as error:
+            return {"outcome": error.code}
+
+    async def correct(self, changes, first_order=None):
+        """Save the value that ``visits.read`` last gave, with these changes, as the manual does."""
+        visit = medical.replace((stored := self._answers["read"]).visit, **changes)
+        if first_order:
+            first = medical.replace(visit.orders[0], **first_order)
+            visit = medical.replace(visit, orders=(first, *visit.orders[1:]))
+        amended = await self.node.visits.amend(stored.record, visit)
+        return self._saved(amended) | {"removed": len(amended.removed)}
+
+    async def _unpaid(self):
+        """The open bills that have come since ``clean_slate``."""
+        bills = (await self.node.cashier.unpaid()).bills
+        known = self._answers[self.node.key]
+        return [each for each in bills if each.left and (each.visit, each.left) not in known]
+
+    async def clean_slate(self, devices):
+        """Leave the debts of earlier cases out of ``owed`` and ``pay_all``."""
+        await self.at("clinic")
+        for device in devices:
+            bills = (await (node := self._devices[device]).cashier.unpaid()).bills
+            self._answers[node.key] = {(each.visit, each.left) for each in bills}
+
+    async def owed(self):
+        return sum(each.left for each in await self._unpaid())
+
+    async def pay_all(self):
+        """Take what this device lists as unpaid. The fact is all that ``pay_all`` has taken."""
+        for each in await self._unpaid():
+            taken = await self.node.cashier.take(each.patient, visit=each.visit)
+            self._answers["taken"] = self._answers.get("taken", 0) + taken.issued.total
+        return self._answers.get("taken", 0)
+
+    async def charged(self, price):
+        """What the visit's bill asks for, and whether the cashier gets to see this unit price."""
+        bill = await self.node.cashier.bill_of(self.patient)
+        is_listed = any(e.due == Decimal(price) * 100 * e.quantity for e in bill.lines)
+        return {"left": bill.left, "shows": is_listed or price in " ".join(bill.to_do)}
+
+    async def restart_count(self):
+        await self.used()
+
+    async def program(self, source):
+        """What a program of the manual prints, without the ids."""
+        folder, printed = mkdtemp(dir=self._network.folder), io.StringIO()
+        try:
+            with chdir(folder), redirect_stdout(printed):
+                exec(source, scope := {"__name__": __name__})
+                await asyncio.wait_for(scope["main"](), 300)
+        except (ImportError, AttributeError, TypeError):
+            raise UnknownFieldError from None
+        return re.sub(r"\b[0-9a-f]{12,}\b", "ID", printed.getvalue()).splitlines()
+
 
 async def play(facility, steps, move_wall):
     """The facts of each step, up to the first that is refused."""
@@ -274,6 +445,9 @@ async def play(facility, steps, move_wall):
             break
         except p2pmed.P2pmedError as error:
             return [*answers, {"refused": verb, "code": error.code, "words": str(error)}]
+        except Exception as error:  # reported with its case, so that the others are still played
+            words = "".join(traceback.format_exception(error, limit=-2))
+            return [*answers, {"refused": verb, "code": "crash", "words": words}]
     return answers
 
 
@@ -282,14 +456,15 @@ async def main(move_wall):
     assert str(date.today()) == asked["today"]
     assert Path(p2pmed.__file__).is_relative_to(asked["source"])
     async with local_network() as network, AsyncExitStack() as stack:
-        await (shared := Facility(network, stack)).open("clinic", asked["stock"])
+        await (shared := Facility(network, stack, move_wall)).open("clinic", asked["stock"])
         for name, steps in asked["cases"].items():
             async with AsyncExitStack() as own:
-                facility = Facility(network, own) if steps[0][0] == "open" else shared
+                facility = Facility(network, own, move_wall) if steps[0][0] == "open" else shared
                 answers[name] = await play(facility, steps, move_wall)
-    Path(sys.argv[2]).write_text(json.dumps(answers))
+    found = {"answers": answers, "lines": probes.lines_run(asked["source"])}
+    Path(sys.argv[2]).write_text(json.dumps(found))
 
 
-if __name__ == "__main__":
+def run():
     logging.disable(logging.WARNING)
     skipping_time.run(main, 0)

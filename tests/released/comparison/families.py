@@ -1,0 +1,32 @@
+"""Every family of cases, by its name."""
+
+from tests.released.comparison import (
+    cases,
+    clinic_cases,
+    hospital_cases,
+    manual_cases,
+    village_cases,
+)
+
+FAMILIES = {
+    each.__name__: each
+    for each in (
+        cases.orders,
+        cases.findings,
+        cases.checks,
+        cases.hospital,
+        cases.histories,
+        cases.letters,
+        cases.prices,
+        cases.stock,
+        cases.restores,
+        cases.readers,
+        hospital_cases.dosages,
+        village_cases.cashier,
+        village_cases.village,
+        clinic_cases.shelves,
+        clinic_cases.visits,
+        clinic_cases.claims,
+        manual_cases.manual,
+    )
+}

@@ -1,0 +1,25 @@
+"""The medical programs in the manual and the examples of the last two releases, as cases."""
+
+import ast
+import re
+
+from tests.released.releases import RELEASES, git
+
+
+def _programs(commit):
+    places = "README.md", "docs/*.md", ":(glob)examples/*.py"
+    for found in git("grep", "-l", "p2pmed.medical", commit, "--", *places).splitlines():
+        text, file = git("show", found), found.partition(":")[2]
+        blocks = re.findall(r"(?ms)^```python\n(.*?)^```", text) if file.endswith(".md") else [text]
+        for each in blocks:
+            if "p2pmed.medical" in each and re.search(r"(?m)^async def main\(\)", each):
+                yield file, ast.unparse(ast.parse(each).body[:-1])  # the last one runs ``main``
+
+
+def manual(_):
+    """Each is named by the first release that has it in this form."""
+    names = {}
+    for release in [*RELEASES][-2:]:
+        for file, source in _programs(RELEASES[release]):
+            names.setdefault(source, f"{file} of {release}")
+    return [(name, [("program", source)]) for source, name in names.items()]
