@@ -221,9 +221,7 @@ class OrderReader:
         when = when or (self._stamp[:10] if number else taken or sent)
         code = concept(obr.repeats(4)[0], self._sender.loinc) or filled(text=obr.words(4))
         organism = self._organism(obr, number)
-        # In an order message, an OBX answers a question about the order, and is no result.
-        is_order = self._header.get(9) == "ORM"
-        results = [] if is_order else [*self._results(group, code, status, shared, organism)]
+        results = [*self._results(group, code, status, shared, organism)]
         files = [each.obx for each in group.results if each.obx[0].get(2) == "ED"]
         ended = [e for e in files if RESULT_STATUSES.get(e[0].get(11)) in ENDED]
         marks = {"filler": filler, "placer": placer, "tube": " ".join(tubes)}
@@ -290,6 +288,8 @@ class OrderReader:
     def _results(
         self, group: _OrderSegments, ordered: Members, status: str, shared: Members, organism: str
     ) -> Iterator[SentResult]:
+        if self._header.get(9) == "ORM":  # its OBX answer questions about the order
+            return
         grown: dict[str, str] = {}
         for each in group.results:
             obx, isolate = each.obx[0], each.obx[0].get(4).partition(".")[0]

@@ -55,6 +55,7 @@ def test_only_a_last_day_gives_clear(status, course):
             for name in ("interactions", "the same medicine twice"):
                 assert (result(found, name).outcome == "clear") is (spelled is told), spelled
                 assert (ERYTHROMYCIN in result(found, name).fact) is (spelled is not told)
+            assert ("no other medicine" in result(found).fact) is (spelled is told)
             assert not asked(found)
 
 

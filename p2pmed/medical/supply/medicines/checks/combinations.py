@@ -50,7 +50,7 @@ def check_others(
     own, taken = rows_in(product, codes.tables), products_taken(known, codes)
     others = [each for _, its in taken for each in rows_in(its, codes.tables)]
     gaps = _in_no_table(taken, codes)
-    takes = codes_text(others) or say("no other medicine is recorded")
+    takes = codes_text(others) or _no_other(known)
     takes = takes if order.is_last else say("see the next medicine")
 
     def together(one: Taken, its: ProductCode, other: Substance) -> Iterator[Finding]:
@@ -137,6 +137,12 @@ def is_recognised(name: str, product: ProductCode, codes: Resolver) -> bool:
     if codes.is_in_tables(product):
         return True
     return not product.substances and names_only(name, rows_in(product, codes.tables))
+
+
+def _no_other(known: Known) -> str:
+    """The fact of a patient who takes nothing; none beside an order that may still be taken."""
+    has_order = any(each.guessed_days_ago is not None for each in known.assumed_over)
+    return "" if has_order else say("no other medicine is recorded")
 
 
 def _assumed_over(
