@@ -18,6 +18,7 @@ from tests.released.comparison.village_cases import (
 
 PARACETAMOL, GTIN = "Paracetamol 500 mg tablet", "09506000134352"
 AMLODIPINE = "Amlodipine 5 mg tablet"
+WARNINGS = "against.# notes.# checks.name+outcome"
 SHELF = do("stock.show", see="lying.item+lot+at+quantity+expiry")
 TERMS = f"""what,code,name,value,percent,kind
 product,,,basic
@@ -121,6 +122,18 @@ def _later_lives():
     waits = seen(order(PARACETAMOL, 5, at_pharmacy=True))
     yield "an unsigned prescription is changed", [waits, READ, ("correct", {}, {"days": 3})]
     yield "an unsigned prescription is moved", [waits, *move]
+    dose = {"medicine": INJECTION, "is_dose": True}
+    yield "a course's next dose", [seen(course | {"times": 1}, at=ago(1)), ("save", visit(dose))]
+    yield "a dose too many", [seen(course | {"times": 1}), ("save", visit(dose))]
+    issued = do("prescriptions.issue", "@patient", ZINC, "1", days=10)
+    afresh = "amend", seen(order(PARACETAMOL, 3))[1]
+    yield "a correction is built afresh beside a prescription", [begun, issued, afresh]
+    yield "a correction is built afresh after a read", [begun, issued, READ, afresh]
+    yield "a read prescription is kept", [begun, issued, READ, ("correct", {}), ("read",)]
+    for taken in ("Herbal tea", "Zyxoprin", "Co-codamol 30/500"):
+        before = "save", visit(takes=[taken], at=ago(2))
+        checked = do("medicines.check", "@patient", PARACETAMOL, "1", times=3, days=3, see=WARNINGS)
+        yield f"paracetamol beside {taken}", [before, checked, seen(order(PARACETAMOL, 3))]
     for dose in ("1-0-1", "2-1-1", "2-0-1"):
         yield f"the dose {dose}", [seen(order(PARACETAMOL, 4, dose=dose, times=0)), ("read",)]
     taper = order(
@@ -141,6 +154,88 @@ def _later_lives():
 def visits(_):
     for name, steps in _later_lives():
         yield name, [ADULT, *steps, ("chart",), ("used",), ("attempt", *BILL[1:])]
+
+
+def _sales(days):
+    def given(many):
+        return do("medicines.give", "@patient", ZINC, "1", times=1, days=many)
+
+    def sold(many, more="", **named):
+        lines = [f"{ZINC}:{many}{more}"]
+        return attempt("cashier.sell", lines=lines, see=RECEIPT, currency="CNY", **named)
+
+    takings = do("cashier.day", see="takings.amount"), do("cashier.month", see="takings.amount")
+    yield "the first takings", [given(2), sold(2), seen(order(ZINC, 3)), take(), *takings]
+    cancel = do("cashier.cancel", "@sell.issued.id", "typing-error")
+    many = next(days)
+    yield "a sale from stock is cancelled", [sold(many, from_stock=True), ("used",), cancel]
+    yield "a sale from a named lot", [sold(2, from_stock=True, lots=["L1"])]
+    yield "a sale from stock beside a hand-over", [given(many), sold(many, from_stock=True)]
+    many = next(days)
+    yield "a hand-over's sale is cancelled", [given(many), sold(many), ("owed",), cancel]
+    many = next(days)
+    yield "a hand-over is sold for less", [given(many), sold(many, ":0.30")]
+    many = next(days)
+    yield "a hand-over is sold twice", [given(many), sold(many), sold(many)]
+    many = next(days)
+    yield "a hand-over is paid, and a stranger buys the same", [given(many), take(), sold(many)]
+    many = next(days)
+    yield "a sale of another amount than a hand-over", [given(many), sold(many + 50)]
+    many = next(days)
+    yield "a sale beside two equal hand-overs", [given(many), ADULT, given(many), sold(many)]
+    many = next(days)
+    yield "a sale beside a visit's order", [seen(order(ZINC, many)), sold(many)]
+
+
+def _at_county(*given, **named):
+    return "at_county", *do(*given, **named)
+
+
+def _payments(days):
+    def ordered():
+        return seen(order(ZINC, next(days)))
+
+    yield "a part payment", [ordered(), take(amount="0.40"), ("owed",), BILL, take()]
+    yield "a lower price", [ordered(), take(prices=[f"{ZINC}:0.50"]), BILL]
+    yield "a bill with one more item", [ordered(), take(prices=["Bandage:2.00"]), BILL]
+    yield "a bill is paid twice", [ordered(), take(), attempt("cashier.take", "@patient")]
+    boxed = _at_county("prices.set", PARACETAMOL, "3.50", currency="CNY", per=100)
+    yield "a pack's price", [boxed, seen(order(PARACETAMOL, 30)), BILL, take()]
+    pledge = do("supplies.pledge", "Aid", [f"{AMLODIPINE}=10@2027-06"])
+    gift = do(
+        "stock.receive", AMLODIPINE, "10", lot="G", expiry="2027-06-30", gift="@pledge.receipt.id"
+    )
+    yield "a donated lot", [pledge, gift, seen(order(AMLODIPINE, 30)), BILL]
+    for name, first in (("Enalapril 5 mg tablet", ago(3)), ("Aspirin 100 mg tablet", ago(0))):
+        table = f"name,amount,currency,place,from\n{name},0.30,CNY,shan,{first}\n"
+        steps = [_at_county("prices.set", name, "3.00", currency="CNY"), seen(order(name, 30))]
+        yield (
+            f"a price list from {first}",
+            [*steps, _at_county("prices.publish", table), BILL, take()],
+        )
+    name = "Omeprazole 20 mg capsule"
+    first = _at_county("prices.set", name, "0.30", currency="CNY")
+    rise = _at_county("prices.set", name, "0.40", currency="CNY")
+    yield (
+        "a rise between two orders",
+        [first, seen(order(name, 5)), rise, _later(order(name, 5)), BILL],
+    )
+
+
+def _packs():
+    for serial, then in (("S1", []), ("S2", [("withdraw",)])):
+        taken_in = do("drugs.commission", GTIN, "P1", "2029-01-31", [serial])
+        scanned = order(PARACETAMOL, 5, pack=f"(01){GTIN}(21){serial}")
+        steps = [do("medicines.add", PARACETAMOL, gtins=[GTIN]), taken_in, seen(scanned), *then]
+        yield f"the pack {serial} is given{' and withdrawn' * len(then)}", [*steps, ("chart",)]
+
+
+def counter(_):
+    """Money at one clinic. Each case has an amount of its own."""
+    days = count(4)
+    begun = ("with_county", {ZINC: "0.10", AMLODIPINE: "0.20"}), ADULT, ("clean_slate", ["clinic"])
+    for name, steps in (*_sales(days), *_payments(days), *_packs()):
+        yield name, [*begun, *steps, ("owed",), ("used",)]
 
 
 def claims(_):

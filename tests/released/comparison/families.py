@@ -26,6 +26,7 @@ FAMILIES = {
         village_cases.village,
         clinic_cases.shelves,
         clinic_cases.visits,
+        clinic_cases.counter,
         clinic_cases.claims,
         manual_cases.manual,
     )

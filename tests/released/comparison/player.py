@@ -337,6 +337,24 @@ class Facility:
             await self.node.scheme.sign("basic")
         await self.at("clinic")
 
+    async def with_county(self, stock):
+        """Like ``village``, for one clinic and its county."""
+        if not self._devices:
+            for name in ("county", "clinic"):
+                role, place = VILLAGE[name]
+                self.node = await self._network.open(self._network.home(role, place=place))
+                self._devices[name] = self.node
+                await self.node.medicines.adopt()
+            for name, price in stock.items():
+                await self.node.stock.receive(name, "9000", lot="L1", day=date(2026, 9, 1))
+                await self._devices["county"].prices.set(name, price, currency="CNY")
+        await self.at("clinic")
+
+    async def at_county(self, *step):
+        await self.at("county")
+        await self.do(*step[1:])
+        await self.at("clinic")
+
     async def switch(self, device):
         """Change places with a device of ``meet``, which has not seen what came since."""
         self.node, self._others[device] = self._others[device], self.node
