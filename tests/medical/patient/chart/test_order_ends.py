@@ -208,3 +208,12 @@ def test_an_order_that_openmrs_calls_stopped_has_only_expired():
     assert current(expired | {"statusReason": {"text": "Bleeding"}}) == []
     assert current(expired | taken(WEEK)) == []
     assert current(expired, order(20, status="stopped")) == []
+
+
+def test_the_days_of_our_own_prescription_do_not_pass_while_it_waits_to_be_filled():
+    def own(last):
+        more = {"identifier": [{"system": "urn:p2pmed:prescription", "value": "1"}], **taken(WEEK)}
+        paper = {"validityPeriod": {"end": ago(last)}}
+        return order(20, "acute", ERYTHROMYCIN, dispenseRequest=paper, **more)
+
+    assert (current(own(0)), current(own(1))) == ([(ERYTHROMYCIN, False)], [])
