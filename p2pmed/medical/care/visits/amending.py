@@ -93,6 +93,11 @@ STAYS_RESTRICTED: Final = say("What was restricted stays so. Open it in the reco
 PRINT_AGAIN: Final = say("Print the sheet again, and take the old one back.")
 
 
+def _not_changed(entry: str) -> str:
+    """The sentence about an entry of the visit that a correction has left as it was."""
+    return say("It is not changed. Check that it is still right: {0}", entry)
+
+
 def _follower(gone: Sequence[Source], reason: str) -> Callable[[bytes], dict[str, Any]]:
     """Make a new resource follow the withdrawn one of the same subject, if there is one.
 
@@ -173,15 +178,19 @@ class VisitCorrection:
         return self
 
     def _may_be_unseen(self, stored: StoredOrder) -> bool:
-        """Whether a prescription was issued outside the form, and the correction does not name it.
-
-        It made no new version of the visit, so the value may have been read before it.
-        """
-        if not origin_in(self._stored.opened.said.members.get(stored.prescription, {})).follows:
+        """Whether a separate prescription stays, since the caller may not know of it."""
+        if not stored.is_separate or stored in self._kept:
             return False
-        medicines = (each.medicine for each in (stored.order, *self._visit.orders))
-        its, *named = (self._node.medicines.code_of(each) or each for each in medicines)
-        return its not in named and stored not in self._kept
+        if self._visit.shown is not None:
+            return stored.prescription.hex() not in self._visit.shown
+        # A value that was built afresh replaces it only by another order of that medicine.
+        pairs = zip(self._visit.orders, self._matched, strict=True)
+        asked = {self._medicine(order) for order, same in pairs if same is None}
+        own = (e for e in self._stored.orders if not e.is_separate and e not in self._kept)
+        return self._medicine(stored.order) not in asked - {self._medicine(e.order) for e in own}
+
+    def _medicine(self, order: MedicationOrder) -> str:
+        return self._node.medicines.code_of(order.medicine) or order.medicine
 
     def _before_successors(self, opened: Opened) -> Opened:
         """The record without what later repeated or changed the orders that are corrected.
@@ -399,6 +408,7 @@ class VisitCorrection:
         written.offer_apart(draft.now.about.visit)
         if gone or self._gone or draft.visit.orders or set(made) - there - {b""}:
             to_do += [*await self._against_kept(), *self._out_of_reach()]
+        to_do += self._orders_left_alone()
         for record in (each for each, _ in gone if each not in written.replaced):
             written.withdraw(record, patient, reason=reason)
         async with returning(node, [each for each in gone if each[0] not in reworded]) as rows:
@@ -440,15 +450,19 @@ class VisitCorrection:
         has_formula = any(e.get("resourceType") == FORMULA for _, e in stored.parts[OTHER])
         left = [r for r, e in stored.parts[OTHER] if not (has_formula and is_handed_out(e))]
         left = [*filter(self._untouched.__contains__, left)]  # a skin test may be entered again
-        left += (each.id for each in other_orders(stored.opened, stored.whole))
-        left += (each.prescription for each in self._separate)
-        for entry in (said[record][0].shown() for record in left):
-            yield say("It is not changed. Check that it is still right: {0}", entry)
+        yield from (_not_changed(said[record][0].shown()) for record in left)
         # A test's result alone corrects nothing on which a prescription rested.
         if replace(self._visit, tests=(), at=None) != replace(
             self._before.visit, tests=(), at=None
         ):
             yield from on_other_devices(self._node, stored.opened, stored.whole)
+
+    def _orders_left_alone(self) -> list[str]:
+        """Name the orders beside the value, even if nothing changes: it may mean to drop them."""
+        opened = self._stored.opened
+        left = [each.id for each in other_orders(opened, self._stored.whole)]
+        left += (each.prescription for each in self._separate)
+        return [_not_changed(opened.said[record][0].shown()) for record in left]
 
     def _category_among(self, parts: Sequence[Source]) -> Category | None:
         items = (each for each in self._stored.opened.items if each.id in dict(parts))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from aiohttp import web
 
@@ -28,6 +28,7 @@ from p2pmed.medical.care.visits.pages import (
     overrides,
     visit_form,
 )
+from p2pmed.medical.care.visits.stored import read_visit
 from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import show_visit_form
 from p2pmed.medical.pages.person import Person
@@ -37,6 +38,9 @@ from p2pmed.medical.record.records import own_versions
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.pages.edits import SHOWN, as_shown, shown_in
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Opened
 
 DRAFT: Final = b"correct."
 """The name under which a patient's unsaved correction is kept."""
@@ -116,7 +120,7 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
     stored = visits.stored(person.opened, record)
     try:
         must_be_complete(typed)
-        visit, clashes = await _merged(site, typed, stored)
+        visit, clashes = await _merged(site, typed, stored, person.opened)
         if clashes and one_of(typed, "asked") != (asked := as_shown({"clashes": clashes})):
             typed = {**typed, "asked": [asked]}
             return await _form(site, request, person, stored, typed, status=409, clashes=clashes)
@@ -131,13 +135,23 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
     raise web.HTTPSeeOther(onward(site, person.handle, typed, visit, saved))
 
 
-async def _merged(site: Site, typed: Typed, stored: StoredVisit) -> tuple[ClinicVisit, Clashes]:
+async def _merged(
+    site: Site, typed: Typed, stored: StoredVisit, opened: Opened
+) -> tuple[ClinicVisit, Clashes]:
     """The saved visit with this form's changes, and what a colleague has changed otherwise."""
     if one_of(typed, SHOWN) in ("", as_shown(plain(stored.visit))):
-        return await entered_visit(site, stored.patient, typed, stored), []
+        visit = await entered_visit(site, stored.patient, typed, stored)
+        return replace(visit, shown=stored.visit.shown if one_of(typed, SHOWN) else None), []
     shown = ClinicVisit.from_argument(SHOWN, shown_in(one_of(typed, SHOWN)))
     visit = await entered_visit(site, stored.patient, typed, replace(stored, visit=shown))
-    return merged_visit(shown, visit, stored.visit, site.node.medicines.row_of)
+    now = stored.visit
+    if shown.shown is not None:
+        # A prescription that was issued since is not merged: ``amend`` keeps it, and says so.
+        [event] = (each for each in opened.items if each.id == stored.record)
+        orders = read_visit(site.node, opened, site.node.visits.whole(opened, event)).orders
+        known = (e for e in orders if not e.is_separate or e.prescription.hex() in shown.shown)
+        now = replace(now, orders=tuple(each.order for each in known))
+    return merged_visit(shown, visit, now, site.node.medicines.row_of)
 
 
 def _why(before: ClinicVisit, visit: ClinicVisit) -> str:

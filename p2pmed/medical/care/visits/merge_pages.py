@@ -24,7 +24,7 @@ def merged_visit(
     shown: ClinicVisit, typed: ClinicVisit, now: ClinicVisit, row_of: RowOf
 ) -> tuple[ClinicVisit, Clashes]:
     """The visit ``now`` with the user's changes, which win where both changed the same."""
-    fields, both = merged(asdict(shown), asdict(typed), asdict(now))
+    fields, both = merged(*(asdict(replace(each, shown=None)) for each in (shown, typed, now)))
     clashes: Clashes = []
     for name in both:
         versions = [getattr(each, name) for each in (shown, typed, now)]
@@ -35,7 +35,7 @@ def merged_visit(
         else:
             found = [("", str(versions[-1] or ""))]
         clashes += found
-    return ClinicVisit(**fields), clashes
+    return replace(ClinicVisit(**fields), shown=shown.shown), clashes
 
 
 def _merged_numbers(*versions: Measurements) -> tuple[Measurements, Clashes]:

@@ -126,6 +126,7 @@ def read_visit(node: VisitsContext, opened: Opened, whole: Whole) -> VisitParts:
         note=next((plain(each.get("summary")) for each in of["note"]), ""),
         next_visit=next((_day(each.get("start")) for each in of["next_visit"]), None),
         at=(datetime if "T" in (end or start) else date).fromisoformat(end or start),
+        shown=_separate_ids(orders),
     )
     signs = tuple(dict.fromkeys(_signs(catalogue, visit, of["danger_signs"], of["flags"])))
     answer = StoredVisit(
@@ -141,6 +142,10 @@ def read_visit(node: VisitsContext, opened: Opened, whole: Whole) -> VisitParts:
     return VisitParts(
         answer=answer, opened=opened, whole=whole, parts=parts, orders=orders, **times
     )
+
+
+def _separate_ids(orders: Sequence[StoredOrder]) -> tuple[str, ...]:
+    return tuple(each.prescription.hex() for each in orders if each.is_separate)
 
 
 def _by_field(records: Sequence[Source]) -> dict[str, list[Source]]:
@@ -192,7 +197,9 @@ def _secret_reason(members: Members) -> Any:
 def _says_it(catalogue: Catalogue, meant: Diagnosis) -> bool:
     """Whether its words alone mean the same row and codes."""
     named = typed_diagnosis(catalogue, meant.words)
-    return meant.waits or (named.row, named.codes[:1]) == (meant.row, meant.codes[:1])
+    # A clinic's row may differ from the shipped one in other fields, such as its source.
+    one, other = ((each.row and each.row.id, each.codes[:1]) for each in (named, meant))
+    return meant.waits or one == other
 
 
 def complaint_in(catalogue: Catalogue, concept: Any) -> str:

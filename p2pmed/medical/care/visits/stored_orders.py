@@ -17,7 +17,7 @@ from p2pmed.medical.care.visits.whole import Whole
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Source
-from p2pmed.medical.record.origins import is_dose
+from p2pmed.medical.record.origins import is_dose, origin_in
 from p2pmed.medical.supply.medicines.fhir import is_from_its_order, is_handed_out, named_lot
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
@@ -39,6 +39,8 @@ class StoredOrder(Discreet, kw_only=True):
     given: tuple[Source, ...] = ()
     """The MedicationDispense of each product."""
     prescription: bytes = b""
+    is_separate: bool = False
+    """The prescription was issued outside the form, and so made no new version of the visit."""
     to_sign: unsigned.Unsigned | None = None
 
 
@@ -111,4 +113,5 @@ def _signed(node: VisitsContext, opened: Opened, whole: Whole) -> Iterator[Store
             at_pharmacy=True,
             terms=None if terms == PrescriptionTerms() else terms,
         )
-        yield StoredOrder(order=read_back, prescription=record)
+        is_separate = bool(origin_in(members).follows)
+        yield StoredOrder(order=read_back, prescription=record, is_separate=is_separate)

@@ -31,7 +31,7 @@ from p2pmed.medical.supply.medicines.order_values import MedicationOrder as Medi
 from p2pmed.medical.supply.medicines.order_values import OrderedProduct as OrderedProduct
 from p2pmed.medical.supply.medicines.order_values import exact_number as exact_number
 from p2pmed.sentences import say
-from p2pmed.values import NO_ITEMS, Items, replace
+from p2pmed.values import NO_ITEMS, Items, asdict, replace
 
 Measure: TypeAlias = Quantity | int | float | Decimal | str | None
 
@@ -232,7 +232,7 @@ class LabTest(CheckedValue):
         return f"{self.name}: {said}" if said else self.name
 
 
-class ClinicVisit(CheckedValue, kw_only=True):
+class ClinicVisit(CheckedValue, kw_only=True, eq=False):
     """The data of one clinic visit: complaints, measurements, diagnoses, tests and medicines.
 
     It is stored as an Encounter and the resources that reference it.
@@ -271,3 +271,18 @@ class ClinicVisit(CheckedValue, kw_only=True):
     """The day on which the patient should come again."""
     at: datetime | date | None = None
     """When it was; ``None`` is now, or in a correction the time that it has."""
+    shown: tuple[str, ...] | None = None
+    """Set by ``visits.read``: the ids of the separately issued prescriptions among ``orders``.
+    A correction cancels those of them that it leaves out. ``==`` ignores this field."""
+
+    def _contents(self) -> tuple[object, ...]:
+        return tuple(each for name, each in asdict(self).items() if name != "shown")
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ClinicVisit) and self._contents() == other._contents()
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other  # the base class has its own
+
+    def __hash__(self) -> int:
+        return hash(self._contents())

@@ -10,6 +10,7 @@ from served_pages import pages_of
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import ConfigError, NotFound
+from p2pmed.functions.answers import plain
 from p2pmed.medical import (
     AllergyIntolerance,
     ClinicVisit,
@@ -565,6 +566,37 @@ async def test_a_separate_prescription_outlasts_a_correction(two, meet, is_own):
     undone = await desk.visits.withdraw(done.receipt.id, reason="wrong-patient")
     taken = (await desk.charts.read(patient)).medicines.items
     assert len(taken) == len(undone.stays) == (0 if is_own else 1)
+
+
+@pytest.mark.parametrize(("later", "is_here"), [(TABLETS.medicine, True), ("Zinc 20 mg", False)])
+async def test_a_correction_takes_away_only_what_its_read_showed(two, meet, later, is_here):
+    desk, doctor, patient = two
+    record = (await desk.visits.save(patient, ClinicVisit(complaints="Cough"))).receipt.id
+    first = await desk.prescriptions.issue(patient, TABLETS.medicine, "1", days=5)
+    afresh = await desk.visits.amend(record, ClinicVisit(complaints="Cough"))
+    assert (afresh.removed, ["Loratadine" in each for each in afresh.to_do]) == ((), [True])
+    stored = await desk.visits.read(afresh.receipt.id)
+    await meet(desk, doctor)
+    issue = (desk if is_here else doctor).prescriptions.issue
+    await issue(patient, later, "1", days=7, because="longer")
+    await meet(desk, doctor)
+    done = await desk.visits.amend(stored.record, {**plain(stored.visit), "orders": []})
+    assert [each.record for each in done.removed] == [first.receipt.id]
+    assert any("not changed" in each and later.split()[0] in each for each in done.to_do)
+    assert len((await desk.charts.read(patient)).medicines.items) == 1
+    assert stored.visit == replace(stored.visit, shown=None) != replace(stored.visit, note="More")
+
+
+async def test_a_form_drops_the_prescription_that_it_showed_and_names_a_later_one(two):
+    desk, _, patient = two
+    record = (await desk.visits.save(patient, visit := ClinicVisit(note="Rest"))).receipt.id
+    await desk.prescriptions.issue(patient, TABLETS.medicine, "1", days=5)
+    async with pages_of(desk) as site:
+        page = await site.get(form := f"{await site.find('Khin')}/visit/saved")
+        await desk.prescriptions.issue(patient, "Zinc 20 mg tablet", "1", days=7)
+        *_, sheet = await site.post(form, **hidden(page), **visit_fields(visit))
+        assert re.search("It is not changed.*Zinc", sheet)
+    assert [each.days for each in (await desk.visits.read(record)).visit.orders] == [7]
 
 
 async def test_a_colleagues_supplies_count_in_orders_and_joins(two, meet):

@@ -108,7 +108,7 @@ async def try_visit(node, dice):
     wanted = replace(
         visit, left_out=(), measurements=Measurements(**values), at=visit.at or back.at
     )
-    for name in ClinicVisit.__struct_fields__:
+    for name in {*ClinicVisit.__struct_fields__} - {"shown"}:
         assert getattr(back, name) == getattr(wanted, name), (name, given)
     asked = {each.name for each in saved.questions}
     rows = dict(zip(MEASURED, usual().measurements, strict=True))
@@ -122,7 +122,7 @@ async def try_visit(node, dice):
 
 def test_the_model_and_the_table_have_every_field():
     rows = usual().measurements
-    assert {*choices(date(2027, 1, 1)), "measurements"} == {*ClinicVisit.__struct_fields__}
+    assert {*choices(date(2027, 1, 1)), "measurements", "shown"} == {*ClinicVisit.__struct_fields__}
     assert [*MEASURED] == [each.field for each in rows] == [*Measurements.__struct_fields__][:-1]
     assert [each.name for each in rows] == [*Numbers.__annotations__]
 

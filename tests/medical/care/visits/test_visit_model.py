@@ -50,7 +50,7 @@ PRICES = TERMS.replace("ceiling,,,100.00,,,family\n", "") + "".join(
 STEPS = ("save", "correct", "redate", "repeat", "move", "withdraw", "book", "sign", "settle")
 DAYS_AGO = (0, 1, 3, 31)
 """The last is always in a month whose report is signed."""
-FIELDS = [each for each in ClinicVisit.__struct_fields__ if each != "at"]
+FIELDS = [each for each in ClinicVisit.__struct_fields__ if each not in ("at", "shown")]
 
 
 def some(dice, choices, most=2):
