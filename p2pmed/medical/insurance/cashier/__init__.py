@@ -3,7 +3,8 @@
 ``rules.py`` keeps receipts in the ledger, encrypted, and ``receipts.py`` writes and opens them.
 ``bills.py`` gathers a visit's charges, claim and receipts, ``prices.py`` proposes prices, and
 ``visit_bill.py`` sets them against each other. ``debts.py`` finds the open bills, and
-``counter.py`` takes a sale's goods from the shelf. ``service.py`` is ``node.cashier``.
+``counter.py`` takes a sale's goods from the shelf. ``settlements.py`` and ``sale_matching.py`` keep
+a hand-over on one bill. ``service.py`` is ``node.cashier``.
 """
 
 from __future__ import annotations

@@ -94,7 +94,8 @@ class Issued(Written, kw_only=True):
     rest: PatientReceipt | None = None
     """Beside a claim's receipt, that for what the claim lacks. The insurer cannot read it."""
     to_do: tuple[str, ...] = ()
-    """Why the visit is not settled by it: the record has changed, or a price is missing."""
+    """Why the visit is not settled by it, or a price may be wrong. Of a sale: the hand-overs that
+    it has settled, or has left open."""
     goods: tuple[str, ...] = ()
     """Of a sale: the lots to hand over, and warnings about the stock."""
 
@@ -131,6 +132,8 @@ class BillLine(Discreet, kw_only=True):
     """It was claimed or paid, and the record no longer has it."""
     exact_price: tuple[int, int] | None = None
     """If one unit costs no whole amount: the list price, and for how many units it is."""
+    is_hand_over: bool = False
+    """Whether it is a medicine that was handed over without a visit."""
 
     @property
     def left(self) -> int:
@@ -159,7 +162,7 @@ class VisitBill(Discreet, kw_only=True):
     left: int = 0
     """What the patient still pays for the lines that have a price; negative if money goes back."""
     to_do: tuple[str, ...] = ()
-    """What a person must do about money that was already taken or claimed."""
+    """What a person must do about money that was already taken or claimed, or a doubtful price."""
     receipts: tuple[PatientReceipt, ...]
     """Those that are not cancelled."""
     names: tuple[bytes, ...]
@@ -180,13 +183,16 @@ class VisitBill(Discreet, kw_only=True):
     """Whether the visit was withdrawn."""
     is_hand_over: bool = False
     """Whether it is only for medicines that were handed over without a visit."""
+    paid_elsewhere: tuple[bytes, ...] = ()
+    """The ids of other bills' receipts, and of sales, that have settled a hand-over on this one."""
     methods: ClassVar = METHODS
 
     @property
     def stamp(self) -> str:
         """A short hash of the bill's lines, claim and receipts, to detect that it has changed."""
         lines = [(e.record, e.quantity, e.paid, e.is_claimed and e.due) for e in self.lines]
-        return digest("bill", repr((lines, self.claim, len(self.receipts))).encode())[:8].hex()
+        receipts = len(self.receipts) + len(self.paid_elsewhere)
+        return digest("bill", repr((lines, self.claim, receipts)).encode())[:8].hex()
 
     @property
     def is_claimed(self) -> bool:
@@ -196,7 +202,7 @@ class VisitBill(Discreet, kw_only=True):
     @property
     def is_open(self) -> bool:
         """Whether the bill needs the cashier: a payment, a refund or a price is outstanding."""
-        is_new = not (self.receipts or self.claim or self.is_withdrawn)
+        is_new = not (self.receipts or self.paid_elsewhere or self.claim or self.is_withdrawn)
         has_money = self.void_paid or self.left or any(each.needs_price for each in self.lines)
         return bool(is_new or has_money) and not self.claim_differs
 
@@ -216,6 +222,8 @@ class UnpaidVisits(NotedAnswer, Discreet, kw_only=True):
     """The newest first."""
     closed: int
     """Visits whose record or receipts do not open on this device, and which are not among them."""
+    to_do: tuple[str, ...] = ()
+    """The sales that were paid at a price which was then called a mistake."""
 
 
 class Verified(NotedAnswer, kw_only=True):

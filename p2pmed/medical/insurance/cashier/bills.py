@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -23,8 +24,10 @@ from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.part_payments import BALANCES, balance_lines
+from p2pmed.medical.insurance.cashier.price_notes import Mistakes, changed_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
 from p2pmed.medical.insurance.cashier.rules import Paid, ReceiptRow
+from p2pmed.medical.insurance.cashier.settlements import HandOver, HandOverPayments
 from p2pmed.medical.insurance.cashier.visit_bill import bill_lines, receipt_items
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
@@ -48,6 +51,11 @@ class Bills:
         self._node, self._desk, self._drafts = node, node.desk, node.scheme.drafts
         self._receipts, self._prices = receipts, ChargePrices(node, receipts, node.scheme.book)
         self._supplies: dict[int, list[Fill]] = {}
+        self.hand_overs: dict[bytes, HandOverPayments] = {}
+        """Those of each bill that was built, by its ``visit``."""
+        self.changed_prices: dict[bytes, str] = {}
+        """By record, the notes of those bills about a price that changed on its line's day."""
+        self.mistakes = Mistakes(node.desk)
 
     def visits(self, patient: bytes, opened: Opened) -> list[ChargedVisit]:
         """This facility's visits of a patient, the newest first; withdrawn ones come last."""
@@ -130,7 +138,7 @@ class Bills:
         visits = [*filter(is_billed, self.visits(patient, opened))]
         own = next((each for each in visits if not is_hand_over(each)), None)
         bill = self.of(patient, opened, own) if own else None
-        if bill and (bill.is_open or bill.to_do):
+        if bill and (bill.is_open or money_to_do(bill)):
             return bill
         others = [self.of(patient, opened, each) for each in filter(is_hand_over, visits)]
         return next(filter(None, (*(each for each in others if each.left), bill, *others)), None)
@@ -173,23 +181,30 @@ class Bills:
         names, firsts = _visit_names((*told.names, secret), self._receipts.places())
         rows = self._receipts.of_visit(names)
         receipts = self._receipts.all_of(rows)
+        handed, by_id = _hand_overs_in(visit), dict(zip(dict(rows), receipts, strict=True))
+        paid_for = HandOverPayments(self._node, self._receipts, handed, by_id)
+        self.hand_overs[visit.record] = paid_for
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
         shares = sum(total_of(paid) for row, paid in receipts if row.body.claim)
         found = tuple(each for each in told.charges if each.charge.is_done and not is_withdrawn)
-        known = (*(paid.currency for _, paid in receipts), told.currency)
+        known = (
+            *(paid.currency for _, paid in receipts),
+            told.currency,
+            *paid_for.elsewhere.values(),
+        )
         currency, charges = self._prices.of(
             visit,
             replace(told, charges=found),
             _secrets(secret, told),
             next(filter(None, known), ""),
         )
-        sold = [line for _, paid in sales for line in paid.lines]
+        sold = paid_for.sold(charges)
         lines = bill_lines(
             charges,
             told.claim,
             sold,
             shares,
-            was_charged=lambda item: former is None or item in former,
+            was_charged=partial(_was_charged, former, paid_for),
             waives_fee=_waives_fee(sales, firsts),
         )
         lines = [*lines, *balance_lines(sold, lines)]
@@ -201,7 +216,7 @@ class Bills:
             visit=visit.record,
             day=day_text(visit.first_day),
             currency=currency,
-            lines=tuple(self._as_shown(each, named) for each in lines),
+            lines=tuple(self._as_shown(each, named, handed) for each in lines),
             receipts=shown,
             names=names,
             claim=told.claim.claim if told.claim else None,
@@ -213,12 +228,21 @@ class Bills:
             is_insured=told.is_covered,
             is_withdrawn=is_withdrawn,
             is_hand_over=is_hand_over(visit, told.claim),
+            paid_elsewhere=tuple(paid_for.elsewhere),
             claim_differs=bool(told.claim) and (is_withdrawn or told.differs),
         )
-        return replace(bill, left=sum(e.left for e in lines) - bill.void_paid, to_do=_to_do(bill))
+        self.changed_prices |= (changed := changed_prices(charges, lines, currency))
+        to_do = (
+            *money_to_do(bill),
+            *changed.values(),
+            *self.mistakes.on_bill(charges, sold, currency),
+        )
+        return replace(bill, left=sum(e.left for e in lines) - bill.void_paid, to_do=to_do)
 
-    def _as_shown(self, line: BillLine, named: set[str]) -> BillLine:
+    def _as_shown(self, line: BillLine, named: set[str], handed: Sequence[HandOver]) -> BillLine:
         """What only a receipt names is shown as that receipt is."""
+        if any(each.record == line.record for each in handed):
+            return replace(line, is_hand_over=True)
         is_open = line.record or line.is_claimed or line.name in named or line.item in BALANCES
         return line if is_open else replace(line, name="")
 
@@ -281,6 +305,14 @@ def is_hand_over(visit: ChargedVisit, claim: object = None) -> bool:
     return visit.at_counter and not claim and bool(named) and all(map(bill_name, named))
 
 
+def _hand_overs_in(visit: ChargedVisit) -> list[HandOver]:
+    return [HandOver(at, name.encode()) for at, each in visit.parts if (name := bill_name(each))]
+
+
+def _was_charged(former: set[str] | None, paid_for: HandOverPayments, item: str) -> bool:
+    return former is None or item in former or paid_for.has_paid_for(item)
+
+
 def _waives_fee(sales: Sequence[tuple[ReceiptRow, Paid]], names: Sequence[bytes]) -> bool:
     """Whether a receipt for the visit's charges was signed; one that only pays a debt is none."""
     lines = (line for row, paid in sales if row.body.visit in names for line in paid.lines)
@@ -314,7 +346,7 @@ def _withdrawn(opened: Opened) -> dict[bytes, tuple[bytes, int]]:
     return {record: found for record in gone if (found := _own_bill(opened.said.members[record]))}
 
 
-def _to_do(bill: VisitBill) -> tuple[str, ...]:
+def money_to_do(bill: VisitBill) -> tuple[str, ...]:
     """What a person must do about money that was already taken or claimed."""
     left, found = sum(each.left for each in bill.lines) - bill.void_paid, []
     if bill.claim_differs:
@@ -323,13 +355,18 @@ def _to_do(bill: VisitBill) -> tuple[str, ...]:
         return (say("The claim now differs from the record: take it back, and claim again."),)
     if bill.void_paid and not bill.is_withdrawn:
         found.append(say("Its claim was taken back: claim again, or bill it without insurance."))
-    if bill.receipts and any(each.needs_price for each in bill.lines):
-        found.append(NO_PRICE)
-    elif bill.receipts and left < 0:
-        found.append(say("Give the patient {0} back.", money(-left, bill.currency)))
-    elif bill.receipts and left:
-        found.append(say("The patient still has to pay {0}.", money(left, bill.currency)))
+    if bill.receipts or bill.paid_elsewhere:
+        found += _after_paying(bill, left)
     return tuple(found)
+
+
+def _after_paying(bill: VisitBill, left: int) -> Iterator[str]:
+    if any(each.needs_price for each in bill.lines):
+        yield NO_PRICE
+    elif left < 0:
+        yield say("Give the patient {0} back.", money(-left, bill.currency))
+    elif left:
+        yield say("The patient still has to pay {0}.", money(left, bill.currency))
 
 
 def _visit_names(

@@ -11,7 +11,7 @@ from fractions import Fraction
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from p2pmed.functions.finding import own_place
+from p2pmed.functions.finding import day_at, own_place
 from p2pmed.medical.care.visits import Charge, ChargedVisit, ChargeKind, day_of_care
 from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.countries import country_of
@@ -31,7 +31,7 @@ from p2pmed.medical.supply.medicines import LIST
 from p2pmed.medical.supply.medicines.handed import bill_name, donated_in
 from p2pmed.medical.supply.medicines.listing import meant, medicines_at
 from p2pmed.medical.supply.medicines.old_items import is_word_of
-from p2pmed.medical.supply.prices import TEST_LANGUAGES, line_price, list_currency
+from p2pmed.medical.supply.prices import TEST_LANGUAGES, has_price_from, line_price, list_currency
 from p2pmed.medical.supply.products import product_of
 from p2pmed.values import Discreet, replace
 
@@ -61,6 +61,7 @@ class ChargePrices:
         self._catalogue = node.codes.catalogue()
         self._sales = SalePrices(node.desk, receipts)
         self._item = cache(partial(priced_item, rows=self._medicines))
+        self._has_price_from = cache(partial(has_price_from, node.desk))
 
     def of(
         self, visit: ChargedVisit, told: VisitClaim, secrets: Sequence[bytes], currency: str
@@ -73,8 +74,19 @@ class ChargePrices:
         currency = next(filter(None, known), "") or self._sales.currency()
         currency = currency or list_currency(self._desk.state(), own_place(self._desk))
         for found, record, listing in zip(told.charges, members, listed, strict=True):
-            priced = self._priced(found, listing, secrets, currency)
-            charges.append(_less_donated(priced, donated_in(record)))
+            priced = _less_donated(
+                self._priced(found, listing, secrets, currency), donated_in(record)
+            )
+            day = day_at(self._desk.days, listing.at_ms)
+            if priced.listed is not None and self._has_price_from(day):
+                last = self._listing_at(found, record, told, self._desk.days.begins_ms(day + 1) - 1)
+                later = _less_donated(
+                    self._priced(found, last, secrets, currency), donated_in(record)
+                )
+                priced = (
+                    priced if later.proposed == priced.proposed else replace(priced, later=later)
+                )
+            charges.append(priced)
         return currency, charges
 
     def _listed(self, name: str, code: str, at_ms: int) -> tuple[int, UnitPrices]:
@@ -86,7 +98,12 @@ class ChargePrices:
         charge, record, day = found.charge, visit.record, visit.first_day
         if charge.kind is not ChargeKind.TEST:  # a result may come long after it was ordered
             record, day = first_record(charge.record, members), day_of_care(members) or day
-        at_ms = charged_ms(self._desk, record, day)
+        return self._listing_at(found, members, told, charged_ms(self._desk, record, day))
+
+    def _listing_at(
+        self, found: ListedCharge, members: Members, told: VisitClaim, at_ms: int
+    ) -> _Listing:
+        charge = found.charge
         if charge.quantity is None:
             return _Listing(at_ms, at_ms, {})
         since, prices = (self._of_pack if charge.is_whole_pack else self._of_one)(

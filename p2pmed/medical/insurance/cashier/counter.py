@@ -123,6 +123,12 @@ class SoldGoods:
         row = self._known.proposed(name, label, "", is_stock=True) if is_whole else None
         return row.name if row else name
 
+    def counted(self, item: str, quantity: int) -> tuple[str, int]:
+        """What is equal for the same goods, however they are named: a product and its units."""
+        code, _, units = self._product(SoldItem(self.listed_name(item), quantity))
+        name = item.zfill(14) if item.isdecimal() else item.casefold()
+        return (code, units) if code and units else (name, quantity)
+
     def in_units(self, name: str, count: str, lot: str = "") -> str:
         """Turn a count such as ``2 boxes`` into the smallest unit. Raises ``ConfigError``."""
         code, unit, _ = self._product(SoldItem(name, 1))

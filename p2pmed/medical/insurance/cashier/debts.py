@@ -8,7 +8,7 @@ one of them has changed. The rows hold keyed hashes alone.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
@@ -69,14 +69,32 @@ class Debts:
             async for subject, entries in desk.paced(self._entries().items())
             if not self._is_settled(subject, entries)
         }
-        fills = {e: self._fills(e, some) async for e, some in desk.paced(unsettled.items(), 8)}
-        owners = await owners_of(self._node, [each for some in fills.values() for each in some])
-        async for subject, entries in desk.paced(unsettled.items(), 4):
-            owner = owners.get(subject) if fills[subject] else self._patient(subject, entries)
-            bills = await self._of_patient(owner) if owner else self._sold(fills[subject])
+        async for subject, entries, bills in self._bills_of(unsettled):
             self._remember(subject, entries, bills)
         if self._is_whole:
             LISTED_ON.put(desk.disk, b"", desk.days.this_day().to_bytes(4))
+
+    async def with_hand_overs(self) -> list[VisitBill]:
+        """List the bills that may have a hand-over from the day ``since`` on, settled or not."""
+        desk = self._desk
+        await desk.views.refresh(CHARGED, HAND_OVERS, PRICES_SET)
+        sql = "SELECT DISTINCT patient FROM charged WHERE day >= ? AND is_hand_over"
+        patients = [patient for (patient,) in desk.views.query(CHARGED, sql, (self.since,))]
+        found = [await self._of_patient(each) for each in patients]
+        found += [bills async for _, _, bills in self._bills_of(self._entries())]
+        return [*{each.visit: each for some in found for each in some or () if each}.values()]
+
+    async def _bills_of(
+        self, subjects: Mapping[bytes, list[bytes]]
+    ) -> AsyncIterator[tuple[bytes, list[bytes], list[VisitBill | None] | None]]:
+        """Yield each patient, prescription or pack with its entries and its bills."""
+        desk = self._desk
+        fills = {e: self._fills(e, some) async for e, some in desk.paced(subjects.items(), 8)}
+        owners = await owners_of(self._node, [each for some in fills.values() for each in some])
+        async for subject, entries in desk.paced(subjects.items(), 4):
+            owner = owners.get(subject) if fills[subject] else self._patient(subject, entries)
+            bills = await self._of_patient(owner) if owner else self._sold(fills[subject])
+            yield subject, entries, bills
 
     async def _recent_patients(self) -> list[bytes]:
         desk, drafts = self._desk, self._node.scheme.drafts
@@ -153,7 +171,8 @@ class Debts:
 
     def _stamp(self, entries: Iterable[bytes], tags: bytes) -> bytes:
         changes = [self._changes[tags[e : e + _TAG_BYTES]] for e in range(0, len(tags), _TAG_BYTES)]
-        return self._tag(repr((self.since, sorted(entries), changes)).encode())
+        mistakes = self._bills.mistakes.recent
+        return self._tag(repr((self.since, sorted(entries), changes, mistakes)).encode())
 
     def _is_settled(self, subject: bytes, entries: Iterable[bytes]) -> bool:
         if not self._is_whole or subject in self._of_patients:
@@ -187,4 +206,5 @@ def _is_debt(bill: VisitBill) -> bool:
 def _papers(bills: Iterable[VisitBill]) -> Iterator[bytes]:
     for bill in bills:
         yield from (each.id for each in bill.receipts)
+        yield from bill.paid_elsewhere
         yield from filter(None, (bill.claim, bill.void_claim))

@@ -59,6 +59,7 @@ def add_cashier(site: Site) -> None:
     buttons = [
         Button("cashier.pay", _pay),
         Button("cashier.take", _take),
+        Button("cashier.paid_before", _paid_before),
         Button("cashier.sell", _sell),
         Button("cashier.verify", _verify),
         Button("cashier.cancel", fixed={"reason": "typing-error"}),
@@ -183,7 +184,13 @@ async def _settle(site: Site, typed: Form) -> Told:
         lowered=typed["rest"] or ("ask" if "paid_now" in typed else ""),
         **_how(typed),
     )
-    return Told(done=True, lines=answer.goods)
+    return Told(done=True, lines=(*answer.goods, *answer.to_do))
+
+
+async def _paid_before(site: Site, typed: Form) -> Told:
+    patient, visit = (site.handles.patient(typed[each]) for each in ("patient", "bill"))
+    await site.node.cashier.paid_before(patient, visit=visit)
+    return Told(done=True)
 
 
 async def _pay_visit(page: FormPage) -> None:
@@ -235,7 +242,7 @@ async def _sell(site: Site, typed: Form) -> Told:
         other_medicine=bool(typed["other_medicine"]),
         **_how(typed),
     )
-    return Told(done=True, lines=answer.goods, found=[answer.issued])
+    return Told(done=True, lines=(*answer.goods, *answer.to_do), found=[answer.issued])
 
 
 async def _verify(site: Site, typed: Form) -> Told:

@@ -23,6 +23,8 @@ WAIVED: Final = "#waived"
 BALANCES: Final = (OWED, WAIVED)
 """The items of a receipt that are neither goods nor care."""
 NOT_PAID: Final = "Not paid yet"
+PAID_BEFORE: Final = PaidLine(OWED, "Paid before", 0, None, 0, None, 0)
+"""Marks a receipt whose lines are at 0 because another receipt took their money."""
 
 
 class AmountLowered(Invalid):
@@ -56,7 +58,12 @@ def rest_after(amount: str, total: int, currency: str) -> int:
 
 def deferred(amount: int) -> PaidLine:
     """The receipt's line for what the patient pays later."""
-    return _paid(OWED, NOT_PAID, -amount)
+    return balance(OWED, NOT_PAID, -amount)
+
+
+def is_deferred(line: PaidLine) -> bool:
+    """Whether a receipt's line is for what the patient pays later."""
+    return (line.item, line.name) == (OWED, NOT_PAID)
 
 
 def balance_lines(sales: Sequence[PaidLine], others: Sequence[BillLine]) -> Iterator[BillLine]:
@@ -75,10 +82,11 @@ def balance_lines(sales: Sequence[PaidLine], others: Sequence[BillLine]) -> Iter
 def debt_payment(line: BillLine, paid: int) -> Iterator[PaidLine]:
     """Yield the receipt's lines that pay a debt, and waive that by which it was lowered."""
     waived = max(0, -(line.due or 0))
-    yield _paid(OWED, "Earlier debt", paid + waived)
+    yield balance(OWED, "Earlier debt", paid + waived)
     if waived:
-        yield _paid(WAIVED, "Waived", -waived)
+        yield balance(WAIVED, "Waived", -waived)
 
 
-def _paid(item: str, name: str, amount: int) -> PaidLine:
+def balance(item: str, name: str, amount: int) -> PaidLine:
+    """A receipt's line of one of the ``BALANCES``."""
     return PaidLine(item, name, 0, None, 0, None, amount)

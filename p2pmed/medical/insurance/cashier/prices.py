@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, own_place
 from p2pmed.medical.care.visits import FEE
+from p2pmed.medical.insurance.cashier.part_payments import PAID_BEFORE
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 from p2pmed.medical.insurance.cashier.rules import RECEIPTS, Paid, PaidLine, ReceiptRow
 from p2pmed.medical.insurance.cashier.views import sales_beside
@@ -195,7 +196,8 @@ class SalePrices:
         """For each sale, the nearest first: its time and its line of the item, if it has one."""
         for row, sale in filter(None, map(self._sale, self._keys(at_ms, is_later=is_later))):
             sold = [e for e in sale.lines if e.item == item and e.quantity and e.paid >= 0]
-            yield (row.time, sold[-1]) if sold and sale.currency == currency else None
+            is_price = sale.currency == currency and PAID_BEFORE not in sale.lines
+            yield (row.time, sold[-1]) if sold and is_price else None
 
     def _open(self, key: bytes) -> tuple[ReceiptRow, Paid] | None:
         row = RECEIPTS.get(self._desk.state(), key)

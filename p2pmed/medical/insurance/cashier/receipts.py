@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from hashlib import blake2b
 from itertools import product
 from typing import TYPE_CHECKING, Final
@@ -16,8 +17,17 @@ from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.visits import FEE, recorded_visits
 from p2pmed.medical.insurance.cashier.answers import Bill, PatientReceipt, ReceiptLine
-from p2pmed.medical.insurance.cashier.part_payments import BALANCES, NOT_PAID, OWED
-from p2pmed.medical.insurance.cashier.rules import CANCELLED, IssueReceipt, Paid, ReceiptRow
+from p2pmed.medical.insurance.cashier.part_payments import BALANCES, is_deferred
+from p2pmed.medical.insurance.cashier.rules import (
+    CANCELLED,
+    RECEIPTS,
+    SETTLEMENTS,
+    IssueReceipt,
+    Paid,
+    ReceiptRow,
+    SettledLine,
+    SettleHandOver,
+)
 from p2pmed.medical.insurance.cashier.views import issued
 from p2pmed.medical.insurance.cashier.visit_bill import UNNAMED
 from p2pmed.medical.insurance.parties import Readers, decrypt, encrypt, unwrap_key, wrap_key
@@ -39,6 +49,16 @@ SERIES_LETTERS: Final = "BCDFGHJKLMNPQRSTVWXZ"
 """Without vowels, so that a series is no word."""
 
 
+class Settlement(Discreet, kw_only=True):
+    """What a receipt counts for on a hand-over's bill, where it does not bear that bill's name."""
+
+    secret: bytes
+    """The hand-over's secret name."""
+    settled: SettledLine
+    line: int = 0
+    """The number of the receipt's line that belongs to the hand-over, from 1; 0 if none does."""
+
+
 class UnsignedReceipt(Discreet, kw_only=True):
     """A receipt before signing, for the patient's share of a claim or for a direct sale."""
 
@@ -51,6 +71,7 @@ class UnsignedReceipt(Discreet, kw_only=True):
     drafts: Sequence[Draft] = ()
     rows: Sequence[tuple[bytes, bytes]] = ()
     """With ``drafts``, what takes its goods from the shelf."""
+    settles: Sequence[Settlement] = ()
 
 
 def visit_name(visit: bytes, place: str) -> bytes:
@@ -90,11 +111,15 @@ def bill_in(paid: Paid, claim: bytes) -> Bill:
 
 
 def _deferred(paid: Paid) -> int:
-    return -sum(each.paid for each in paid.lines if (each.item, each.name) == (OWED, NOT_PAID))
+    return -sum(each.paid for each in paid.lines if is_deferred(each))
 
 
 def _key(claim_key: bytes, salt: bytes) -> bytes:
     return sealing.derive(claim_key, salt=salt, info=b"p2pmed/1 receipt")[: sealing.KEY_BYTES]
+
+
+def _settlement_key(secret: bytes) -> bytes:
+    return sealing.derive(secret, salt=b"", info=b"p2pmed/1 settlement")[: sealing.KEY_BYTES]
 
 
 class ReceiptBook:
@@ -128,10 +153,36 @@ class ReceiptBook:
         return receipts
 
     async def _submit(self, bodies: list[IssueReceipt], sale: UnsignedReceipt) -> Sequence[Receipt]:
+        if sale.settles:
+            settles = (partial(self._settlement, each, len(bodies) - 1) for each in sale.settles)
+            sale = replace(sale, drafts=(*sale.drafts, *(Draft(body=each) for each in settles)))
         if not (sale.drafts or sale.rows):
             return await self._desk.submit_all(bodies)
         drafts = [*(Draft(body=each) for each in bodies), *sale.drafts]
         return (await submit_noted(self._node, drafts, sale.rows))[: len(bodies)]
+
+    def _settlement(self, one: Settlement, at: int, ids: Sequence[bytes]) -> SettleHandOver:
+        """``at`` is its receipt's position among the ``ids`` of what is written with it."""
+        desk = self._desk
+        sealed = encrypt(_settlement_key(one.secret), one.settled, desk.key, desk.entropy)
+        return SettleHandOver(visit_name(one.secret, own_place(desk)), ids[at], one.line, sealed)
+
+    def can_settle(self) -> bool:
+        """Whether the ledger's rules let a receipt count for a hand-over on another bill."""
+        return self._desk.knows("cashier.settle", 1)
+
+    def settlements(self, secret: bytes) -> Iterator[tuple[bytes, Settlement]]:
+        """Yield a hand-over's settlements, each with the id of its receipt, unless cancelled."""
+        state, key = self._desk.state(), _settlement_key(secret)
+        for place in self.places():
+            for _, row in SETTLEMENTS.scan(state, visit_name(secret, place)):
+                receipt = RECEIPTS.get(state, row.body.receipt)
+                # Other facilities that read the record know the secret too.
+                if not receipt or receipt.place != place or self.is_cancelled(row.body.receipt):
+                    continue
+                if settled := decrypt(key, row.body.sealed, row.author, SettledLine):
+                    one = Settlement(secret=secret, settled=settled, line=row.body.line)
+                    yield row.body.receipt, one
 
     def _sealed(self, payment: UnsignedReceipt, once: bytes) -> IssueReceipt:
         desk, claim, salt = self._desk, payment.claim, self._desk.entropy.token(16)

@@ -84,6 +84,32 @@ class CancelReceipt(Wire):
     reason: Code
 
 
+class SettleHandOver(Wire):
+    """``cashier.settle``: a receipt that does not bear a hand-over's name counts for it."""
+
+    name: Bytes16
+    """What this place's receipts call the hand-over."""
+    receipt: Bytes32
+    line: Count
+    """The number of the receipt's line that belongs to the hand-over, from 1; 0 if none does."""
+    sealed: bytes
+    """A ``SettledLine``, under a key that is derived from the hand-over's secret name."""
+
+
+class SettledLine(Wire):
+    """What a receipt counts for on the bill of a hand-over."""
+
+    currency: Currency
+    line: PaidLine
+
+
+class SettlementRow(Wire):
+    """A settlement with its author, to whom its encryption is bound."""
+
+    author: Bytes32
+    body: SettleHandOver
+
+
 class ReceiptRow(Wire):
     """A receipt with its issuer."""
 
@@ -106,6 +132,10 @@ COUNTS: Final = Table("receipt_count", CountRow, b"Mq")
 """Key: device (32) + its log's incarnation (16)."""
 CANCELLED: Final = Table("receipt_cancelled", CancelReceipt, b"Mx")
 """Key: the receipt's id (32) + the cancellation's (32)."""
+SETTLEMENTS: Final = Table("hand_over_settled", SettlementRow, b"Mg")
+"""Key: the hand-over's name (16) + the settlement's id (32)."""
+SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
+"""The same rows. Key: the receipt's id (32) + the settlement's (32)."""
 
 
 @transaction(
@@ -129,7 +159,7 @@ def _issue(act: Act[IssueReceipt], view: View) -> None:
     RECEIPTS.add(view, row, entry.id)
 
 
-def _check_cancel(act: Act[CancelReceipt], view: View) -> Checked:
+def _check_own_receipt(act: Act[CancelReceipt] | Act[SettleHandOver], view: View) -> Checked:
     row = RECEIPTS.get(view, act.body.receipt)
     if row is None:
         return Rejection.REFERENCE_MISMATCH
@@ -137,12 +167,33 @@ def _check_cancel(act: Act[CancelReceipt], view: View) -> Checked:
     return None if is_own else Rejection.NOT_THE_PARTY
 
 
+@transaction(
+    "cashier.settle",
+    SettleHandOver,
+    _check_own_receipt,
+    follows=lambda body, state: (body.receipt,),
+    ordered=False,
+    everywhere=True,
+    roles=CARERS,
+    since=12,
+    title="payment for a hand-over",
+)
+def _settle(act: Act[SettleHandOver], view: View) -> None:
+    """Refused `reference_mismatch` for an unknown receipt, `not_the_party` for one of another
+    place.
+    """
+    row = SettlementRow(act.entry.author, act.body)
+    SETTLEMENTS.add(view, row, act.body.name, act.entry.id)
+    SETTLED_BY.add(view, row, act.body.receipt, act.entry.id)
+
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _issue,
+    _settle,
     Kind(
         name="cashier.cancel",
         body=CancelReceipt,
-        check=_check_cancel,
+        check=_check_own_receipt,
         apply=lambda act, view: CANCELLED.add(view, act.body, act.body.receipt, act.entry.id),
         follows=lambda body, state: (body.receipt,),
         ordered=False,

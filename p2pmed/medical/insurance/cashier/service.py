@@ -7,7 +7,6 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import timedelta
-from fractions import Fraction
 from functools import wraps
 from itertools import chain, groupby, repeat
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, get_args
@@ -23,7 +22,7 @@ from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act, counts_as, is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
-from p2pmed.functions.typed_numbers import minor_units, whole_number
+from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.care.prescriptions import (
     Fill,
     fill_of,
@@ -34,7 +33,6 @@ from p2pmed.medical.care.prescriptions import (
 )
 from p2pmed.medical.care.visits import DAYS, FEE, ChargedVisit
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.answers import (
     AmountDue,
@@ -52,13 +50,18 @@ from p2pmed.medical.insurance.cashier.answers import (
     Verified,
     VisitBill,
 )
-from p2pmed.medical.insurance.cashier.bills import Bills
+from p2pmed.medical.insurance.cashier.bills import Bills, money_to_do
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, cancel_sale, scan_in
 from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
-from p2pmed.medical.insurance.cashier.part_payments import deferred, rest_after, without_discounts
-from p2pmed.medical.insurance.cashier.prices import UnitPrices, list_prices, of_line, pack_prices
+from p2pmed.medical.insurance.cashier.part_payments import (
+    PAID_BEFORE,
+    deferred,
+    rest_after,
+    without_discounts,
+)
+from p2pmed.medical.insurance.cashier.prices import UnitPrices, list_prices, pack_prices
 from p2pmed.medical.insurance.cashier.receipts import (
     SEE,
     ReceiptBook,
@@ -76,6 +79,8 @@ from p2pmed.medical.insurance.cashier.rules import (
     Paid,
     PaidLine,
 )
+from p2pmed.medical.insurance.cashier.sale_matching import SaleMatch
+from p2pmed.medical.insurance.cashier.typed_lines import must_be_new, sold_line, with_prices
 from p2pmed.medical.insurance.cashier.views import has_issued, issued
 from p2pmed.medical.insurance.cashier.visit_bill import sale_lines, spread
 from p2pmed.medical.insurance.scheme import (
@@ -91,8 +96,7 @@ from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.drugs import is_customer
-from p2pmed.medical.supply.medicines.listing import fitting, meant, medicines_at, unlisted
-from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.listing import medicines_at
 from p2pmed.medical.supply.prices import PRICES_SET, TEST_LANGUAGES
 from p2pmed.mesh.asks import Thing
 from p2pmed.mesh.questions import Lookup
@@ -193,36 +197,6 @@ Prices: TypeAlias = Annotated[
 ]
 
 
-def _printed(item: str, name: str) -> tuple[str, str]:
-    """A sold item and its name; neither if they tell a secret, as on a claim's receipt.
-
-    A sale's line is typed at the desk and refers to no record, so it has no sealed category.
-    """
-    is_secret = any(hints_at(each) for each in (item, name))
-    return ("", "") if is_secret else (item, name or item)
-
-
-def _sold_line(
-    number: int,
-    parts: Sequence[str],
-    name: str,
-    price: int | Fraction | None,
-    currency: str,
-    rows: Sequence[Medicine],
-) -> PaidLine:
-    item, count, amount = parts
-    where, is_open = say("line {0}", number), price is None and not amount
-    quantity = whole_number(count or "1", where)
-    if is_open and item and not (name or meant(rows, item)) and fitting(rows, item):
-        raise unlisted(rows, item)
-    if not item or not quantity or is_open:
-        raise Invalid(say("line {0} is not whole", number), hint="what, how many, and the sum")
-    listed, due = of_line(price, quantity)
-    taken = minor_units(amount, currency, where) if amount else due
-    assert taken is not None  # the line is not open
-    return PaidLine(*_printed(item, name), quantity, listed, 0, due, taken)
-
-
 def _visit(claim: Judged) -> bytes:
     return visit_name(claim.visit, claim.provider)
 
@@ -257,38 +231,10 @@ def _paid_of(bill: VisitBill | None) -> int | None:
     return bill.void_paid + sum(e.paid for e in bill.lines if e.is_claimed) if bill else None
 
 
-def _with_prices(bill: VisitBill, prices: Sequence[str]) -> VisitBill:
-    """A bill with the typed prices, in their order; another item becomes a further line."""
-    lines, priced = list(bill.lines), set[int]()
-    for number, text in enumerate(prices, 1):
-        item, _, amount = (each.strip() for each in text.rpartition(":"))
-        if not item or not amount:
-            raise Invalid(say("line {0} is not whole", number), hint="what, how many, and the sum")
-        price = minor_units(amount, bill.currency, say("line {0}", number))
-        called = item.casefold()
-        same = [n for n, e in enumerate(lines) if called in (e.item.casefold(), e.name.casefold())]
-        at = next((n for n in same if lines[n].unpaid_units and n not in priced), None)
-        if at is not None:
-            lines[at] = replace(lines[at], due=lines[at].paid + price)
-        elif any(lines[n].record for n in same):
-            raise Conflict(say("line {0} is paid or claimed already", number), hint=SEE)
-        else:
-            item, name = _printed(item, item)
-            lines.append(BillLine(kind="other", item=item, name=name, due=price, unpaid_units=1))
-        priced.add(len(lines) - 1 if at is None else at)
-    if lacking := next((each for each in lines if each.needs_price), None):
-        told = say("{0} has no price yet", lacking.name or lacking.item)
-        raise Invalid(told, hint="name one; 0 if it is free")
-    return replace(bill, lines=tuple(lines))
-
-
-def _must_be_new(bill: VisitBill, sold: Iterable[PaidLine]) -> None:
-    """Receipts are matched to charges by name, so more of a charge would count as paid too much."""
-    charged = {name for e in bill.lines if e.record or e.is_claimed for name in (e.item, e.name)}
-    for each in sold:
-        if each.name and not charged.isdisjoint((each.item, each.name)):
-            told = say("{0} is on this bill already", each.name)
-            raise Conflict(told, hint="correct its amount in the visit")
+def _doubts(bills: Bills, bill: VisitBill, typed: VisitBill) -> list[str]:
+    """The notes about a changed price, for the lines whose amount the cashier has left as it is."""
+    kept = (each.record for each in bill.lines if each in typed.lines)
+    return [bills.changed_prices[each] for each in kept if each in bills.changed_prices]
 
 
 def _nothing_to_sign(owed: int, currency: str) -> Conflict:
@@ -327,12 +273,16 @@ class Cashier:
         Pass ``opened`` if the patient's record is open already. Raises ``NotFound``, and
         ``Denied`` if a receipt of the visit does not open here.
         """
+        return await self._bill_of(Bills(self._node, self._receipts), patient, visit, opened)
+
+    async def _bill_of(
+        self, found: Bills, patient: bytes, visit: bytes | None, opened: Opened | None = None
+    ) -> VisitBill:
         if fills := self._fills(patient, visit):
-            bills = [await self.bill_of_supply(each.id) for each in fills]
+            bills = [await self._bill_of_supply(found, each.id) for each in fills]
             return next((each for each in bills if each.is_open), bills[-1])
         opened = opened or await self._scheme.drafts.open(patient)
         await self._desk.views.refresh(PRICES_SET)
-        found = Bills(self._node, self._receipts)
         bill = found.named(patient, opened, visit) if visit else found.last(patient, opened)
         if bill is None:
             raise _no_visit()
@@ -345,13 +295,17 @@ class Cashier:
         Raises as ``bill_of``.
         """
         await self._desk.catch_up()
+        return await self._bill_of_supply(Bills(self._node, self._receipts), given)
+
+    async def _bill_of_supply(self, bills: Bills, given: bytes) -> VisitBill:
+        await self._desk.catch_up()
         if (fill := fill_of(self._desk, given)) is None:
             raise _no_visit()
         if patient := (await owners_of(self._node, [fill])).get(fill.subject):
-            return await self.bill_of(patient, given)
+            return await self._bill_of(bills, patient, given)
         if not fill.goods.is_for_customer:  # it was billed with her record
             raise Denied("this record is closed to this place")
-        return Bills(self._node, self._receipts).of_customer(fill)
+        return bills.of_customer(fill)
 
     def _fills(self, customer: bytes, given: bytes | None) -> list[Fill]:
         """The supplies under a prescription's or pack's name, or a customer's recent packs."""
@@ -373,7 +327,7 @@ class Cashier:
             return ()
         try:
             with reads_to("select"):
-                return (await self.bill_of(patient, record)).to_do
+                return money_to_do(await self.bill_of(patient, record))
         except NotFound:
             return ()
         except Denied:
@@ -422,7 +376,8 @@ class Cashier:
         """
         # By this view a receipt finds its visit, should an entry be restricted later.
         await self._desk.views.refresh(DAYS, patients=[patient])
-        bill = await self.bill_of(patient, visit)
+        bills = Bills(self._node, self._receipts)
+        bill = await self._bill_of(bills, patient, visit)
         if seen and seen != bill.stamp:
             raise Conflict("this visit was paid or changed meanwhile", hint=SEE)
         if bill.claim_differs:
@@ -431,12 +386,34 @@ class Cashier:
             raise Conflict("nothing is left to pay", hint=SEE)
         if not (currency := bill.currency or currency.strip().upper()):
             raise Invalid.of("currency", "which?", hint="such as --currency CNY")
-        typed = _with_prices(replace(bill, currency=currency), prices)
+        typed = with_prices(replace(bill, currency=currency), prices)
+        doubts = () if seen else _doubts(bills, bill, typed)  # a page has shown them
         bill, owed = without_discounts(bill, typed, lowered)
-        return await self._settle(bill, sold, method, reference, amount, owed, over=over)
+        answer = await self._settle(bills, bill, sold, method, reference, amount, owed, over=over)
+        return replace(answer, to_do=(*answer.to_do, *doubts))
+
+    @act(BILLING, example="3f2a", words=words.issued, reads_to="show", does="It was paid before")
+    async def paid_before(self, patient: Payer, *, visit: Charged | None = None) -> Issued:
+        """End the debt for a bill's hand-overs whose money another receipt has taken.
+
+        It signs a receipt of 0 for the medicines that were handed over without a visit; the rest of
+        the bill stays open. Cancel that receipt to open them again.
+        """
+        bills = Bills(self._node, self._receipts)
+        bill = await self._bill_of(bills, patient, visit)
+        hand_overs = bills.hand_overs[bill.visit]
+        if not (found := [*hand_overs.open(bill)]) or not bill.currency:
+            raise Conflict(say("this bill has no unpaid hand-over"), hint=SEE)
+        lines = sale_lines(replace(each.line, due=each.line.paid) for each in found)
+        day = self._desk.days.this_day()
+        paid = Paid(day, bill.currency, Method.CASH, "", 0, True, (*lines, PAID_BEFORE))
+        # Under the visit's own name it would waive the fee.
+        name = visit_name(found[0].secret, own_place(self._desk))
+        return await self._issue([UnsignedReceipt(paid=paid, visit=name)], over=False)
 
     async def _settle(
         self,
+        bills: Bills,
         bill: VisitBill,
         sold: Sequence[str],
         method: Method,
@@ -452,7 +429,7 @@ class Cashier:
         if sold:
             how = bill.currency, method, reference
             more = (await self._sold_with(goods, sold, (), how, from_stock=True)).lines
-            _must_be_new(bill, more)
+            must_be_new(bill, more)
         of_sale = sum(each.paid for each in (*sale_lines(bill.lines), *more))
         of_claim = sum(each.left for each in bill.lines if each.is_claimed) - bill.void_paid
         if amount.strip():
@@ -468,7 +445,26 @@ class Cashier:
         payments += map(goods.with_receipt, self._sale(bill, None, method, reference, more))
         if not payments:
             raise _nothing_to_sign(owed, bill.currency)
-        return replace(await self._issue(payments, over=over), goods=tuple(goods.notes))
+        answer = await self._issue_for(bills, bill, payments, over=over)
+        return replace(answer, goods=tuple(goods.notes))
+
+    async def _issue_for(
+        self,
+        bills: Bills,
+        bill: VisitBill | None,
+        payments: Sequence[UnsignedReceipt],
+        *,
+        over: bool,
+    ) -> Issued:
+        """Sign a bill's receipts, and settle its hand-overs on the pharmacy's bill too."""
+        if bill is None or bill.claim_differs:  # only a claim's share is taken
+            return await self._issue(payments, over=over)
+        settles, to_do = bills.hand_overs[bill.visit].settled_by(payments[-1], bill), []
+        if self._receipts.can_settle():
+            payments = [*payments[:-1], replace(payments[-1], settles=settles)]
+        elif settles and not bill.is_hand_over:
+            to_do.append(words.ASKED_AGAIN)
+        return replace(await self._issue(payments, over=over), to_do=tuple(to_do))
 
     def _sale(
         self,
@@ -495,14 +491,17 @@ class Cashier:
     ) -> UnpaidVisits:
         """List who has not paid, who gets money back, and claims that no longer fit the record."""
         await self._desk.catch_up()
-        debts = Debts(self._node, Bills(self._node, self._receipts), since)
+        debts = Debts(self._node, bills := Bills(self._node, self._receipts), since)
         await debts.search()
         shown = sorted(debts.found.values(), key=lambda e: (e.day, e.patient_name), reverse=True)
         patients = filter(self._node.patients.is_known, (each.patient for each in shown))
         await self._node.reader.reading(lines=((each, Category.GENERAL) for each in patients))
         late = [each.day for each in shown[-1:] if since is None]
         first = min([day_text(debts.since), *late])
-        return UnpaidVisits(since=first, bills=tuple(shown), closed=debts.closed)
+        listed = (e for b in shown for e in (*(one.id for one in b.receipts), *b.paid_elsewhere))
+        sales = bills.mistakes.in_sales(self._receipts, listed)
+        to_do = tuple([note async for notes in self._desk.paced(sales, 16) for note in notes])
+        return UnpaidVisits(since=first, bills=tuple(shown), closed=debts.closed, to_do=to_do)
 
     # --- a claimed visit -------------------------------------------------------------------
 
@@ -511,13 +510,14 @@ class Cashier:
 
         Returns ``None`` if this device cannot read the record, or the visit is not in it.
         """
+        return await self._bill_of_claim(Bills(self._node, self._receipts), claim)
+
+    async def _bill_of_claim(self, found: Bills, claim: bytes) -> VisitBill | None:
         if patient := self._book.patient_of(claim):
             first_day = self._judged(claim).first_day
             with suppress(Denied):
                 opened = await self._scheme.drafts.open(patient)
-                bills = Bills(self._node, self._receipts).all_of(
-                    patient, opened, first_day - RECENT_DAYS
-                )
+                bills = found.all_of(patient, opened, first_day - RECENT_DAYS)
                 return next((e for e in bills if e and claim in (e.claim, e.void_claim)), None)
         return None
 
@@ -531,7 +531,7 @@ class Cashier:
         share = bill_in(self._share(judged, None, Method.CASH, "", _paid_of(bill)), claim)
         self._audit([share])
         own = [e for e in (bill.lines if bill and bill.claim else ()) if not e.is_claimed]
-        to_do = bill.to_do if bill and bill.claim_differs else ()
+        to_do = bill.to_do[:1] if bill and bill.claim_differs else ()
         return replace(
             AmountDue(**asdict(share)),
             lines=(*share.lines, *map(_as_due, own)),
@@ -558,7 +558,8 @@ class Cashier:
         judged = self._judged(claim)
         if not is_own_place(self._desk, judged.provider):
             raise Invalid("this claim is of another facility")
-        given, bill = _signed_amount(amount, judged.currency), await self.bill_of_claim(claim)
+        given, bills = _signed_amount(amount, judged.currency), Bills(self._node, self._receipts)
+        bill = await self._bill_of_claim(bills, claim)
         differs = bill.to_do[:1] if bill and bill.claim_differs else ()
         if differs and given is None and is_on_page():
             raise Conflict(differs[0], hint="or name the amount")
@@ -576,8 +577,8 @@ class Cashier:
             raise Invalid(say("only {0} was paid", money(share.before, share.currency)))
         own = [UnsignedReceipt(paid=share, claim=judged)] if total_of(share) or is_first else []
         unpriced = [words.NO_PRICE for e in (bill.lines if bill else ()) if e.needs_price]
-        answer = await self._issue([*own, *sale], over=over)
-        return replace(answer, to_do=(*differs, *unpriced[:1]))
+        answer = await self._issue_for(bills, bill, [*own, *sale], over=over)
+        return replace(answer, to_do=(*differs, *unpriced[:1], *answer.to_do))
 
     @counts_as("due")
     def bill(self, claim: bytes) -> Bill:
@@ -634,7 +635,8 @@ class Cashier:
         """Take money for care or medicines without a claim, and sign a receipt.
 
         With ``from_stock`` the goods leave the shelf, and a recalled or expired lot is refused.
-        Without it, it only takes the money for what was handed over before.
+        Without it, it only takes the money for what was handed over before: a line settles
+        today's equal hand-over if only one bill has one, and ``to_do`` names the bills.
 
         ``visit`` is a visit's bill as it was shown: its names, and how many receipts it had.
         """
@@ -646,7 +648,23 @@ class Cashier:
             goods, lines, lots, (currency, method, reference), from_stock=from_stock
         )
         sale = goods.with_receipt(UnsignedReceipt(paid=paid, visit=visit[0][0] if visit else b""))
-        return replace(await self._issue([sale], over=over), goods=tuple(goods.notes))
+        to_do = list[str]()
+        if not (from_stock or visit):
+            found = await self._matched(paid, [e.rsplit(":", 2)[0].strip() for e in lines], goods)
+            sale, to_do = replace(sale, settles=found.settles), found.to_do
+        answer = await self._issue([sale], over=over)
+        return replace(answer, goods=tuple(goods.notes), to_do=tuple(to_do))
+
+    async def _matched(self, sale: Paid, items: Sequence[str], goods: SoldGoods) -> SaleMatch:
+        """Compare a sale with today's open hand-overs."""
+        bills, today = Bills(self._node, self._receipts), self._desk.days.this_day()
+        found = await Debts(self._node, bills, today).with_hand_overs()
+        hand_overs = [each for bill in found for each in bills.hand_overs[bill.visit].open(bill)]
+        match = SaleMatch(sale, hand_overs, goods.counted, may_settle=self._receipts.can_settle())
+        match.match(items)
+        patients = filter(self._node.patients.is_known, sorted(match.named))
+        await self._node.reader.reading(lines=((each, Category.GENERAL) for each in patients))
+        return match
 
     async def _sold_with(
         self,
@@ -698,7 +716,7 @@ class Cashier:
             raise Invalid.of("currency", "which?", hint="such as --currency CNY")
         money_of, day = named.pop(), self._desk.days.this_day()
         sold = tuple(
-            _sold_line(number, parts, name, prices.get(money_of), money_of, rows)
+            sold_line(number, parts, name, prices.get(money_of), money_of, rows)
             for number, (parts, (name, prices)) in enumerate(zip(typed, found, strict=True), 1)
         )
         return built(lambda: Paid(day, money_of, method, reference, 0, True, sold))

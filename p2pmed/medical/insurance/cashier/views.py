@@ -61,12 +61,13 @@ def _charged(record: OpenedRecord) -> Iterator[Row]:
     if record.ours and record.type != "Patient":
         has_bill = record.type == "Encounter" or BILL.encode() in record.raw
         day = day_of_care(parse(record.raw, "record")) if has_bill else None
-        yield "charged", day, record.written_ms, int.from_bytes(record.id[:4])
+        is_handed = has_bill and record.type != "Encounter"
+        yield "charged", day, record.written_ms, int.from_bytes(record.id[:4]), is_handed
 
 
 CHARGED: Final = View(
     name="charged records",
-    tables={"charged": "day INT, written INT, mark INT"},
+    tables={"charged": "day INT, written INT, mark INT, is_hand_over INT"},
     record=_charged,
     ours_only=True,
 )

@@ -44,6 +44,8 @@ class PricedCharge(Discreet, kw_only=True):
     """The exact list price of one unit."""
     proposed: int | None
     """For the whole line: by the list, or else by this facility's earlier sales."""
+    later: PricedCharge | None = None
+    """The same charge at the end of its day, if the list price had changed by then."""
 
 
 class _Sold(Mutable):
@@ -53,11 +55,14 @@ class _Sold(Mutable):
     units: int = 0
     amount: int = 0
     instalments: int = 0
+    free: int = 0
+    """How many of the units were signed for at 0."""
 
     def add(self, line: PaidLine) -> None:
         self.name, self.instalments = self.name or line.name, self.instalments + line.paid
         if line.quantity:
-            self.units += -line.quantity if line.paid < 0 else line.quantity
+            self.units += signed_units(line)
+            self.free += 0 if line.paid else line.quantity
             self.amount, self.instalments = self.amount + self.instalments, 0
 
     def take(self, units: int) -> tuple[int, int]:
@@ -66,6 +71,11 @@ class _Sold(Mutable):
         amount = self.amount * units // self.units if units else 0
         self.units, self.amount = self.units - units, self.amount - amount
         return units, amount
+
+
+def signed_units(line: PaidLine) -> int:
+    """The units for which a receipt's line pays; negative if it takes them back."""
+    return -line.quantity if line.paid < 0 else line.quantity
 
 
 def receipt_items(charge: Charge, secret: bytes) -> tuple[str, ...]:
@@ -101,6 +111,7 @@ def bill_lines(
     """
     claimed, own = _split(charges, claim)
     sold = _by_item(sales, charges)
+    _drop_free_excess(sold, charges)
     lines = [_own_line(each, quantity, sold, waives_fee=waives_fee) for each, quantity in own]
     in_claim = {item for each in charges for item in each.items if _has(claimed, each)}
     in_claim |= {name for line in claimed if not line.record for name in (line.item, line.name)}
@@ -208,6 +219,14 @@ def _by_item(sales: Iterable[PaidLine], charges: Sequence[PricedCharge]) -> dict
         item = first.get(line.item, line.item) or unnamed.get(line.quantity, "")
         found.setdefault(item, _Sold()).add(line)
     return found
+
+
+def _drop_free_excess(found: Mapping[str, _Sold], charges: Sequence[PricedCharge]) -> None:
+    """Units that were paid, and then signed for at 0 again, take no share of that money."""
+    for item, sold in found.items():
+        charged = sum(e.found.charge.quantity or 1 for e in charges if e.items[0] == item)
+        if charged and sold.free:
+            sold.units -= max(0, min(sold.free, sold.units - charged))
 
 
 def _own_line(

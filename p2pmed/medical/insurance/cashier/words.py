@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, money, verdict_lines, who
-from p2pmed.sentences import say, say_check
+from p2pmed.sentences import joined, say, say_check
 
 Answer = Mapping[str, Any]
 METHODS: Final = {"cash": say("cash"), "mobile": say("mobile money"), "bank": say("card or bank")}
@@ -14,6 +14,9 @@ PRICED: Final = ("medicine", "device")
 """The kinds of charge that need a price."""
 PREMIUMS: Final = say("Premiums, taken for the insurer")
 NO_PRICE: Final = say("Something on the bill has no price yet.")
+ASKED_AGAIN: Final = say_check(
+    "CAREFUL: the pharmacy still lists its medicines as unpaid. Press “It was paid before” there."
+)
 
 
 def bill(answer: Answer) -> list[str]:
@@ -111,12 +114,12 @@ def unpaid(answer: Answer) -> list[str]:
             each["patient_name"] or say("closed"),
             each["visit"][:8],
             money(each["left"], each["currency"]) if each["left"] else "",
-            next(iter(each["to_do"]), NO_PRICE if _lacks_price(each) else ""),
+            joined(" ", each["to_do"]) or (NO_PRICE if _lacks_price(each) else ""),
         )
         for each in answer["bills"]
     ]
     none = say("Everybody has paid since {0}.", answer["since"])
-    lines = [*columns(rows, empty="" if answer["closed"] else none)]
+    lines = [*columns(rows, empty="" if answer["closed"] else none), *answer.get("to_do", ())]
     if answer["closed"]:
         lines.append(say_check("CAREFUL: visits that do not open here: {0}", answer["closed"]))
     return lines

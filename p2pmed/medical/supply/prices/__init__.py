@@ -12,14 +12,17 @@ from p2pmed.exports import on_demand
 from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
-    from p2pmed.medical.supply.prices.comparing import line_price
-    from p2pmed.medical.supply.prices.history import PRICES_SET, price_at
+    from p2pmed.medical.supply.prices.comparing import line_price, price_text
+    from p2pmed.medical.supply.prices.history import PRICES_SET, has_price_from, price_at
     from p2pmed.medical.supply.prices.rules import (
+        PriceMistake,
         first_priced_day,
         list_currency,
         listed_price,
         loose_price,
+        mistakes_at,
         price_days,
+        unit_gtin,
     )
     from p2pmed.medical.supply.prices.services import TEST_LANGUAGES, service_code
     from p2pmed.medical.supply.prices.table_file import loose_gtin
@@ -28,15 +31,20 @@ __all__ = [
     "FUNCTION",
     "PRICES_SET",
     "TEST_LANGUAGES",
+    "PriceMistake",
     "first_priced_day",
+    "has_price_from",
     "line_price",
     "list_currency",
     "listed_price",
     "loose_gtin",
     "loose_price",
+    "mistakes_at",
     "price_at",
     "price_days",
+    "price_text",
     "service_code",
+    "unit_gtin",
 ]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())

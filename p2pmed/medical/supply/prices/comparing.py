@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import Final
 
+from p2pmed.functions.columns import money
+
 PRICES_MIN: Final = 5
 """So many prices must be known."""
 TIMES: Final = 2
@@ -42,3 +44,9 @@ def part_of(amount: int, units: int, quantity: int) -> int:
 def line_price(of_one: int | Fraction, quantity: int | Fraction) -> int:
     """What a line of a bill costs at an exact unit price: rounded once, half a minor unit up."""
     return int(of_one * quantity + Fraction(1, 2))
+
+
+def price_text(of_one: int | Fraction, currency: str) -> str:
+    """Word a unit's exact price; one that is no whole amount is given for several units."""
+    text = money(of_one.numerator, currency)
+    return text if of_one.denominator == 1 else f"{text} / {of_one.denominator}"

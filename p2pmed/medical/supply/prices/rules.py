@@ -107,6 +107,24 @@ class LoosePrices(Wire):
         return next((each.fault for each in self.prices if each.fault), "")
 
 
+class PriceMistake(Wire):
+    """``price.mistake``: a price was mistyped, and another holds in its place for all its time."""
+
+    gtin: Gtin
+    """The pack's, or that of a medicine's unit."""
+    entry: Bytes32
+    """The transaction that set the mistyped price."""
+    wrong: LoosePrice
+    right: LoosePrice
+    """Its place is where the correction holds, and its first day the day of the correction."""
+
+
+class MistakeRow(Newest):
+    """A mistake, with the time and the id of its transaction."""
+
+    mistake: PriceMistake
+
+
 class PaidPrice(Wire):
     """``price.paid``: what each pack of a product cost when it was moved."""
 
@@ -144,6 +162,8 @@ _LISTED: Final = Published("list_price", _ListedRow, b"pl")
 """Key: GTIN (14) + place + 00 + first day (4)."""
 _PAID: Final = Table("paid_price", PaidRow, b"py")
 """Key: GTIN (14) + the transaction that moved it (32)."""
+_MISTAKES: Final = Table("price_mistake", MistakeRow, b"pm")
+"""Key: GTIN (14) + the transaction that set the price (32) + the mistake's own (32)."""
 _transaction: Final = Family(everywhere=True, since=5)
 
 
@@ -187,6 +207,20 @@ def is_taken_back(view: Readable, price: ListPrice | LoosePrice, entry: bytes) -
     product = price.gtin if isinstance(price, ListPrice) else f"{price.code}\0"
     key = f"{product}{price.place}\0".encode() + price.since.to_bytes(4, "big")
     return WITHDRAWN.get(view, _LISTED.prefix if is_pack else _LOOSE.prefix, key, entry) is not None
+
+
+def mistakes_at(view: Readable, place: str, *key: bytes) -> list[PriceMistake]:
+    """The mistakes that are corrected for a place; of one price's, the last counts.
+
+    ``key`` is a GTIN and the transaction that set its price.
+    """
+    rows = (row for _, row in _MISTAKES.scan(view, *key) if _is_for(row.mistake.right, place))
+    return [each.mistake for each in sorted(rows, key=lambda each: (each.hlc, each.id))]
+
+
+def product_key(price: ListPrice | LoosePrice) -> str:
+    """The GTIN of a price's pack, or of one unit of its medicine."""
+    return price.gtin if isinstance(price, ListPrice) else unit_gtin(price.code)
 
 
 def price_days(view: Readable, gtin: str, codes: Iterable[str], place: str) -> list[int]:
@@ -236,8 +270,11 @@ def in_oldest_form(price: LoosePrice) -> ListPrice | LoosePrice:
 
 
 def _holds(price: ListPrice | LoosePrice, place: str, day: int) -> bool:
-    is_here = price.place in ("", place) or place.startswith(f"{price.place}/")
-    return is_here and price.since <= day and (not price.until or day < price.until)
+    return _is_for(price, place) and price.since <= day and (not price.until or day < price.until)
+
+
+def _is_for(price: ListPrice | LoosePrice, place: str) -> bool:
+    return price.place in ("", place) or place.startswith(f"{price.place}/")
 
 
 def _rank(row: _ListedRow | _LooseRow | PublishedPrice) -> tuple[int, int, int, bytes]:
@@ -290,6 +327,22 @@ def _loose(act: Act[LoosePrices], view: View) -> None:
         put_newest(_LOOSE, view, row, key, each.since.to_bytes(4, "big"))
 
 
+@transaction(
+    "price.mistake",
+    PriceMistake,
+    everywhere=True,
+    roles=OVERSEERS,
+    by_colleagues=True,
+    since=12,
+    title="correction of a price",
+)
+def _mistake(act: Act[PriceMistake], view: View) -> None:
+    """Of several corrections of one price for a place, the latest counts."""
+    body, entry = act.body, act.entry
+    row = MistakeRow(hlc=entry.envelope.hlc, id=entry.id, mistake=body)
+    _MISTAKES.add(view, row, body.gtin.encode("ascii"), body.entry, entry.id)
+
+
 def _check_paid(act: Act[PaidPrice], view: View) -> Checked:
     known = paid_at(view, act.body.gtin, act.body.link)
     is_anothers = known and not acts_as(view, act.entry.author, known.by)
@@ -320,4 +373,4 @@ def _paid(act: Act[PaidPrice], view: View) -> None:
     _PAID.put(view, row, body.gtin.encode("ascii"), body.link)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_list, _paid, _loose)
+KINDS: Final[tuple[Kind[Any], ...]] = (_list, _paid, _loose, _mistake)

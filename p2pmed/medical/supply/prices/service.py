@@ -32,7 +32,14 @@ from p2pmed.medical.supply.medicines.listing import (
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineList, pack_name
 from p2pmed.medical.supply.medicines.table_products import Decided, decided
-from p2pmed.medical.supply.prices.comparing import line_price, part_of, times_usual, usual
+from p2pmed.medical.supply.prices.comparing import (
+    line_price,
+    part_of,
+    price_text,
+    times_usual,
+    usual,
+)
+from p2pmed.medical.supply.prices.history import PRICES_SET, mistakes_before
 from p2pmed.medical.supply.prices.rules import (
     PRICES_MAX,
     ListPrice,
@@ -40,11 +47,13 @@ from p2pmed.medical.supply.prices.rules import (
     LoosePrices,
     PaidPrice,
     PriceList,
+    PriceMistake,
     in_oldest_form,
     listed_price,
     loose_price,
     paid_at,
     paid_for,
+    product_key,
     unit_gtin,
 )
 from p2pmed.medical.supply.prices.services import FEE_CODE, service_code
@@ -93,6 +102,13 @@ class ListedPrices(Written, kw_only=True):
     """Lines that do not count: an earlier one prices their product for that place and day."""
     undivided: tuple[str, ...] = ()
     """Lines that name a pack and no unit. Their amount was taken for the price of one unit."""
+
+
+class PriceSet(Written, kw_only=True):
+    """A price that was set."""
+
+    to_do: tuple[str, ...] = ()
+    """After a mistake: which price it has replaced, and where the paid bills are listed."""
 
 
 class Compared(Value, kw_only=True):
@@ -180,6 +196,24 @@ def _published(answer: Mapping[str, Any]) -> list[str]:
     return [*lines, *verdict_lines(answer)]
 
 
+def _set_lines(answer: Mapping[str, Any]) -> list[str]:
+    return [*answer["to_do"], *verdict_lines(answer)]
+
+
+def _mistake_lines(mistakes: Sequence[PriceMistake]) -> tuple[str, ...]:
+    if not mistakes:
+        return (say("No other price was set just before, so no bill changes."),)
+    wrong, right = mistakes[-1].wrong, mistakes[-1].right
+    return (
+        say(
+            "Unpaid bills from {0} on now have {1} in place of {2}.",
+            day_text(wrong.since),
+            *(price_text(each.of_one, each.currency) for each in (right, wrong)),
+        ),
+        say("Each cashier finds what was paid at the wrong price under “Who has not paid”."),
+    )
+
+
 def compared_lines(answer: Mapping[str, Any]) -> list[str]:
     """A price beside the listed and the usual one."""
     currency, amount = answer["currency"], answer["amount"]
@@ -230,8 +264,7 @@ def chain_lines(answer: Mapping[str, Any]) -> list[str]:
 
 def _key(price: ListPrice | LoosePrice) -> tuple[str, str, int]:
     """Of two lines with one key, the first counts."""
-    gtin = price.gtin if isinstance(price, ListPrice) else unit_gtin(price.code)
-    return gtin, price.place, price.since
+    return product_key(price), price.place, price.since
 
 
 def _of_one(price: ListPrice | LoosePrice) -> int | Fraction:
@@ -318,13 +351,23 @@ class Prices:
             *shared_answers.bodies_of(self._desk, products.answers),
         ]
 
-    @act(ADMINISTRATOR, example=f"{PACK} 250.00", does="Save")
+    @act(ADMINISTRATOR, example=f"{PACK} 250.00", does="Save", words=_set_lines)
     async def set(
-        self, medicine: Named, amount: Money, *, currency: Currency = "", per: Per = 1
-    ) -> Written:
+        self,
+        medicine: Named,
+        amount: Money,
+        *,
+        currency: Currency = "",
+        per: Per = 1,
+        mistake: Annotated[
+            bool, Says(help="the last price was mistyped: unpaid bills follow")
+        ] = False,
+    ) -> PriceSet:
         """Set or change one price, from today on, for this place and all that lie in it.
 
         Of a medicine that is named, it is the price of ``per`` tablets or other units.
+        Earlier bills keep their price, unless that was a ``mistake``: then the unpaid ones get this
+        one, and ``cashier.unpaid`` lists the paid ones.
         """
         desk, (gtin, row) = self._desk, self._product(medicine, per)
         desk.days.must_be_sure()
@@ -334,7 +377,16 @@ class Prices:
             in_oldest_form(LoosePrice(row.code, per, *terms)) if row else ListPrice(gtin, *terms)
         )
         body = PriceList((price,)) if isinstance(price, ListPrice) else LoosePrices((price,))
-        return Written(receipt=await desk.submit(built(lambda: body)))
+        if not mistake:
+            return PriceSet(receipt=await desk.submit(built(lambda: body)))
+        await desk.catch_up()
+        await desk.views.refresh(PRICES_SET)
+        codes = [each.code for each in twins_of(self._rows(), row)] if row else []
+        mistakes = mistakes_before(desk, "" if row else gtin, codes, price)
+        desk.must_know(mistakes)
+        receipts = await desk.submit_all([built(lambda: body), *mistakes])
+        is_applied = receipts[-1].verdict.applied
+        return PriceSet(receipt=receipts[-1], to_do=_mistake_lines(mistakes) if is_applied else ())
 
     @act(ANYBODY, example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
     def check(

@@ -1,0 +1,98 @@
+"""A mistyped price is corrected on unpaid bills, and a real change is not."""
+
+import pytest
+from homes import PASSPHRASE
+from served_pages import pages_of
+
+from p2pmed.functions.finding import day_text
+
+TABLETS = "Amlodipine 5 mg tablet"
+
+
+@pytest.fixture
+async def shop(opened_at):
+    """A clinic whose tablets have cost 0.25 for two months."""
+    node = await opened_at("c", ("county", "clinic"), "shan")
+    await node.medicines.adopt()
+    await listed(node, "0.25", days_ago=60)
+    return node
+
+
+async def listed(node, amount, days_ago):
+    since = day_text(node.desk.days.this_day() - days_ago)
+    await node.prices.publish(f"name,amount,currency,from\n{TABLETS},{amount},CNY,{since}\n")
+
+
+async def visit(node, name, days_ago=0):
+    patient, days = (await node.patients.receive(family=name, age="60")).patient, node.desk.days
+    when = {"at": days.clock_ms(days.this_day() - days_ago, 0)} if days_ago else {}
+    await node.visits.record(patient, gives=(f"{TABLETS}, 30 tablets",), **when)
+    return patient
+
+
+async def debts(node):
+    return {each.patient_name: each.left for each in (await node.cashier.unpaid()).bills}
+
+
+@pytest.mark.parametrize("is_set_first", [False, True])
+async def test_unpaid_bills_follow_a_correction_and_paid_ones_are_listed(shop, is_set_first):
+    await visit(shop, "Early")
+    await shop.prices.set(TABLETS, "3.00")
+    wang, li, ma = [await visit(shop, each) for each in ("Wang", "Li", "Ma")]
+    paid = await shop.cashier.take(li)
+    await shop.cashier.take(ma, prices=[f"{TABLETS}:9.00"])
+    sold = await shop.cashier.sell(lines=[f"{TABLETS}:2"], from_stock=True)
+    await shop.cashier.sell(lines=["Dressing:2:6.00"], currency="CNY")
+    if is_set_first:
+        await shop.prices.set(TABLETS, "0.30")
+    told = await shop.prices.set(TABLETS, "0.30", mistake=True)
+    assert "0.30 CNY in place of 3.00 CNY" in told.to_do[0]
+    assert "no bill changes" in (await shop.prices.set(TABLETS, "0.30", mistake=True)).to_do[0]
+    assert await debts(shop) == {"Early": 750, "Wang": 900, "Li": 0}
+    assert (await shop.cashier.bill_of(wang)).to_do == ()
+    assert "90.00 CNY in place of 9.00 CNY" in (await shop.cashier.bill_of(li)).to_do[0]
+    [sale] = (await shop.cashier.unpaid()).to_do
+    assert sold.issued.full_number in sale
+    assert "6.00 CNY in place of 0.60 CNY" in sale
+    await shop.cashier.cancel(paid.issued.id, "typing-error")
+    assert (await shop.cashier.take(li)).issued.total == 900
+    assert "Li" not in await debts(shop)
+
+
+async def test_a_correction_is_corrected_days_later_on_the_page(shop):
+    await listed(shop, "3.00", days_ago=45)
+    await visit(shop, "Early", 50), await visit(shop, "Wang", 40)
+    await shop.cashier.take(await visit(shop, "Li", 40))
+    assert await debts(shop) == {"Early": 750, "Wang": 9000}
+    await shop.prices.set(TABLETS, "0.03", mistake=True)
+    await visit(shop, "Ma")
+    async with pages_of(shop, PASSPHRASE) as pages:
+        typed = {"medicine": TABLETS, "amount": "3.50", "per": "100", "currency": "CNY"}
+        assert 'name="mistake"' in await pages.get("/prices")
+        await pages.post("/prices", act="set", mistake="1", **typed)
+        assert "was paid at a mistyped price" in await pages.get("/cashier?unpaid=")
+    assert await debts(shop) == {"Early": 750, "Wang": 105, "Ma": 105, "Li": 0}
+
+
+async def test_a_real_change_is_named_only_on_that_days_unpaid_lines(shop):
+    old, wang, li = await visit(shop, "Old", 1), await visit(shop, "Wang"), await visit(shop, "Li")
+    await shop.cashier.take(li)
+    await shop.prices.set(TABLETS, "0.30")
+    for each in (old, li, await visit(shop, "Ma")):
+        assert (await shop.cashier.bill_of(each)).to_do == ()
+    [note] = (await shop.cashier.bill_of(wang)).to_do
+    assert "from 0.25 CNY to 0.30 CNY" in note
+    paid = await shop.cashier.take(wang)
+    assert (paid.issued.total, paid.to_do) == (750, (note,))
+    assert await debts(shop) == {"Old": 750, "Ma": 900}
+
+
+async def test_a_villages_bills_follow_the_countys_correction(shop, opened_at, meet):
+    village = await opened_at("mu", "clinic", "shan/mu")
+    await shop.prices.set(TABLETS, "3.00")
+    await meet(shop, village)
+    await village.medicines.adopt()
+    await visit(village, "Wang")
+    await shop.prices.set(TABLETS, "0.30", mistake=True)
+    await meet(shop, village)
+    assert await debts(village) == {"Wang": 900}
