@@ -23,7 +23,9 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always
 from p2pmed.kinds.roles import SUPERVISORS, Role
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.expulsions import expulsions_of
 from p2pmed.mesh.membership import (
     INVITATION,
     MEMBERS,
@@ -31,6 +33,7 @@ from p2pmed.mesh.membership import (
     REVOKE_10,
     Move,
     as_enrolled,
+    incarnations,
     is_distrusted,
     is_revoked,
     member,
@@ -38,16 +41,24 @@ from p2pmed.mesh.membership import (
 )
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes32, Text, Wire
+from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
 from p2pmed.wire.hashing import digest
 
 SINCE: Final = 11
+ASK: Final = "facility.ask"
 ADMIT: Final = "facility.admit"
 JOIN: Final = "facility.join"
 KEEP: Final = "facility.keep"
 DEVICES_MAX: Final = 64
 """In one decision; also the most admissions that are followed from one device."""
 _Devices: TypeAlias = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=DEVICES_MAX)]
+
+
+class FacilityAsk(Wire):
+    """``facility.ask``: the author wants to belong to the clinic at ``place``."""
+
+    place: Text
+    """Empty to withdraw the request."""
 
 
 class FacilityKeep(Wire):
@@ -71,6 +82,14 @@ class Joined(Newest):
     place: Text
 
 
+class Admission(Newest):
+    """One answer of a clinic to a device."""
+
+    admitter: Bytes32
+    place: Text
+    key: OptionalId
+
+
 class _Decision(Newest):
     stays: bool
 
@@ -81,6 +100,8 @@ class _Noted(Wire):
 
 REQUESTS: Final = Table("facility_request", NamedClinic, b"fR")
 """Key: device (32)."""
+ADMISSIONS: Final = Table("facility_admission", Admission, b"fA")
+"""Key: device (32) + the transaction (32)."""
 JOINED: Final = Table("facility_joined", Joined, b"fJ")
 """Key: device (32) + admitter (32)."""
 _DECISIONS: Final = Table("facility_kept", _Decision, b"fK")
@@ -235,6 +256,51 @@ def _vouched_for(view: Readable, devices: list[bytes], enrolled: list[bytes]) ->
     """The enrolled devices, and the invited ones of a clinic that one of them has joined."""
     trusted = {each for one in enrolled for each in sponsors(view, one)}
     return [each for each in devices if not trusted.isdisjoint(sponsors(view, each))]
+
+
+def last_answer(view: Readable, device: bytes, place: str) -> Admission | None:
+    """The newest admission or refusal of a device by the clinic at ``place``."""
+    rows = (row for _, row in ADMISSIONS.scan(view, device) if row.place == place)
+    return max(rows, key=lambda row: (row.hlc, row.id), default=None)
+
+
+def is_refused(view: Readable, device: bytes) -> bool:
+    """Whether the clinic at a device's own place has refused it or put it out."""
+    if (who := member(view, device)) is None:
+        return False
+    answer = last_answer(view, device, who.place)
+    return bool(answer and not answer.key) or bool(expulsions_of(view, who))
+
+
+def began(view: Readable, logs: Logs, device: bytes) -> int:
+    """When a device, or the one that it succeeds, opened its first log; by the hybrid clock."""
+    rows = (
+        row for each in with_predecessors(view, device) for row in incarnations(view, each).values()
+    )
+    openings = (logs.find(row.opened_by) for row in rows)
+    return min((each.envelope.hlc for each in openings if each), default=0)
+
+
+def first_laptop(view: Readable, logs: Logs, devices: Collection[bytes]) -> bytes:
+    """The one of a place's devices that is its clinic while that has no key; empty if none is.
+
+    It began first, was not refused by an earlier one, and has not asked for admission itself.
+    """
+    if len(devices) == 1 and not any(ADMISSIONS.scan(view, *devices)):
+        return next(iter(devices))
+    ranks = {each: (is_applicant(view, each), began(view, logs, each), each) for each in devices}
+    accepted = (each for each in devices if not _is_refused_by_earlier(view, logs, each))
+    return min(accepted, key=ranks.__getitem__, default=b"")
+
+
+def _is_refused_by_earlier(view: Readable, logs: Logs, device: bytes) -> bool:
+    """Before a clinic has a key, the rules take a refusal from any device of its place."""
+    answer = last_answer(view, device, getattr(member(view, device), "place", ""))
+    if answer is None or answer.key:
+        return False
+    return is_applicant(view, device) or began(view, logs, answer.admitter) < began(
+        view, logs, device
+    )
 
 
 def is_applicant(view: Readable, device: bytes) -> bool:

@@ -22,11 +22,13 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.colleagues import (
+    first_laptop,
     is_dropped,
     rightful,
 )
 from p2pmed.mesh.membership import MEMBERS, all_revocations
 from p2pmed.mesh.pharmacies import (
+    is_only_pharmacy,
     is_pharmacy_beside_clinic,
 )
 from p2pmed.wire import codec
@@ -122,25 +124,41 @@ def treating(
     state: Readable,
     shared: Callable[[Readable, str], bytes | None],
     is_invited: Callable[[bytes], bool] = lambda _: False,
+    logs: Logs | None = None,
 ) -> dict[str, Listed]:
     """The places whose members here treat patients. ``shared`` gives a place's shared key.
 
     An invited device that shares a place without an admission is left out, and so is a key that
-    it may have made.
+    it may have made. With ``logs``, so is the key of a laptop that waits for an admission.
     """
     found: dict[str, Listed] = {}
     carers = [(key, row) for key, row in MEMBERS.scan(state) if CARERS.intersection(row.roles)]
     doubtful = _doubtful(state, carers, is_invited)
+    waiting = (
+        _waiting(state, logs, [e for e in carers if e[0] not in doubtful])
+        if logs is not None
+        else set()
+    )
     for device, row in carers:
         if row.place and not row.revoked and device not in doubtful:
             roles = CARERS.intersection(row.roles)
             was = found.get(row.place) or Listed(row.place, row.name, (), ())
             key = None if row.place in doubtful.values() else shared(state, row.place)
-            keys = _with_key_of(state, row, was.keys) if key is None else (key,)
+            own = was.keys if device in waiting else _with_key_of(state, row, was.keys)
+            keys = own if key is None else (key,)
             signers = (*was.signers, *[signer_id(device)] * (roles != {"pharmacy"}))[:SIGNERS_MAX]
             every = tuple(sorted({*roles, *was.roles}))
             found[row.place] = Listed(row.place, was.name, every, keys, signers)
     return found
+
+
+def _waiting(state: Readable, logs: Logs, carers: Sequence[tuple[bytes, Member]]) -> set[bytes]:
+    """The laptops that are not their clinic while it has no key: all but its first."""
+    places = dict[str, list[bytes]]()
+    for device, row in carers:
+        if not row.revoked and not is_only_pharmacy(row):
+            places.setdefault(row.place, []).append(device)
+    return {e for there in places.values() for e in {*there} - {first_laptop(state, logs, there)}}
 
 
 def _doubtful(

@@ -66,7 +66,12 @@ from p2pmed.node.core.network.attachments import AttachmentDriver
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.core.ordering.block_time import REST_MS
 from p2pmed.node.functions import no_medicine
-from p2pmed.node.hosting.bundled import FACILITY_KEYS, LIBRARY, is_medicine_installed
+from p2pmed.node.hosting.bundled import (
+    FACILITY_KEYS,
+    FACILITY_READERS,
+    LIBRARY,
+    is_medicine_installed,
+)
 from p2pmed.node.writing.held_back import HeldBack
 from p2pmed.sentences import say
 from p2pmed.storage.given import given_path
@@ -549,7 +554,7 @@ class NodeDesk:
     def readers_at(self, place: str) -> list[bytes]:
         """The X25519 public keys of a facility, or of its devices; empty if none is known here."""
         try:
-            return self._facility_keys(place)
+            return list(_of_medicine(FACILITY_READERS)(self, place))
         except LocalProtocolError:
             return []
 

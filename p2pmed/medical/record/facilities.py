@@ -32,6 +32,7 @@ from p2pmed.mesh.colleagues import (
     SINCE,
     dropped_devices,
 )
+from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
@@ -157,16 +158,23 @@ def holds_key(view: Readable, who: Member) -> bool:
     """Whether a device may use and renew the key of its place's facility.
 
     It or its predecessor was given the newest key; or there is none whose holders are known; or
-    all of them are revoked, so that nobody is left to agree.
+    all of them are revoked, so that nobody is left to agree. A rival's keys take nothing from it.
     """
-    if box_id(who.box_key) in dropped_keys(view, who.place):
+    if box_id(who.box_key) in dropped_keys(view, who.place) or is_put_out(view, who):
         return False
     rows = facility_keys(view, who.place)
+    if rivals_of(view, who) or _has_outlasted(view, who, rows):
+        return True
     given = [HOLDERS.get(view, row.entry) for row in rows if row.epoch == rows[-1].epoch]
     holders = {holder for row in given if row for holder in row.holders}
     if not holders or box_id(who.box_key) in holders:
         return True
     return _stands_in(view, who, sorted(holders))
+
+
+def _has_outlasted(view: Readable, who: Member, rows: Sequence[FacilityKeyRow]) -> bool:
+    """Whether the newest key is that of a device's rival, which has been revoked since."""
+    return any(row.is_mutual and row.by == rows[-1].author for row in expulsions_of(view, who))
 
 
 def _stands_in(view: Readable, who: Member, holders: Sequence[bytes]) -> bool:

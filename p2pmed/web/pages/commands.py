@@ -33,6 +33,7 @@ LABELS: Final = {
     "kits make": say("Make the kits"),
     "facility admit": say("Admit it"),
     "facility join": say("Join the clinic"),
+    "facility put-out": say("Put a computer out"),
     "gaps answer": say("Answer now"),
     "gaps show": say("Show the gaps"),
     "medicines adopt": say("Use the starter set"),

@@ -8,11 +8,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import DecodeError, LocalProtocolError, Locked
+from p2pmed.errors import DecodeError, Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.care.terminology import rules
-from p2pmed.medical.record.access.case_texts import facility_parties
-from p2pmed.medical.record.access.parties import are_colleagues
+from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
@@ -44,15 +43,14 @@ class SealedNames:
         """``body`` for this device and its facility."""
         desk = self._desk
         readers = [me.box_key] if (me := member(desk.state(), desk.key)) else []
-        with suppress(LocalProtocolError):  # it has no place, or shares it with a stranger
-            readers += facility_parties(desk, own_place(desk))
+        readers += desk.readers_at(own_place(desk))
         return rules.CatalogueSeal(self._envelope.wrap_for(readers, codec.encode(body)))
 
     def rows(self) -> tuple[Row, ...]:
         """The newest row for each wording; none until somebody has unlocked the device."""
         desk, found = self._desk, {}
         for each in rules.sealed_at(desk.state(), own_place(desk)):
-            if each.id not in self._opened and are_colleagues(desk, desk.key, each.author):
+            if each.id not in self._opened and is_of_this_place(desk, each.author):
                 with suppress(Locked, DecodeError):
                     if raw := self._envelope.one_for(each.wraps, desk.secrets()):
                         self._opened[each.id] = codec.decode(raw, rules.CatalogueDefine)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from p2pmed.functions.desk import Device
 from p2pmed.identity.keys import short_id
-from p2pmed.sentences import joined, say
+from p2pmed.medical.record.keyring import Category
+from p2pmed.sentences import joined, say, say_code
 from p2pmed.values import Value
 
 
@@ -41,6 +42,12 @@ class ClinicComputers(Value, kw_only=True):
     """The clinic that has refused this computer's request; else empty."""
     patients_to_come: int
     """Colleagues' patients whose keys have not reached this computer yet."""
+    kept_back: tuple[Category, ...] = ()
+    """The categories that an admission has not shared, since a computer's policy forbids it."""
+    rivals: tuple[Device, ...] = ()
+    """The computers that have put each other out, until the county revokes one."""
+    is_put_out: bool = False
+    """Whether this computer belonged to the clinic at its place, and was put out or left out."""
 
 
 def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -68,7 +75,24 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("{0} has not admitted this computer.", clinic))
     if count := answer["patients_to_come"]:
         lines.append(say("Patients still to come from the other computers: {0}", count))
-    return lines
+    return [*lines, *_limits(answer)]
+
+
+def _limits(answer: Mapping[str, Any]) -> Iterator[str]:
+    if kept := answer.get("kept_back"):
+        yield say(
+            "Not shared, because of a computer's policy: {0}; and earlier letters and "
+            "prescriptions. Those stay on the computer that has them.",
+            joined(", ", map(say_code, kept)),
+        )
+    if answer.get("is_put_out"):
+        yield say("This computer was put out of its clinic, and gets nothing new from it.")
+    if rivals := answer.get("rivals"):
+        yield say(
+            "These computers have put each other out, and work apart: {0}. "
+            "Ask the county to revoke one of them.",
+            joined("; ", _told_apart(rivals)),
+        )
 
 
 def _told_apart(devices: Sequence[Mapping[str, Any]]) -> list[str]:

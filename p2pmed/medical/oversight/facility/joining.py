@@ -12,16 +12,14 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme import SchemeReport
 from p2pmed.medical.oversight.closure import is_last_at_place, loose_goods
 from p2pmed.medical.oversight.facility.rules import (
-    Admission,
     FacilityJoin,
-    last_answer,
     may_join,
     successions,
 )
 from p2pmed.medical.oversight.facility.waiting import named_clinic
-from p2pmed.medical.record.access.parties import devices_at
+from p2pmed.medical.record.access.parties import claimants
 from p2pmed.medical.supply.stockbook import BROUGHT_ALONG, End, Kept, StockMove, Why, moves_of
-from p2pmed.mesh.colleagues import JOIN, JOINED
+from p2pmed.mesh.colleagues import JOIN, JOINED, Admission, last_answer
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -43,7 +41,7 @@ def open_admission(desk: NodeDesk) -> Admission | None:
         return None
     # Somebody who only claims that place is not the clinic that was meant.
     with suppress(LocalProtocolError):  # several claim it, and Today says so
-        return answer if answer.admitter in devices_at(desk, place, besides=desk.key) else None
+        return answer if answer.admitter in claimants(desk, place, besides=desk.key) else None
     return None
 
 

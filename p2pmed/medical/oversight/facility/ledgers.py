@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.oversight.facility.rules import last_answer
-from p2pmed.mesh.colleagues import JOINED
+from p2pmed.mesh.colleagues import JOINED, last_answer
 
 if TYPE_CHECKING:
     from p2pmed.medical.oversight.facility.context import FacilitiesContext

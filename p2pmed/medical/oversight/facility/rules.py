@@ -10,37 +10,33 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from p2pmed.identity.sealing import box_id
-from p2pmed.kinds.declaring import Family, no_patient
+from p2pmed.kinds.declaring import Family, no_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
 from p2pmed.kinds.roles import CARERS, SUPERVISORS
-from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.tables import put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
 from p2pmed.mesh.colleagues import (
+    ADMISSIONS,
     ADMIT,
+    ASK,
     JOIN,
     REQUESTS,
     SINCE,
+    Admission,
+    FacilityAsk,
     Joined,
     NamedClinic,
     admitted_by,
     note_joined,
 )
+from p2pmed.mesh.expulsions import EXPEL, EXPULSIONS, Expulsion, expulsions_of, forgive
 from p2pmed.mesh.extracts import readdress
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import named_elsewhere
-from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
-
-ASK: Final = "facility.ask"
-
-
-class FacilityAsk(Wire):
-    """``facility.ask``: the author wants to belong to the clinic at ``place``."""
-
-    place: Text
-    """Empty to withdraw the request."""
+from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
 
 
 class FacilityAdmit(Wire):
@@ -59,23 +55,15 @@ class FacilityJoin(Wire):
     """Whether it leaves nobody behind, so that the clinic goes on with its former place's work."""
 
 
-class Admission(Newest):
-    """One answer of a clinic to a device."""
+class FacilityExpel(Wire):
+    """``facility.expel``: the author's clinic puts one of its own devices out."""
 
-    admitter: Bytes32
-    place: Text
-    key: OptionalId
+    device: Bytes32
+    epoch: Count
+    """Of the ``facility.key`` that follows, and leaves the device out."""
 
 
-ADMISSIONS: Final = Table("facility_admission", Admission, b"fA")
-"""Key: device (32) + the transaction (32)."""
 _transaction: Final = Family(ordered=False, roles=CARERS, since=SINCE)
-
-
-def last_answer(view: Readable, device: bytes, place: str) -> Admission | None:
-    """The newest admission or refusal of a device by the clinic at ``place``."""
-    rows = (row for _, row in ADMISSIONS.scan(view, device) if row.place == place)
-    return max(rows, key=lambda row: (row.hlc, row.id), default=None)
 
 
 def open_admissions(view: Readable, admitter: bytes, place: str) -> list[bytes]:
@@ -182,8 +170,63 @@ def _join(act: Act[FacilityJoin], view: View) -> None:
     assert row is not None  # it was checked
     joined = Joined(entry.envelope.hlc, entry.id, row.admitter, row.place)
     note_joined(view, entry.author, joined, was_last=act.body.was_last)
+    forgive(view, entry.author, act.member)  # no ledger before edition 12 has such rows
     if act.body.was_last:
         readdress(view, act.member.place, row.place)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_ask, _admit, _join)
+def _check_expel(act: Act[FacilityExpel], view: View) -> Checked:
+    if no_patient(act, view) or act.body.device == act.entry.author:
+        return Rejection.MALFORMED
+    who, place = member(view, act.body.device), act.member.place
+    if who is None or not place or who.place != place or not facility_keys(view, place):
+        return Rejection.REFERENCE_MISMATCH
+    is_holder = holds_key(view, act.member)
+    return None if is_holder or _is_answer(act, view) else Rejection.NOT_THE_PARTY
+
+
+def _is_answer(act: Act[FacilityExpel], view: Readable) -> bool:
+    """Whether the author lost the clinic's key to the very device that it puts out.
+
+    Which of two comes first in a ledger is chance, and must not decide between them.
+    """
+    if rows := expulsions_of(view, act.member):
+        return all(row.by == act.body.device for row in rows)
+    own, keys = box_id(act.member.box_key), facility_keys(view, act.member.place)
+    held = [at for at, row in enumerate(keys) if own in _holders(view, row.entry)]
+    return bool(held) and all(row.author == act.body.device for row in keys[held[-1] + 1 :])
+
+
+def _holders(view: Readable, key: bytes) -> tuple[bytes, ...]:
+    return given.holders if (given := HOLDERS.get(view, key)) else ()
+
+
+@transaction(
+    EXPEL,
+    FacilityExpel,
+    _check_expel,
+    ordered=False,
+    roles=CARERS,
+    since=12,
+    title="a computer is put out of its clinic",
+)
+def _expel(act: Act[FacilityExpel], view: View) -> None:
+    """Refused `reference_mismatch` unless the device is of the author's place, which has a key;
+    `not_the_party` unless the author holds that key, or lost it to that very device. Then the two
+    are rivals, and both keep their standing.
+    """
+    author, body, place = act.entry.author, act.body, act.member.place
+    who = member(view, body.device)
+    assert who is not None  # it was checked
+    earlier = EXPULSIONS.get(view, box_id(act.member.box_key), body.device)
+    is_mutual = earlier is not None or not holds_key(view, act.member)
+    EXPULSIONS.put(
+        view, Expulsion(author, place, body.epoch, is_mutual), box_id(who.box_key), author
+    )
+    if is_mutual:
+        epoch = earlier.epoch if earlier else body.epoch
+        back = Expulsion(body.device, place, epoch, is_mutual=True)
+        EXPULSIONS.put(view, back, box_id(act.member.box_key), body.device)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_ask, _admit, _join, _expel)

@@ -11,6 +11,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import DeviceKey, NamedFacility
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import act
+from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.upkeep import Upkeep
 from p2pmed.identity.keys import short_id
@@ -18,7 +19,11 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.oversight.facility.answers import Applicant, ClinicComputers, clinic_lines
 from p2pmed.medical.oversight.facility.joining import accept_admission, open_admission
 from p2pmed.medical.oversight.facility.ledgers import ledger_of, share_ledger
-from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityAsk, may_move
+from p2pmed.medical.oversight.facility.rules import (
+    FacilityAdmit,
+    FacilityExpel,
+    may_move,
+)
 from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
@@ -29,8 +34,12 @@ from p2pmed.medical.oversight.facility.waiting import (
     waiting_at,
 )
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of, has_rival
+from p2pmed.medical.record.facilities import FacilityKey
 from p2pmed.medical.record.facility_notes import NOTE
-from p2pmed.mesh.colleagues import ADMIT, REQUESTS, is_dropped
+from p2pmed.medical.record.keyring import Category
+from p2pmed.mesh.colleagues import ADMIT, REQUESTS, FacilityAsk, is_dropped
+from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import device_names, member
 from p2pmed.sentences import say
 
@@ -62,7 +71,9 @@ class Facilities:
     async def show(self) -> ClinicComputers:
         """Show this clinic's computers, and those that wait to be admitted."""
         desk, holders = self._desk, self._holders()
-        waits = is_waiting(desk, desk.key)
+        waits, clinic = is_waiting(desk, desk.key), clinic_of(desk)
+        arriving = arriving_at(desk, own_place(desk))
+        is_put_out = clinic.is_apart and clinic.held_key() and not waits
         is_pooled = bool(holders) and self._node.consent.facility.is_pooled()
         return ClinicComputers(
             place=own_place(desk),
@@ -70,9 +81,12 @@ class Facilities:
             devices=tuple(map(desk.describe, holders or [desk.key])),
             waiting=() if waits else self._applicants(),
             waits_for=named_clinic(desk, desk.key) if waits else "",
-            arriving=tuple(map(desk.describe, arriving_at(desk, own_place(desk)))),
-            refused_by="" if holders else refusing_clinic(desk),
+            arriving=tuple(map(desk.describe, arriving)),
+            refused_by="" if holders or is_put_out else refusing_clinic(desk),
             patients_to_come=await self._node.consent.own_place.count_awaited() if is_pooled else 0,
+            kept_back=self._kept_back() if holders[1:] or arriving else (),
+            rivals=tuple(desk.describe(e) for e in (desk.key, *clinic.left) if has_rival(desk, e)),
+            is_put_out=is_put_out,
         )
 
     @act(ADMINISTRATOR, example="'Mu clinic'", does="Send", words=clinic_lines)
@@ -130,12 +144,41 @@ class Facilities:
         if device in self._holders():
             raise Conflict(
                 "that computer belongs to this clinic already",
-                hint="to end that, revoke it: `p2pmed revoke`",
+                hint="to end that, put it out: `p2pmed facility put-out`",
             )
         self._desk.must_know([body := FacilityAdmit(device, b"")])
         renewal = node.consent.facility.key_without(device)  # if it was admitted, and never came
         await node.submit_drafts([Draft(body=body, refs=lookups.facility_refs(node)), *renewal])
         await node.catch_up()
+        return await self.show()
+
+    @act(ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines, partly=True)
+    async def put_out(self, device: DeviceKey) -> ClinicComputers:
+        """Put one of this clinic's computers out: it reads nothing that is written from now on.
+
+        It keeps what it holds, and may be admitted again. If it is stolen, have it revoked too.
+        """
+        node, desk, clinic = self._node, self._desk, clinic_of(self._desk)
+        if device == desk.key:
+            raise Conflict("a computer cannot put itself out", hint="do it on another one")
+        if device in clinic.left:  # a second press, or one that was cut short
+            await node.consent.turning.run()
+            return await self.show()
+        if device not in self._holders():
+            raise Conflict(
+                "that computer does not belong to this clinic", hint="see `p2pmed facility show`"
+            )
+        [renewal], refs = node.consent.facility.key_without(device), lookups.facility_refs(node)
+        assert isinstance(renewal.body, FacilityKey)
+        drafts = [renewal, Draft(body=FacilityAdmit(device, b""), refs=refs)]
+        # Under earlier rules the new key alone does it, and of two rivals the first one stays.
+        if desk.knows(EXPEL, 1):
+            drafts.insert(
+                0, Draft(body=FacilityExpel(device, renewal.body.epoch), refs=renewal.refs)
+            )
+        receipts = await node.submit_drafts(drafts)
+        reached(say("the facility's new key"), say("press it again, for the records' keys"))
+        await node.consent.spread(receipts[-1])
         return await self.show()
 
     async def admitted(self) -> None:
@@ -171,7 +214,7 @@ class Facilities:
                 await node.search.keys.follow_facility()
                 await node.consent.own_place.run()
                 if node.consent.restricted_keys.may_be_unshared():
-                    await node.consent.restricted_keys.share()
+                    await node.consent.restricted_keys.share(is_asked=False)
             await WrapSharing(node).run()
             await node.medicines.loose.tell_new_readers()
             if not await share_ledger(node):
@@ -214,8 +257,11 @@ class Facilities:
 
     def _holders(self) -> list[bytes]:
         """The devices that share the facility's key, if this one is among them."""
-        holders = self._node.consent.facility.holders() if own_place(self._desk) else []
-        return holders if self._node.key in holders else []
+        return self._node.consent.facility.holders() if own_place(self._desk) else []
+
+    def _kept_back(self) -> tuple[Category, ...]:
+        shared = self._node.consent.facility.policies.shared_unasked()
+        return tuple(each for each in Category if each not in shared)
 
     def _applicants(self) -> tuple[Applicant, ...]:
         desk, state = self._desk, self._node.state()

@@ -22,8 +22,7 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.colleague_keys import WRAPS_AT_ONCE, seal_secrets
 from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.facilities import WRAPS, facility_keys
-from p2pmed.medical.record.keyring import Wrapped
-from p2pmed.medical.record.policy import Audience
+from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.vault.face import ephemeral_of
 from p2pmed.mesh.extracts import Extract
 
@@ -61,7 +60,7 @@ class WrapSharing:
         self._shared = {box_id(row.public) for row in facility_keys(node.state(), facility.place)}
         secrets = node.opener.secrets().items()
         self._own = {name: box for name, box in secrets if name not in self._shared}
-        is_open = all(Audience.FACILITY in each for each in facility.policy().values())
+        is_open = len(facility.policies.shared_unasked()) == len(Category)
         self._is_clinical = is_open and facility.is_pooled()
 
     async def run(self) -> None:

@@ -92,6 +92,8 @@ class RenewedKey(Written, kw_only=True):
     """These read them."""
     not_renewed: tuple[bytes, ...] = ()
     """Patients who keep their keys, since this device does not manage their consent."""
+    waits: bool = False
+    """Whether this computer has no key to renew, and has asked its clinic to admit it instead."""
 
 
 class PharmacyAccess(NotedAnswer, kw_only=True):

@@ -15,8 +15,9 @@ from p2pmed.errors import Denied, LocalProtocolError
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.patient.consent.policies import Policies
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.parties import are_colleagues, key_holders, own_policy
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import EPOCHS, readers
 from p2pmed.medical.record.facilities import (
     HOLDERS,
@@ -29,9 +30,14 @@ from p2pmed.medical.record.facilities import (
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import Audience, Policy
 from p2pmed.mesh.colleagues import (
+    ASK,
+    FacilityAsk,
+    are_one_facility,
     has_admission,
     is_dropped,
+    is_refused,
 )
+from p2pmed.mesh.expulsions import expulsions_of
 from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
@@ -56,6 +62,7 @@ class Facility:
 
     def __init__(self, node: Records) -> None:
         self._node = node
+        self.policies = Policies(node.desk)
 
     @property
     def place(self) -> str:
@@ -68,18 +75,33 @@ class Facility:
         return me.place
 
     def staff(self) -> dict[bytes, bytes]:
-        """Devices of this facility's staff that are not revoked, and their X25519 keys."""
-        desk = self._node.desk
-        return {k: box for k, box in self._at_place().items() if are_colleagues(desk, desk.key, k)}
+        """The working devices of this clinic, and their X25519 keys."""
+        assert self.place  # or it says why
+        return {key: row.box_key for key, row in clinic_of(self._node.desk).devices.items()}
 
     def usual_holders(self) -> list[bytes]:
-        """The devices that get the facility's key if none are named: no pharmacy beside it."""
-        pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
-        return [each for each in self.staff() if each not in pharmacies or each == self._node.key]
+        """The devices that get the facility's key if none are named.
+
+        Those are the clinic's, and those that a person enrolled for its place, unless they were
+        refused, left out or put out. A pharmacy beside the clinic is not among them.
+        """
+        desk, state, clinic = self._node.desk, self._node.state(), clinic_of(self._node.desk)
+        pharmacies = pharmacies_beside_clinic(state, self.place).keys() - {desk.key}
+        there = (each for each in self.at_place() if each not in pharmacies)
+        return [
+            each
+            for each in there
+            if each in clinic
+            or (
+                not (is_refused(state, each) or clinic.had(each))
+                and are_one_facility(state, desk.key, each, desk.is_invited)
+            )
+        ]
 
     def holders(self) -> list[bytes]:
-        """The working devices that have the facility's newest key."""
-        return key_holders(self._node.desk, self.place)
+        """The working devices that share the facility's newest key with this one, if it has it."""
+        clinic = clinic_of(self._node.desk)
+        return list(clinic.devices) if self.place and clinic.has_key else []
 
     def is_named(self, pharmacy: bytes) -> bool:
         """Whether a pharmacy got the facility's newest key because somebody named it."""
@@ -95,7 +117,8 @@ class Facility:
         rows = facility_keys(self._node.state(), self.place)
         return self._node.find(rows[-1].entry) if rows else None
 
-    def _at_place(self) -> dict[bytes, bytes]:
+    def at_place(self) -> dict[bytes, bytes]:
+        """The working staff devices of this place, admitted or not, and their X25519 keys."""
         place = self.place
         return {
             device: row.box_key
@@ -107,17 +130,32 @@ class Facility:
     async def publish(self, devices: Iterable[bytes] | None = None) -> Receipt:
         """Make a new epoch of the facility's key for ``devices`` (device keys).
 
-        ``None`` means all staff but a pharmacy beside the clinic. Raises ``LocalProtocolError`` if
+        ``None`` means the ``usual_holders``. Raises ``LocalProtocolError`` if
         one of them is no member of this place, ``Denied`` if the facility has a key that this
-        device was not given.
+        device was not given. A laptop that waits for admission asks for that, and makes no key.
         """
+        if self._would_admit_itself():
+            return await self._node.submit(FacilityAsk(self.place))
         pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
         chosen = self.usual_holders() if devices is None else list(devices)
         return await self._publish(chosen, named=[e for e in chosen if e in pharmacies])
 
+    def _would_admit_itself(self) -> bool:
+        desk, state = self._node.desk, self._node.state()
+        if facility_keys(state, self.place) or is_refused(state, desk.key):
+            return False
+        return desk.knows(ASK, 1) and clinic_of(desk).is_apart
+
     async def republish(self, devices: Sequence[bytes]) -> Receipt:
         """Renew the facility's key for some of its holders, without naming a pharmacy afresh."""
         return await self._publish(devices, named=self._named_among(devices))
+
+    async def renew(self) -> Receipt:
+        """Renew the facility's key for the devices that are the clinic now, and add nobody."""
+        self._must_hold_key()
+        devices = list(dict.fromkeys((self._node.key, *self._receivers())))
+        draft = self._draft(devices, named=self._named_among(devices))
+        return (await self._node.submit_drafts([draft]))[-1]
 
     def key_with(self, newcomer: bytes) -> Draft:
         """Draft a new key for its holders and one more device, which may be of another place."""
@@ -126,11 +164,18 @@ class Facility:
         return self._draft(devices, named=[*self._named_among(devices), newcomer])
 
     def key_without(self, device: bytes) -> list[Draft]:
-        """Draft a new key without a device, if the present one was given to it."""
+        """Draft a new key without a device, if the present one was given to it.
+
+        A clinic that has none gets its first, since the rules take any device of a place without a
+        key for its clinic.
+        """
         self._must_hold_key()
-        others = [each for each in self._receivers() if each != device]
-        is_given = device in self._receivers()
-        return [self._draft(others, named=self._named_among(others))] if is_given else []
+        receivers = self._receivers()
+        is_open = device in self.at_place() and not facility_keys(self._node.state(), self.place)
+        if device not in receivers and not is_open:
+            return []
+        others = [each for each in dict.fromkeys((self._node.key, *receivers)) if each != device]
+        return [self._draft(others, named=self._named_among(others))]
 
     async def merge_keys(self) -> None:
         """Replace two keys that were made apart by one for the holders of both.
@@ -165,10 +210,12 @@ class Facility:
 
     def _receivers(self) -> list[bytes]:
         """The holders of the newest key, with admitted devices that are yet to join."""
-        rows, staff = facility_keys(self._node.state(), self.place), self.staff()
+        clinic = clinic_of(self._node.desk)
+        newest = next(clinic.key_rows(), None) if clinic.has_key else None
         # Whom a stolen laptop or a stranger gave the key is not carried into the next one.
-        coming = sorted(self._given(rows[-1])) if rows and rows[-1].author in staff else []
-        return list(dict.fromkeys((*(each for each in self.holders() if each in staff), *coming)))
+        given = sorted(self._given(newest)) if newest and newest.author in clinic else []
+        coming = (each for each in given if each not in self.at_place())
+        return list(dict.fromkeys((*self.holders(), *coming)))
 
     def _given(self, row: FacilityKeyRow) -> set[bytes]:
         """The working devices that a key was given to, wherever they are."""
@@ -182,11 +229,18 @@ class Facility:
         return [each for each in devices if each in pharmacies and self.is_named(each)]
 
     async def _publish(self, devices: Sequence[bytes], *, named: Sequence[bytes]) -> Receipt:
-        staff = self._at_place()
+        staff = self.at_place()
         self._must_hold_key()
         chosen = list(dict.fromkeys(devices))
         if not chosen or any(device not in staff for device in chosen):
             raise LocalProtocolError("a device that is not of this facility, or none")
+        state, clinic = self._node.state(), clinic_of(self._node.desk)
+        others = filter(None, (member(state, each) for each in chosen if each not in clinic))
+        if any(expulsions_of(state, each) for each in others):
+            raise Denied(
+                "that computer was put out of this clinic",
+                hint="to come back, it runs `p2pmed facility join`, and is admitted",
+            )
         return (await self._node.submit_drafts([self._draft(chosen, named=named)]))[-1]
 
     def _draft(self, chosen: Sequence[bytes], *, named: Sequence[bytes]) -> Draft:
@@ -223,6 +277,14 @@ class Facility:
         return [each.id for each in found[:_LEFT_OUT_MAX]]
 
     def _must_hold_key(self) -> None:
+        self._must_have_standing()
+        if clinic_of(self._node.desk).is_apart:
+            raise Denied(
+                "this computer is not one of the clinic at its place",
+                hint="run this on one of the clinic's computers",
+            )
+
+    def _must_have_standing(self) -> None:
         me = member(state := self._node.state(), self._node.key)
         # The clinic would encrypt every new patient to a key that the pharmacy made.
         if is_pharmacy_beside_clinic(state, me) and self._node.key not in self.holders():
@@ -243,9 +305,9 @@ class Facility:
         (``node.consent.rotate``) keeps the newest keys from staff who left.
         """
         state = self._node.state()
-        rows = facility_keys(state, self.place)
-        older = {box_id(row.public) for row in rows[:-1]}
-        newest = box_id(rows[-1].public) if rows else b""
+        clinic = clinic_of(self._node.desk)
+        newest = box_id(clinic.key) if clinic.key else b""
+        older = {box_id(row.public) for row in facility_keys(state, self.place)} - {newest}
         found = self._node.consent.own_place.without_facility()
         for patient in lookups.known(self._node):
             grantees = {grant.row.grantee for grant in readers(state, patient)}
@@ -256,7 +318,7 @@ class Facility:
 
     def policy(self) -> Policy:
         """What a registration here wraps to whom, by category."""
-        return own_policy(self._node.desk)
+        return self.policies.here()
 
     async def set_policy(self, rows: Mapping[Category, Iterable[Audience]]) -> Receipt:
         """Publish this facility's policy; categories not named keep the default."""
@@ -266,6 +328,6 @@ class Facility:
             if category in rows
         )
         assert self.place  # or it says why
-        self._must_hold_key()
+        self._must_have_standing()  # a laptop that waits may have a policy of its own
         draft = Draft(body=FacilityPolicy(rows=spelled), refs=lookups.facility_refs(self._node))
         return (await self._node.submit_drafts([draft]))[-1]

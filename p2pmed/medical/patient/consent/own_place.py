@@ -29,12 +29,12 @@ from p2pmed.errors import Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.closed_places import LASTING
 from p2pmed.medical.record.consent import grants, readers
 from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import GrantRow, patient_row
-from p2pmed.medical.record.policy import Audience
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.colleagues import JOIN, JOINED, is_pooled
 from p2pmed.mesh.membership import member
@@ -191,9 +191,8 @@ class OwnPlace:
         own, everything = self._node.keys.box_public, tuple(Category)
         wanted = {(patient, own): everything for patient in self.inherited(patients)}
         if alone := self._to_share(patients):
-            policy = self._node.consent.facility.policy()
-            scope = tuple(each for each in Category if Audience.FACILITY in policy[each])
-            wanted |= {(patient, self._keys()[-1].public): scope for patient in alone}
+            scope, key = self._node.consent.facility.policies.shared_unasked(), self._keys()[-1]
+            wanted |= {(patient, key.public): scope for patient in alone}
         drafts = []
         for (patient, reader), scope in wanted.items():
             hand = self.hand(patient)
@@ -212,13 +211,14 @@ class OwnPlace:
         Any device of the place may make one, and the staff here have not agreed to that one.
         """
         state = self._node.state()
-        me = member(state, self._node.key)
+        me, clinic = member(state, self._node.key), clinic_of(self._node.desk)
         found = facility_keys(state, me.place) if me and me.place and not me.revoked else []
-        if not found or found[-1].author == self._node.key:
-            return found
-        facility = self._node.consent.facility
-        is_agreed = facility.is_pooled() and found[-1].author in facility.staff()
-        return found if is_agreed and self._node.key in facility.holders() else ()
+        newest = next((row for row in found if row.public == clinic.key), None)
+        if newest is None:
+            return ()
+        is_agreed = self._node.consent.facility.is_pooled() and newest.author in clinic
+        is_ours = newest.author == self._node.key or is_agreed
+        return [*(row for row in found if row is not newest), newest] if is_ours else ()
 
 
 def _end(row: GrantRow) -> float:

@@ -6,8 +6,9 @@ A patient who ended a grant of the facility is left out. ``node.consent.restrict
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
+from functools import cache
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
@@ -17,14 +18,14 @@ from p2pmed.functions.partly_saved import reached
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.patient.consent.answers import UnsharedKeys
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.parties import are_colleagues, shared_key
+from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.consent import grants
-from p2pmed.medical.record.facilities import HOLDERS, facility_keys
+from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.policy import SENSITIVE, Audience
 from p2pmed.medical.record.shredding import is_erased
-from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -47,33 +48,39 @@ class RestrictedKeys:
 
     def may_be_unshared(self) -> bool:
         """Whether *Today* should remind of sharing; it is quick, and looks at a sample."""
-        stamp = shared_key(self._node.desk, self._node.key), self._categories()
+        stamp = shared_key(self._node.desk, self._node.key), self._categories(is_asked=False)
         if stamp == self._none_at or stamp[0] is None or len(self._readers()) < 2:
             return False
         rows = PATIENTS.scan(state := self._node.state())
         own = (patient for patient, row in rows if acts_as(state, self._node.key, row.author))
-        if any(map(self._lacking, islice(own, SAMPLE))):
+        if any(self._lacking(each, stamp[1]) for each in islice(own, SAMPLE)):
             return True
         self._none_at = stamp
         return False
 
-    async def preview(self) -> UnsharedKeys:
+    async def preview(self, *, is_asked: bool = True) -> UnsharedKeys:
         """What ``share`` would do."""
-        categories = self._categories()
+        categories = self._categories(is_asked=is_asked)
         return UnsharedKeys(
-            patients=len([each async for each in self._unshared()]),
+            patients=len([each async for each in self._unshared(categories)]),
             devices=tuple(map(self._node.desk.describe, self._readers())),
             categories=categories,
             kept_by_policy=tuple(sorted(SENSITIVE.difference(categories))),
         )
 
-    async def share(self) -> UnsharedKeys:
-        """Grant the keys. If it is cut short, the next call gives the rest."""
-        node, done = self._node, await self.preview()
+    async def share(self, *, is_asked: bool = True) -> UnsharedKeys:
+        """Grant the keys. If it is cut short, the next call gives the rest.
+
+        Unless an administrator ``is_asked``, a policy that a laptop brought along holds too.
+        """
+        node, done = self._node, await self.preview(is_asked=is_asked)
         if done.patients and shared_key(node.desk, node.key) is None:
-            return replace(done, patients=(await node.consent.renew()).patients)
+            return replace(
+                done,
+                patients=(await node.consent.spread(await node.consent.facility.renew())).patients,
+            )
         # The reminder's sample comes last, so that it still shows after a cut.
-        waiting = [each async for each in self._unshared()][::-1]
+        waiting = [each async for each in self._unshared(done.categories)][::-1]
         for at in range(0, len(waiting), AT_ONCE):
             if at:
                 reached(say("the keys of some patients"), say("share the keys again, for the rest"))
@@ -92,18 +99,19 @@ class RestrictedKeys:
             )
         return key
 
-    async def _unshared(self) -> AsyncIterator[tuple[bytes, set[Category]]]:
+    async def _unshared(
+        self, categories: Sequence[Category]
+    ) -> AsyncIterator[tuple[bytes, set[Category]]]:
         async for patient in self._node.desk.paced(list(self._registered_here()), 16):
-            if lacking := self._lacking(patient):
+            if lacking := self._lacking(patient, categories):
                 yield patient, lacking
 
     def _registered_here(self) -> Iterator[bytes]:
-        desk = self._node.desk
-        rows = PATIENTS.scan(self._node.state())
-        return (patient for patient, row in rows if are_colleagues(desk, desk.key, row.author))
+        is_ours = cache(clinic_of(self._node.desk).had)
+        return (key for key, row in PATIENTS.scan(self._node.state()) if is_ours(row.author))
 
-    def _lacking(self, patient: bytes) -> set[Category]:
-        """The categories that the policy gives the facility, and that only this device has."""
+    def _lacking(self, patient: bytes, categories: Sequence[Category]) -> set[Category]:
+        """Those of ``categories`` that this device has, and its facility lacks."""
         opener, state = self._node.opener, self._node.state()
         if is_erased(state, patient):
             return set()
@@ -114,17 +122,15 @@ class RestrictedKeys:
         with suppress(Denied), opener.lasting():
             for grant in (each for each in opener.grants(patient) if not each.row.until):
                 held[grant.row.grantee in shared] |= opener.categories_of(patient, grant)
-        return held[False].intersection(self._categories()) - held[True]
+        return held[False].intersection(categories) - held[True]
 
-    def _categories(self) -> tuple[Category, ...]:
-        policy = self._node.consent.facility.policy()
-        return tuple(each for each in sorted(SENSITIVE) if Audience.FACILITY in policy[each])
+    def _categories(self, *, is_asked: bool) -> tuple[Category, ...]:
+        policies = self._node.consent.facility.policies
+        unasked = policies.shared_unasked()
+        if not is_asked:
+            return tuple(sorted(SENSITIVE.intersection(unasked)))
+        given = (each for each, to in policies.of_clinic().items() if Audience.FACILITY in to)
+        return tuple(sorted(each for each in given if each in SENSITIVE or each not in unasked))
 
     def _readers(self) -> list[bytes]:
-        """The devices that hold the facility's key; without one, those that would get it."""
-        node, state = self._node, self._node.state()
-        rows = facility_keys(state, own_place(node.desk))
-        if not (given := HOLDERS.get(state, rows[-1].entry) if rows else None):
-            return node.consent.facility.usual_holders()
-        members = (each for each in MEMBERS.scan(state) if not each[1].revoked)
-        return [device for device, row in members if box_id(row.box_key) in given.holders]
+        return list(self._node.consent.facility.staff())

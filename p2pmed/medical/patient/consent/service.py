@@ -76,7 +76,8 @@ from p2pmed.medical.patient.consent.words import (
 )
 from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access import lookups, visiting
-from p2pmed.medical.record.access.parties import emergency_key, newest_key, own_policy
+from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.parties import emergency_key, newest_key
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact
 from p2pmed.medical.record.access.rights import STAFF_CHANGED
@@ -103,6 +104,7 @@ from p2pmed.medical.record.delegation import (
 from p2pmed.medical.record.emergency import emergency_of
 from p2pmed.medical.record.facilities import (
     facility_keys,
+    facility_of,
     holders_named,
 )
 from p2pmed.medical.record.grant_sources import ending_with, within
@@ -117,6 +119,7 @@ from p2pmed.medical.record.scopes import seal_told, telling_key
 from p2pmed.medical.record.standing import is_grantee, is_managing, own_grants
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.successors import acts_as
+from p2pmed.request import PAGE, current
 from p2pmed.sentences import say
 from p2pmed.values import Moment
 
@@ -205,7 +208,7 @@ class Consent:
         key.
         """
         refuse_dead(self._node.state(), named := tuple(map(self._box_key, named)))
-        policy, dead = own_policy(self._node.desk), lost_keys(self._node.state()).dead
+        policy, dead = self.facility.policy(), lost_keys(self._node.state()).dead
         device, facility = self._node.keys.box_public, self.own_key()
         audiences = [(device, Audience.DEVICE), *((key, Audience.READERS) for key in named)]
         if box_id(facility) not in dead:
@@ -473,12 +476,26 @@ class Consent:
                 reader = self._node.keys.box_public if is_inherited else heir
             if reader and not is_outdated(state, box_id(reader), lost):
                 wanted.setdefault(reader, set()).update(scope)
+        wanted = self._without_leavers(wanted)
         wanted[patient_key or patient_keys(state, patient)[-1].patient_key] = set(ALL)
         wraps = tuple(
             fresh.only(wanted[key]).wrap(key, network=self._node.network, purpose=EPOCH_PURPOSE)
             for key in sorted(wanted)
         )
         return epoch, wraps
+
+    def _without_leavers(self, wanted: dict[bytes, set[Category]]) -> dict[bytes, set[Category]]:
+        """The readers of new keys, less the keys that a laptop holds which has left this clinic."""
+        clinic = clinic_of(self._node.desk)
+        unsafe, found = clinic.keys_of_leavers(), dict[bytes, set[Category]]()
+        ours = [clinic.key] if clinic.key else [row.box_key for row in clinic.devices.values()]
+        for key, scope in wanted.items():
+            if box_id(key) not in unsafe:
+                found.setdefault(key, set()).update(scope)
+            elif facility_of(self._node.state(), box_id(key)):  # those who stay read on
+                for each in ours:
+                    found.setdefault(each, set()).update(scope)
+        return found
 
     def _must_manage(self, ring: KeyRing) -> None:
         with contextlib.suppress(Denied):
@@ -861,9 +878,17 @@ class Consent:
     ) -> RenewedKey:
         """Renew the key that this facility's devices share.
 
-        A device that is only a pharmacy gets a clinic's key only if ``devices`` names it.
+        Without ``devices``, a call or command also admits the laptops that a person enrolled for
+        this place, unless they were refused or put out; the page adds nobody. A device that is
+        only a pharmacy gets a clinic's key only if ``devices`` names it.
         """
-        receipt = await self.facility.publish(devices or None)
+        opened = current().opened
+        if not devices and opened and opened.way is PAGE:
+            return await self.spread(await self.facility.renew())
+        return await self.spread(await self.facility.publish(devices or None))
+
+    async def spread(self, receipt: Receipt) -> RenewedKey:
+        """Internal: give search and patients new keys, after the facility's key was renewed."""
         reached(say("the facility's new key"), say("renew it again, for the other patients"))
         await self._node.catch_up()
         await self._node.search.keys.follow_facility()
@@ -880,7 +905,8 @@ class Consent:
             place=self.facility.place,
             patients=len(due) - len(left) + given,
             not_renewed=tuple(left),
-            devices=tuple(map(self._node.desk.describe, devices or self.facility.usual_holders())),
+            devices=tuple(map(self._node.desk.describe, self.facility.staff())),
+            waits=clinic_of(self._node.desk).is_apart,
         )
 
     @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines)

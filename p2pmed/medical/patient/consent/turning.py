@@ -19,8 +19,14 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.record.access.parties import are_colleagues
-from p2pmed.medical.record.consent import EPOCHS, READER_LEFT, rotation_due, successor_lacks_keys
+from p2pmed.medical.record.access.clinic import clinic_of, has_rival
+from p2pmed.medical.record.consent import (
+    EPOCHS,
+    READER_LEFT,
+    grants,
+    rotation_due,
+    successor_lacks_keys,
+)
 from p2pmed.medical.record.facilities import (
     HOLDERS,
     FacilityKeyRow,
@@ -36,6 +42,7 @@ from p2pmed.mesh.colleagues import (
     KEEP,
     is_dropped,
 )
+from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import SUCCEED, is_or_succeeds
 from p2pmed.values import replace
@@ -48,7 +55,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
 REVOCATIONS: Final = ("access.revoke", "card.revoke", "card.notice", "patient.rekey")
-_OF_DEVICES: Final = ("credential.revoke", "facility.key", KEEP, SUCCEED)
+_OF_DEVICES: Final = ("credential.revoke", "facility.key", EXPEL, KEEP, SUCCEED)
 _GRANTS: Final = ("patient.register", "access.grant", "access.rotate")
 """The transaction types that may give keys to a device, and arrive after its revocation."""
 
@@ -68,6 +75,15 @@ def _has_inherited(state: Readable, who: Member, boxes: Sequence[bytes]) -> bool
     return box_id(who.box_key) not in boxes and any(is_or_succeeds(state, who, e) for e in boxes)
 
 
+def _have_newest_keys(state: Readable, patient: bytes, keys: frozenset[bytes]) -> bool:
+    """Whether the holder of one of ``keys`` can read what is written about a patient next."""
+    newest = EPOCHS.get(state, patient)
+    if newest and not keys.isdisjoint(newest.recipients):
+        return True
+    epoch = newest.epoch if newest else 0
+    return any(e.row.grantee in keys and e.row.epoch >= epoch for e in grants(state, patient))
+
+
 class Turning:
     """``node.consent.turning``."""
 
@@ -77,6 +93,8 @@ class Turning:
         """Patients somebody left since we looked; ``None``: any, as after a start."""
         self._lost = LostKeys()
         """The keys whose patients have been looked for."""
+        self._leavers = frozenset[bytes]()
+        """The same for the keys of laptops that the clinic has left out or put out."""
         self._rotating = asyncio.Lock()
         self.upkeep = Upkeep(node, *REVOCATIONS, *_OF_DEVICES, "log.open")
 
@@ -85,7 +103,7 @@ class Turning:
         self.upkeep.heard(entries)
         if self._lost and any(each.kind in _OF_DEVICES for each in entries):
             self._lost = LostKeys()  # an exposed key may have been replaced
-        kinds = (*REVOCATIONS, *_GRANTS) if self._lost else REVOCATIONS
+        kinds = (*REVOCATIONS, *_GRANTS) if self._lost or self._leavers else REVOCATIONS
         if gone := dict.fromkeys(e.envelope.subject for e in entries if e.kind in kinds):
             self.upkeep.stir()
         if b"" in gone:  # a province's notice does not say whose card it is
@@ -102,8 +120,12 @@ class Turning:
             left = [each for patient in self._left for each in (patient, *wards_of(state, patient))]
         if (lost := self._unsafe_keys()) != self._lost:
             left += granted_to(state, lost.dead | lost.exposed)
-        self._lost = lost
-        self._left = {patient: None for patient in left if self._is_due(patient, lost)}
+        # Rivals would answer each other's new keys for ever, so they change them only to write.
+        leavers = frozenset[bytes]() if self._has_rivals() else self._keys_of_leavers()
+        if leavers != self._leavers:
+            left += granted_to(state, leavers)
+        self._lost, self._leavers = lost, leavers
+        self._left = {patient: None for patient in left if self._is_due(patient, lost, leavers)}
         return [patient for patient in self._left if self._is_ours(patient)]
 
     def _unsafe_keys(self) -> LostKeys:
@@ -115,8 +137,17 @@ class Turning:
         )
         return replace(lost, exposed=lost.exposed | taken) if taken else lost
 
-    def _is_due(self, patient: bytes, lost: LostKeys) -> bool:
+    def _keys_of_leavers(self) -> frozenset[bytes]:
+        return clinic_of(self._node.desk).keys_of_leavers()
+
+    def _has_rivals(self) -> bool:
+        desk = self._node.desk
+        return any(has_rival(desk, each) for each in clinic_of(desk).left)
+
+    def _is_due(self, patient: bytes, lost: LostKeys, leavers: frozenset[bytes]) -> bool:
         state, now = self._node.state(), self._node.desk.now_ms()
+        if leavers and _have_newest_keys(state, patient, leavers):
+            return True
         return rotation_due(state, patient, lost) or successor_lacks_keys(state, patient, lost, now)
 
     def _is_ours(self, patient: bytes) -> bool:
@@ -126,7 +157,9 @@ class Turning:
         if entry is None or entry.author == self._node.key:
             return entry is not None
         registrar = member(state, entry.author)
-        return registrar is None or registrar.revoked or is_dropped(state, entry.author)
+        if registrar is None or registrar.revoked or is_dropped(state, entry.author):
+            return True
+        return bool(self._leavers) and entry.author in clinic_of(self._node.desk).left
 
     def _may_turn(self, patient: bytes) -> bool:
         """Whether the ledger takes a rotation from here: by her own key, or from a manager."""
@@ -145,14 +178,15 @@ class Turning:
     async def before_writing(self, patient: bytes) -> None:
         """Rotate a patient's encryption keys before a write, if a former reader still has them.
 
-        It does so only if this device is responsible for the rotation.
-        The background job waits for a pause in the news, which can take a minute.
+        It does so if this device is responsible for the rotation, or a laptop has been lost or put
+        out: the responsible one may be away. The background job waits for a pause in the news.
         """
         state = self._node.state()
         if not patient or patient_row(state, patient) is None:
             return
-        lost = self._unsafe_keys()
-        if (lost.exposed or self._is_due(patient, lost)) and self._is_ours(patient):
+        lost, leavers = self._unsafe_keys(), self._keys_of_leavers()
+        is_due = lost.exposed or self._is_due(patient, lost, leavers)
+        if is_due and (lost.exposed or leavers or self._is_ours(patient)):
             # As background work: it is no part of the writer's request, and needs no role.
             await asyncio.create_task(self._renew_and_turn(patient), context=Context())
 
@@ -165,6 +199,7 @@ class Turning:
             with suppress(P2pmedError):  # locked, or a full disk: another time
                 await self._renew_facility_key()
                 await self._share_with_successors()
+                await self._replace_leavers_key()
 
     async def turn(self, patient: bytes) -> bool:
         """Rotate a patient's encryption keys if due and permitted; return whether it was done."""
@@ -173,7 +208,7 @@ class Turning:
 
     async def _turn(self, patient: bytes) -> bool:
         await self._node.catch_up()
-        if not self._is_due(patient, self._unsafe_keys()):
+        if not self._is_due(patient, self._unsafe_keys(), self._keys_of_leavers()):
             return False
         with suppress(P2pmedError):  # locked, or a full disk: another time
             if self._may_turn(patient) and self._is_of_use(patient):
@@ -188,6 +223,8 @@ class Turning:
         state = self._node.state()
         if rotation_due(state, patient) or (newest := EPOCHS.get(state, patient)) is None:
             return True
+        if _have_newest_keys(state, patient, self._keys_of_leavers()):
+            return True
         _, wraps = self._node.consent.new_epoch(patient)
         return any(each.grantee not in newest.recipients for each in wraps)
 
@@ -198,10 +235,22 @@ class Turning:
         rows = facility_keys(state, me.place) if me and not me.revoked else []
         if not rows or rows[-1].author != node.key or not lost_keys(state).succeeded:
             return
-        given, staff = HOLDERS.get(state, rows[-1].entry), node.consent.facility.staff()
-        if given and (new := _new_holders(state, rows, staff)):
-            left = [key for key, box in staff.items() if box_id(box) in given.holders]
-            await node.consent.facility.republish([node.key, *left, *new])
+        facility = node.consent.facility
+        if HOLDERS.get(state, rows[-1].entry) and (
+            new := _new_holders(state, rows, facility.at_place())
+        ):
+            await facility.republish([node.key, *facility.holders(), *new])
+            await node.catch_up()
+
+    async def _replace_leavers_key(self) -> None:
+        """Outsiders write to a place's newest key, so it must not be one that a leaver made."""
+        node, clinic = self._node, clinic_of(self._node.desk)
+        if not clinic.left or self._has_rivals():
+            return
+        rows = facility_keys(node.state(), clinic.place)
+        newest = {box_id(row.public) for row in rows if row.epoch == rows[-1].epoch}
+        if not newest.isdisjoint(clinic.keys_of_leavers()):
+            await node.consent.facility.renew()
             await node.catch_up()
 
     async def _renew_facility_key(self) -> None:
@@ -213,17 +262,15 @@ class Turning:
             return
         if holds_key(state, me) and self._is_own_key(rows[-1]):
             facility = node.consent.facility
-            is_known = HOLDERS.get(state, rows[-1].entry) is not None
-            left = facility.holders() if is_known else facility.usual_holders()
-            await facility.republish([node.key, *(e for e in left if e in facility.staff())])
+            await facility.republish([node.key, *facility.holders()])
             await node.catch_up()
 
     def _is_own_key(self, row: FacilityKeyRow) -> bool:
-        """Whether a key of this place is this facility's, and no stranger's."""
-        node = self._node
+        """Whether a key of this place is this facility's, or was a lost colleague's or rival's."""
+        node, clinic = self._node, clinic_of(self._node.desk)
         if box_id(row.public) in node.opener.secrets() or is_dropped(node.state(), row.author):
             return True
-        return are_colleagues(node.desk, node.key, row.author)
+        return row in clinic.key_rows() or clinic.had(row.author)
 
     async def run(self) -> int:
         """Turn what is due; how many patients' keys. May be cancelled between patients."""

@@ -62,6 +62,8 @@ def policy(answer: Mapping[str, Any]) -> list[str]:
 
 def renewed(answer: Mapping[str, Any]) -> list[str]:
     """Who reads with a facility's new key."""
+    if answer.get("waits"):
+        return [say("This computer waits to be admitted. Run this on the clinic's first computer.")]
     shared = joined(", ", map(who, answer["devices"]))
     changed = say_count(answer["patients"], "patient has new keys", "patients have new keys")
     lines = [changed, say("these devices read them: {0}", shared)]

@@ -20,7 +20,8 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import IndexTable
-from p2pmed.medical.record.access.parties import are_colleagues, devices_at, key_holders
+from p2pmed.medical.record.access.clinic import clinic_of, has_rival
+from p2pmed.medical.record.access.parties import are_colleagues, devices_at
 from p2pmed.medical.record.blind_index import (
     INDEX_PURPOSE,
     SCOPES,
@@ -171,6 +172,16 @@ class IndexKeys:
             if row.box_key not in holders and box_id(row.box_key) in await self.unnamed_readers():
                 await self.expel(use, place, row.box_key)
                 await self._node.catch_up()
+        await self._expel_leavers(place)
+
+    async def _expel_leavers(self, place: str) -> None:
+        use, desk = IndexUse.SEARCH, self._node.desk
+        if has_rival(desk, desk.key):  # each would answer the other's new keys with its own
+            return
+        for row in clinic_of(desk).left.values():
+            if self.current(use, place) and box_id(row.box_key) in self._grantees(use, place):
+                await self.expel(use, place, row.box_key)
+                await self._node.catch_up()
 
     def _is_begun_here(self) -> bool:
         state = self._node.state()
@@ -291,9 +302,8 @@ class IndexKeys:
 
     def _holders(self) -> list[bytes]:
         """The encryption keys of the devices with which this one shares the facility's key."""
-        holders = key_holders(self._node.desk, self.own_place())
-        rows = (member(self._node.state(), each) for each in holders)
-        return [row.box_key for row in rows if row] if self._node.key in holders else []
+        clinic = clinic_of(self._node.desk)
+        return [row.box_key for row in clinic.devices.values()] if clinic.has_key else []
 
     def _private_place(self) -> str:
         """The name of an index for this device alone; it lies below the device's place."""
@@ -303,6 +313,8 @@ class IndexKeys:
         """Whether the index of this device's place is not, or would not be, its facility's."""
         node = self._node
         if is_pharmacy_beside_clinic(node.state(), member(node.state(), node.key)):
+            return True
+        if clinic_of(node.desk).is_apart:
             return True
         if node.desk.is_invited(node.key):
             there = (
@@ -316,7 +328,7 @@ class IndexKeys:
     def _is_claimed(self, author: bytes, body: IndexKey) -> bool:
         """Whether an invited stranger made these keys of an index that serves this place."""
         desk = self._node.desk
-        if not may_begin(body.place, self.own_place()) or are_colleagues(desk, desk.key, author):
+        if not may_begin(body.place, self.own_place()) or clinic_of(desk).had(author):
             return False
         who = member(desk.state(), author)
         is_recovered = who is not None and box_id(who.box_key) in self._node.sessions.boxes()

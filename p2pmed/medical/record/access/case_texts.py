@@ -25,9 +25,9 @@ from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.parties import (
-    are_colleagues,
     devices_at,
     pharmacy_keys_at,
     shared_key,
@@ -116,6 +116,18 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
             "a county's office treats nobody: refer to its hospital",
         )
     return found[:PARTIES_AT_A_PLACE_MAX]
+
+
+def readers_at(desk: Desk, place: str) -> list[bytes]:
+    """As ``facility_parties``; but a laptop that is not admitted at its own place reads alone."""
+    me = member(desk.state(), desk.key)
+    if me is None or me.place != place or is_only_pharmacy(me) or CARERS.isdisjoint(me.roles):
+        return facility_parties(desk, place)
+    clinic = clinic_of(desk)
+    if me.revoked or not (clinic.devices and place):
+        return facility_parties(desk, place)
+    own = [row.box_key for row in clinic.devices.values() if not is_only_pharmacy(row)]
+    return [clinic.key] if clinic.key else own[:PARTIES_AT_A_PLACE_MAX]
 
 
 def _hospitals_under(desk: Desk, place: str) -> str:
@@ -285,8 +297,8 @@ def _for_role(text: OpenedBody) -> OpenedBody:
 
 
 def is_of_this_place(desk: Desk, author: bytes) -> bool:
-    """Whether ``author`` is this device, or another one of its facility."""
-    return are_colleagues(desk, desk.key, author)
+    """Whether ``author`` is this device, or is or was another one of its facility."""
+    return author == desk.key or clinic_of(desk).had(author)
 
 
 def refuse_closed(closed: bytes, until_ms: int, now_ms: int) -> None:

@@ -11,7 +11,8 @@ from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.medical.record.access.parties import are_colleagues, shared_key
+from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.facility_notes import (
     NOTE,
     FacilityNote,
@@ -135,12 +136,14 @@ def new_notes(
     ``positions`` keeps how far each log is read. A note may come twice: after a power cut, or when
     a new key may open those that were closed.
     """
-    desk = node.desk
+    desk, clinic = node.desk, clinic_of(node.desk)
     for log, span in [*logs_with_notes(desk.state(), own_place(desk))]:
-        # Anybody with an invitation can claim this place.
-        if are_colleagues(desk, desk.key, log.author):
+        # Anybody with an invitation can claim this place, and one that is put out writes on.
+        if clinic.had(log.author):
             for batch in _notes_of(node, log, span, positions):
-                yield [(entry, note.text) for entry, note in batch if note.topic == topic]
+                yield [
+                    (e, note.text) for e, note in batch if note.topic == topic and clinic.wrote(e)
+                ]
 
 
 def _notes_of(

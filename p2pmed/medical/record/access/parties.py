@@ -1,10 +1,9 @@
 """Which devices and keys a facility consists of: ask here before wrapping anything to a place.
 
-Devices that a person enrolled at one place are one facility. A device that enrolled itself by an
-invitation is a facility of its own, whoever else took the same place (``mesh/invited.py``),
-until a clinic admits it (``mesh/colleagues.py``).
-A replacement is of its predecessor's facility. A pharmacy beside a clinic gets none of the clinic's
-keys unless somebody names it (``mesh/pharmacies.py``).
+``clinic.py`` says who a device's clinic is; this finds the clinic of a place, and its keys.
+A device that enrolled itself by an invitation is a facility of its own, whoever else took the same
+place (``mesh/invited.py``). A pharmacy beside a clinic gets none of the clinic's keys unless
+somebody names it (``mesh/pharmacies.py``).
 """
 
 from __future__ import annotations
@@ -15,23 +14,15 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import CARERS
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.emergency import emergency_keys, emergency_of
-from p2pmed.medical.record.facilities import (
-    FacilityKey,
-    facility_keys,
-    facility_of,
-    is_left_out_pharmacy,
-    policy_entry,
-    policy_of,
-)
-from p2pmed.medical.record.policy import Policy
-from p2pmed.mesh.colleagues import are_one_facility, is_at, is_dropped, rightful
+from p2pmed.medical.record.facilities import facility_keys, facility_of
+from p2pmed.mesh.colleagues import is_at, is_dropped, rightful
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import (
     is_pharmacy_beside_clinic,
     pharmacies_beside_clinic,
 )
-from p2pmed.mesh.successors import is_or_succeeds
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -42,13 +33,11 @@ PHARMACIES_MAX: Final = 3
 
 
 def are_colleagues(desk: Desk, device: bytes, other: bytes) -> bool:
-    """Whether two devices are of one facility."""
+    """Whether ``other`` is of the clinic of ``device``, or was so until it was revoked."""
     if device == other:
         return True
-    one, two = (member(desk.state(), each) for each in (device, other))
-    if not (one and two and one.place and one.place == two.place):
-        return False
-    return are_one_facility(desk.state(), device, other, desk.is_invited)
+    clinic, who = clinic_of(desk, device), member(desk.state(), other)
+    return clinic.had(other) if who and who.revoked else other in clinic
 
 
 def is_own_place(desk: Desk, stored: str | None) -> bool:
@@ -57,8 +46,19 @@ def is_own_place(desk: Desk, stored: str | None) -> bool:
     return stored == place or is_at(desk.state(), place, stored)
 
 
-def devices_at(desk: Desk, place: str, *, besides: bytes = b"") -> dict[bytes, Member]:
-    """The devices that treat patients as the facility at ``place``, ``besides`` one.
+def devices_at(desk: Desk, place: str) -> dict[bytes, Member]:
+    """The devices that treat patients as the facility at ``place``.
+
+    Raises ``LocalProtocolError`` if several invited ones claim it.
+    """
+    found = claimants(desk, place)
+    clinics = (clinic_of(desk, each) for each in found)
+    clinic = next((each for each in clinics if not each.is_apart), None)
+    return {key: row for key, row in found.items() if clinic and key in clinic}
+
+
+def claimants(desk: Desk, place: str, *, besides: bytes = b"") -> dict[bytes, Member]:
+    """The carers that are rightly at ``place``, admitted or not, ``besides`` one.
 
     Raises ``LocalProtocolError`` if several invited ones claim it.
     """
@@ -98,31 +98,9 @@ def pharmacy_keys_at(desk: Desk, place: str) -> list[bytes]:
     return found[:PHARMACIES_MAX]
 
 
-def key_holders(desk: Desk, place: str) -> list[bytes]:
-    """The working devices at ``place`` that have its newest facility key."""
-    state, rows = desk.state(), facility_keys(desk.state(), place)
-    entry = desk.find(rows[-1].entry) if rows else None
-    body = desk.body(entry) if entry else None
-    if not isinstance(body, FacilityKey):
-        return []
-    return [
-        device
-        for device, who in MEMBERS.scan(state)
-        if who.place == place and not who.revoked and not is_dropped(state, device)
-        if any(is_or_succeeds(state, who, each.grantee) for each in body.wraps)
-    ]
-
-
 def shared_key(desk: Desk, device: bytes) -> bytes | None:
-    """The newest key that the facility of ``device`` has made for itself, or ``None``."""
-    if is_left_out_pharmacy(desk.state(), member(desk.state(), device)):
-        return None
-    return _newest_by_colleague(desk, device)
-
-
-def _newest_by_colleague(desk: Desk, device: bytes) -> bytes | None:
-    rows = reversed(facility_keys(desk.state(), _place(desk, device)))
-    return next((row.public for row in rows if are_colleagues(desk, device, row.author)), None)
+    """The newest key that the clinic of ``device`` has made for itself, or ``None``."""
+    return clinic_of(desk, device).key
 
 
 def emergency_key(desk: Desk, device: bytes) -> bytes | None:
@@ -136,23 +114,20 @@ def newest_key(desk: Desk, key: bytes) -> bytes:
     state, name = desk.state(), box_id(key)
     if place := facility_of(state, name):
         maker = next(row.author for row in facility_keys(state, place) if row.public == key)
-        return _newest_by_colleague(desk, maker) or key
+        # The maker may have been left out since, and what was the clinic's stays the clinic's.
+        ours = clinic_of(desk)
+        if ours.key and any(row.public == key for row in ours.key_rows()):
+            return ours.key
+        return next((row.public for row in clinic_of(desk, maker).key_rows()), key)
     for row in emergency_keys(state, emergency_of(state, name) or ""):
         if row.public == key and (entry := desk.find(row.entry)):
             return emergency_key(desk, entry.author) or key
     return key
 
 
-def own_policy(desk: Desk) -> Policy:
-    """To whom a registration here wraps each category: the facility's policy, or the default."""
-    place = _place(desk, desk.key)
-    is_ours = _is_by_colleague(desk, desk.key, policy_entry(desk.state(), place))
-    return policy_of(desk.state(), place if is_ours else "")
-
-
 def _is_by_colleague(desk: Desk, device: bytes, name: bytes) -> bool:
     if entry := desk.find(name) if name else None:
-        return are_colleagues(desk, device, entry.author)
+        return clinic_of(desk, device).wrote(entry)
     return not desk.is_invited(device)  # a snapshot came before the entry
 
 

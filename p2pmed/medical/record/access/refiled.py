@@ -13,9 +13,9 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named, open_keys
 from p2pmed.medical.record.access.opening import REFILED
-from p2pmed.medical.record.access.parties import are_colleagues
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.origins import FINISHED
@@ -213,7 +213,7 @@ def own_filings(node: Records, patient: bytes, records: Iterable[bytes]) -> Iter
     """What this facility's refilings among ``records`` say of others' entries, the oldest first."""
     entries = sorted(filter(None, map(node.find, records)), key=lambda e: (e.envelope.hlc, e.id))
     keys = list(closed_keys(node, patient)) if entries else []
-    for entry in (each for each in entries if are_colleagues(node.desk, node.key, each.author)):
+    for entry in filter(clinic_of(node.desk).wrote, entries):
         if not isinstance(body := node.body(entry), RecordRefile):
             continue
         for key in keys:
@@ -230,7 +230,7 @@ def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:
     filing = filing_of(node, patient, entry)
     if filing is None or filing.category not in SENSITIVE:
         return False
-    is_ours = are_colleagues(node.desk, node.desk.key, first_of(node, entry).author)
+    is_ours = clinic_of(node.desk).wrote(first_of(node, entry))
     return not is_ours and not any(open_keys(node, patient, filing.category))
 
 

@@ -25,7 +25,7 @@ from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, codes_in, secret_in
-from p2pmed.medical.record.access.parties import are_colleagues
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.refiled import own_filings, refilings
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
@@ -178,7 +178,7 @@ class RestrictedDiagnoses:
                 for record in chain.from_iterable(shut):
                     row, entry = record_row(node.state(), record), node.find(record)
                     is_newest = row is not None and not row.superseded_by
-                    if entry and is_newest and are_colleagues(desk, desk.key, entry.author):
+                    if entry and is_newest and clinic_of(desk).wrote(entry):
                         return desk.reads_records()
         return False
 

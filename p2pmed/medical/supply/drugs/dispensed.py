@@ -21,7 +21,6 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, named
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.category_keys import CategoryKey
@@ -199,7 +198,7 @@ def _part_of(body: HandOver, part: Part) -> PartOver:
 def place_keys(node: Records) -> list[bytes]:
     """X25519 keys of who may have to find the patient after a recall: this place's."""
     me = member(node.state(), node.key)
-    others = facility_parties(node.desk, me.place) if me and me.place and not me.revoked else []
+    others = node.desk.readers_at(me.place) if me and me.place and not me.revoked else []
     return list(dict.fromkeys((node.consent.own_key(), *others)))
 
 

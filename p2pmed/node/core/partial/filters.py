@@ -303,7 +303,9 @@ class FilterServer(Component):
         if is_known and not getattr(self._disk, "low", False):
             state = node.overlay.state()
             before = listed(state, node.logs, home.ledger)
-            now = treating(state, node.records.facility_key, lambda e: is_invited(node.logs, e))
+            now = treating(
+                state, node.records.facility_key, lambda e: is_invited(node.logs, e), node.logs
+            )
             for body in changes(before, now):
                 node.admission.write(turn, (Draft(body=body),))
 

@@ -75,10 +75,9 @@ async def test_what_others_send_to_the_place_is_not_for_the_pharmacy(village, op
     desk, doctor, _ = village
     hospital = await opened_at("Town", "hospital", "shan/town")
     await meet(*village, hospital)
-    listed = treating(hospital.state(), lambda *_: None)["shan/mu"]
-    assert (
-        {*hospital.desk.readers_at("shan/mu")} == {*listed.keys} == {desk.box_key, doctor.box_key}
-    )
+    listed = treating(hospital.state(), lambda *_: None, logs=hospital.desk.logs)["shan/mu"]
+    assert {*hospital.desk.readers_at("shan/mu")} == {*listed.keys} == {desk.box_key}
+    assert doctor.desk.readers_at("shan/mu") == [doctor.box_key]  # it waits to be admitted
 
 
 async def test_a_pharmacy_that_searches_first_gets_an_index_of_its_own(village, meet):

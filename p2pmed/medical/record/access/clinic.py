@@ -1,0 +1,246 @@
+"""Who a clinic is: its first laptop, those that were admitted or named, and their successors.
+
+Every wrap, renewal, note and search asks ``clinic_of``. Sharing a place is not enough: a laptop
+that waits, was refused, left out or put out is a clinic of its own. The members are read from the
+holders of the clinic's newest key, and are its first laptop until it has one.
+Implements ``spec/facilities.md``, section 0.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from itertools import chain, takewhile
+from typing import TYPE_CHECKING
+
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.registry import Member
+from p2pmed.kinds.roles import CARERS
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.facilities import HOLDERS, FacilityKey, FacilityKeyRow, facility_keys
+from p2pmed.mesh.colleagues import (
+    are_one_facility,
+    began,
+    first_laptop,
+    is_dropped,
+    is_refused,
+)
+from p2pmed.mesh.expulsions import is_put_out, rivals_of, standing_expulsions
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.pharmacies import is_only_pharmacy
+from p2pmed.mesh.successors import acts_as, is_or_succeeds
+
+if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
+
+
+def clinic_of(desk: Desk, device: bytes = b"") -> Clinic:
+    """The clinic to which a device belongs; by default this one's. It is good for one step."""
+    return Clinic(desk, device or desk.key)
+
+
+class Clinic:
+    """One device's clinic. ``device in clinic`` says whether a working device belongs to it."""
+
+    def __init__(self, desk: Desk, device: bytes) -> None:
+        self._desk, self._state, self._device = desk, desk.state(), device
+        self._who = member(self._state, device)
+        self.place = self._who.place if self._who else ""
+        self._neighbours = {device: True}
+
+    def __contains__(self, device: bytes) -> bool:
+        if device == self._device:
+            return True
+        who = member(self._state, device)
+        if who is None or who.revoked or not self._shares_place(device):
+            return False
+        if self.has_key:
+            return self._is_among(who, self._holders) and not self._is_expelled(who)
+        return device in self._without_key
+
+    @cached_property
+    def devices(self) -> dict[bytes, Member]:
+        """The working devices."""
+        return {key: row for key, row in self._working.items() if key in self}
+
+    @property
+    def is_apart(self) -> bool:
+        """Whether the facility at its place is another one, which has not admitted it."""
+        if self.has_key or not self._who:
+            return False
+        if any(self._is_among(row, self._holders) for row in self._working.values()):
+            return True
+        return not is_only_pharmacy(self._who) and self._first != self._device
+
+    @cached_property
+    def key(self) -> bytes | None:
+        """The X25519 key that its devices share and no former one holds, if there is such a key."""
+        if not self.has_key:
+            return None
+        others = (row for key, row in self._at_place() if key != self._device and not row.revoked)
+        out = [box_id(row.box_key) for row in others if self._is_expelled(row)]
+        safe = (row for row in self._newest if self._given(row).isdisjoint(out))
+        return next((row.public for row in safe), None)
+
+    def held_key(self) -> bool:
+        """Whether the device, or one that it succeeds, was ever given a key of its place."""
+        who = self._who
+        return bool(who) and any(
+            who and self._is_among(who, self._given(e)) for e in self.key_rows()
+        )
+
+    def had(self, device: bytes) -> bool:
+        """Whether a device belongs to it, or did so earlier."""
+        return device in self or self._parted(device) is not None
+
+    def wrote(self, entry: Entry) -> bool:
+        """Whether an entry's author belonged to it when it wrote that entry."""
+        if entry.author in self:
+            return True
+        parted = self._parted(entry.author)
+        return parted is not None and entry.envelope.hlc < parted
+
+    @cached_property
+    def left(self) -> dict[bytes, Member]:
+        """The working devices that it has left out or put out, pharmacies excepted."""
+        if not self.has_key:
+            return {}
+        others = ((key, row) for key, row in self._working.items() if key not in self)
+        return {key: row for key, row in others if self.had(key) and not is_only_pharmacy(row)}
+
+    def keys_of_leavers(self) -> frozenset[bytes]:
+        """The ids of the keys that the devices in ``left`` hold: their own, and the clinic's."""
+        found = {box_id(row.box_key) for row in self.left.values()}
+        rows = facility_keys(self._state, self.place) if found else []
+        for at, row in enumerate(rows):
+            given = self._given(row)
+            if any(self._is_among(each, given) for each in self.left.values()):
+                # A key comes with those of the epochs before it.
+                earlier = (each for each in rows[:at] if each.epoch < row.epoch)
+                found.update(box_id(each.public) for each in (row, *earlier))
+        return frozenset(found)
+
+    def key_rows(self) -> Iterator[FacilityKeyRow]:
+        """Yield the keys of its place, the newest first, without strangers' and rivals'."""
+        for row in reversed(facility_keys(self._state, self.place) if self.place else []):
+            maker = member(self._state, row.author)
+            if maker and self._shares_place(row.author):
+                ends = self._expelled_from(row.author, maker)
+                if all(row.epoch < epoch for epoch in ends):
+                    yield row
+
+    def _is_among(self, who: Member, boxes: frozenset[bytes]) -> bool:
+        if box_id(who.box_key) in boxes:
+            return True
+        return any(is_or_succeeds(self._state, who, box) for box in boxes)
+
+    def _expelled_from(self, device: bytes, who: Member) -> list[int]:
+        """The epochs from which a device's keys are not this clinic's."""
+        rows = standing_expulsions(self._state, who)
+        return [row.epoch for row in rows if not (row.is_mutual and device == self._device)]
+
+    def _is_expelled(self, who: Member) -> bool:
+        return bool(standing_expulsions(self._state, who))
+
+    def _shares_place(self, device: bytes) -> bool:
+        """Whether a device is of this place, and no stranger who took it by an invitation."""
+        if device not in self._neighbours:
+            who, is_invited = member(self._state, device), self._desk.is_invited
+            self._neighbours[device] = bool(who and self.place and who.place == self.place) and (
+                are_one_facility(self._state, self._device, device, is_invited)
+            )
+        return self._neighbours[device]
+
+    def _at_place(self) -> Iterator[tuple[bytes, Member]]:
+        return ((key, row) for key, row in MEMBERS.scan(self._state) if row.place == self.place)
+
+    @cached_property
+    def _working(self) -> dict[bytes, Member]:
+        there = self._at_place()
+        return {key: row for key, row in there if not row.revoked and self._shares_place(key)}
+
+    @cached_property
+    def _newest(self) -> list[FacilityKeyRow]:
+        """Several, if they were made apart."""
+        rows = self.key_rows()
+        if (last := next(rows, None)) is None:
+            return []
+        return [last, *takewhile(lambda row: row.epoch == last.epoch, rows)]
+
+    @cached_property
+    def _holders(self) -> frozenset[bytes]:
+        """Of keys that were made apart, the holders of any, less those whom any has left out."""
+        given = [self._given(row) for row in self._newest]
+        every = frozenset(chain.from_iterable(given))
+        if len(given) < 2:
+            return every
+        epoch = self._newest[0].epoch
+        before = (self._given(row) for row in self.key_rows() if row.epoch == epoch - 1)
+        left_out = frozenset(chain.from_iterable(before)) - frozenset.intersection(*given)
+        return every - left_out
+
+    @cached_property
+    def has_key(self) -> bool:
+        """Whether the device holds the newest key that counts at its place."""
+        if self._who is None or is_dropped(self._state, self._device):
+            return False
+        return self._is_among(self._who, self._holders) and not is_put_out(self._state, self._who)
+
+    def _given(self, row: FacilityKeyRow) -> frozenset[bytes]:
+        """The key ids of the devices that got a key. The state has none for the earliest keys."""
+        if given := HOLDERS.get(self._state, row.entry):
+            return frozenset(given.holders)
+        entry, maker = self._desk.find(row.entry), member(self._state, row.author)
+        body = self._desk.body(entry) if entry else None
+        wraps = body.wraps if isinstance(body, FacilityKey) else ()
+        return frozenset((*(e.grantee for e in wraps), *([box_id(maker.box_key)] if maker else ())))
+
+    @cached_property
+    def _first(self) -> bytes:
+        clinics = [
+            key
+            for key, row in self._working.items()
+            if CARERS.intersection(row.roles) and not is_only_pharmacy(row)
+        ]
+        return first_laptop(self._state, self._desk.logs, clinics)
+
+    @cached_property
+    def _without_key(self) -> list[bytes]:
+        """The colleagues of a device that has no key: a pharmacy's other tills, or a successor."""
+        state = self._state
+        if self._who and is_only_pharmacy(self._who) and not is_refused(state, self._device):
+            tills = (key for key, row in self._working.items() if is_only_pharmacy(row))
+            return [each for each in tills if not is_refused(state, each)]
+        return [each for each in self._working if acts_as(state, each, self._device)]
+
+    def _parted(self, device: bytes) -> float | None:
+        """When a device stopped being a colleague, by the hybrid clock; ``None`` if it was none."""
+        who = member(self._state, device)
+        if who is None or self._who is None or not self._shares_place(device):
+            return None
+        until = float("inf")
+        for row in self.key_rows():
+            given = self._given(row)
+            has_key = self._is_among(self._who, given) or self.has_key
+            if has_key and self._is_among(who, given) and not self._is_beyond(row, who):
+                return until
+            until = entry.envelope.hlc if (entry := self._desk.find(row.entry)) else until
+        return float("inf") if who.revoked and self._came_before(device) else None
+
+    def _is_beyond(self, row: FacilityKeyRow, who: Member) -> bool:
+        """Whether a key was made when a device was put out already, by one that did not know."""
+        return any(row.epoch >= each.epoch for each in standing_expulsions(self._state, who))
+
+    def _came_before(self, lost: bytes) -> bool:
+        """Whether a revoked device without the clinic's key was its laptop before it had one."""
+        state, logs = self._state, self._desk.logs
+        if acts_as(state, self._device, lost):
+            return True
+        is_earlier = began(state, logs, lost) < began(state, logs, self._device)
+        return is_earlier and not is_refused(state, lost)
+
+
+def has_rival(desk: Desk, device: bytes) -> bool:
+    """Whether a device and another have put each other out, and the county has yet to decide."""
+    who = member(desk.state(), device)
+    return bool(who and rivals_of(desk.state(), who))

@@ -1,0 +1,64 @@
+"""Which laptops a clinic has put out, and which two have put each other out.
+
+Nobody in a clinic is above its laptops. Two that put each other out are therefore *rivals*: both
+keep their standing, each with keys of its own, until the county revokes one of them.
+Implements ``spec/facilities.md``, section 5.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.registry import Member
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.membership import is_distrusted, is_revoked
+from p2pmed.wire.codec import Bytes32, Count, Text, Wire
+
+EXPEL: Final = "facility.expel"
+
+
+class Expulsion(Wire):
+    """One laptop has put another out of their clinic."""
+
+    by: Bytes32
+    place: Text
+    epoch: Count
+    """From this epoch on, the keys that the other one makes are not the clinic's."""
+    is_mutual: bool
+
+
+EXPULSIONS: Final = Table("facility_expulsion", Expulsion, b"fX")
+"""Key: box id of the device that is put out (16) + the device that did it (32)."""
+
+
+def expulsions_of(view: Readable, who: Member) -> list[Expulsion]:
+    """Each time that a device was put out of the clinic at its place, and not admitted again."""
+    return [row for _, row in EXPULSIONS.scan(view, box_id(who.box_key)) if row.place == who.place]
+
+
+def standing_expulsions(view: Readable, who: Member) -> list[Expulsion]:
+    """The same, without those that a revocation has overruled: a thief's, and a revoked rival's."""
+    return [
+        row
+        for row in expulsions_of(view, who)
+        if not (is_revoked if row.is_mutual else is_distrusted)(view, row.by)
+    ]
+
+
+def is_put_out(view: Readable, who: Member) -> bool:
+    """Whether a colleague has put a device out, and it has not done the same to that one."""
+    return any(not row.is_mutual for row in standing_expulsions(view, who))
+
+
+def rivals_of(view: Readable, who: Member) -> list[bytes]:
+    """The working devices that have put a device out, while it put them out."""
+    return [row.by for row in standing_expulsions(view, who) if row.is_mutual]
+
+
+def forgive(view: View, device: bytes, who: Member) -> None:
+    """Forget that a device was put out, and that it put a rival out: it has been admitted again."""
+    for key, row in list(EXPULSIONS.scan(view)):
+        if key[:16] == box_id(who.box_key) or (row.by == device and row.is_mutual):
+            EXPULSIONS.delete(view, key)
