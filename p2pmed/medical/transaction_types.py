@@ -33,6 +33,7 @@ KINDS_IN: Final = (
     "p2pmed.medical.record.visitors",
     "p2pmed.medical.record.asked_again",
     "p2pmed.medical.record.facility_notes",
+    "p2pmed.medical.record.declining",
 )
 """Modules with the ``KINDS`` of the record; each function names its own."""
 

@@ -49,6 +49,12 @@ class Hooks(Protocol):
     def visit_of(self, card: str) -> bytes | None:
         """The registration that waits for the record of a card, if there is one."""
 
+    def sheet_entries(self, patient: bytes) -> list[bytes]:
+        """The ids of what this place wrote about a patient's prescriptions, the oldest first."""
+
+    def revoked_sheets(self) -> set[bytes]:
+        """The entries of the prescriptions of patients who have ended this clinic's access."""
+
     def lots_of_packs(self) -> Sequence[ShelfLot]:
         """The serialised packs on this place's shelf."""
 

@@ -496,7 +496,8 @@ async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_k
         theirs = (await enrolled(tam)).patient
         await tam.consent.grant(theirs, old.keys.box_public)
         await exchange(network, old, desk)
-        await desk.consent.facility.publish()
+        await old.consent.facility.publish()
+        await exchange(network, old, desk)
         await exchange(network, tam, desk, office)
         with pytest.raises(Conflict, match="not revoked"):
             await ask(office, "general.replace", old="Mu", new="desk")

@@ -342,6 +342,7 @@ class Consultations:
     def _keys(self, consult: bytes) -> CaseKeys:
         """By the question, or by an invitation. Raises ``Denied``."""
         node, (entry, body) = self._node, self._asked(consult)
+        self._island.refuse_withdrawn(entry)
         sent = filter(None, (node.find(key[16:]) for key, _ in INVITED.scan(node.state(), consult)))
         more = [each.wrap for each in map(node.body, sent) if isinstance(each, ConsultInvite)]
         return self._island.keys(entry.envelope.subject, [*body.wraps, *more])

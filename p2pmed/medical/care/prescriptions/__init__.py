@@ -90,5 +90,10 @@ FUNCTION: Final = Function(
     timeline="p2pmed.medical.care.prescriptions.in_records:TIMELINE",
     undone="p2pmed.medical.care.prescriptions.finding:is_taken_back",
     local=("p2pmed.medical.care.prescriptions.voiding",),
-    hooks=("patient_named", "p2pmed.medical.care.prescriptions.in_records:valid_sheet_keys"),
+    hooks=(
+        "patient_named",
+        "p2pmed.medical.care.prescriptions.in_records:valid_sheet_keys",
+        "p2pmed.medical.care.prescriptions.in_records:sheet_entries",
+        "p2pmed.medical.care.prescriptions.in_records:revoked_sheets",
+    ),
 )

@@ -36,6 +36,7 @@ from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named
 from p2pmed.medical.record.access.noting import notes_aside, own_key_of_note, read_note
+from p2pmed.medical.record.access.recall_contacts import closed_sheets
 from p2pmed.medical.record.access.refiled import is_shut, opening_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.keyring import Category
@@ -151,11 +152,23 @@ def _has(node: Records, patient: bytes, prescriptions: Container[bytes]) -> bool
     return any(entry.id in prescriptions for _, entry in _entries(node, patient))
 
 
+def sheet_entries(node: Records, patient: bytes) -> list[bytes]:
+    """The ids of what this place wrote about a patient's prescriptions, the oldest first."""
+    own = (e for _, e in _entries(node, patient) if is_of_this_place(node.desk, e.author))
+    return [each.id for each in sorted(own, key=lambda each: each.envelope.hlc)]
+
+
+def revoked_sheets(node: Records) -> set[bytes]:
+    """Hook: the entries of the prescriptions that a patient's no keeps from new colleagues."""
+    return revoked(node)
+
+
 def revoked(node: Records) -> set[bytes]:
     """This place's prescriptions for patients who have ended its access; they still open."""
     found = set[bytes]()
     for patient in revoking(node.desk):
         ring = node.opener.revoked_ring(patient)
+        found.update(closed_sheets(node, patient))
         for key in (each for each in ring if each.category is Category.MEDICATION and each.key):
             written = (e for _, entries in named(node, key, patient, names_of) for e in entries)
             found |= {each.id for each in written if is_of_this_place(node.desk, each.author)}

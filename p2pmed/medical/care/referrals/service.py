@@ -234,6 +234,7 @@ class Referrals:
     async def letter(self, referral: bytes) -> Letter:
         """Decrypt a referral's letter. Raises ``Denied`` if it is not addressed to this device."""
         entry, body = self._sent(referral)
+        self._island.refuse_withdrawn(entry)
         letter, kind = await self._read(entry, body)
         if self._is_colleagues(entry, body):  # earlier versions gave them every letter's key
             words = f"{letter.reason}; {letter.text}"
@@ -291,6 +292,7 @@ class Referrals:
         """
         entry, body = self._sent(referral)
         patient = entry.envelope.subject
+        self._island.refuse_withdrawn(entry)
         case = self._island.keys(patient, body.wraps)
         here = [
             (key, found)
@@ -358,8 +360,9 @@ class Referrals:
         for each in self.all(patient=patient):
             if (referral and each.id != referral) or not each.results:
                 continue
-            body = self._sent(each.id)[1]
+            entry, body = self._sent(each.id)
             try:
+                self._island.refuse_withdrawn(entry)
                 case = self._island.keys(patient, body.wraps)
             except (Denied, DecodeError):
                 continue

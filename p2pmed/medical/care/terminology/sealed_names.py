@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import DecodeError, Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.care.terminology import rules
-from p2pmed.medical.record.access.case_texts import is_of_this_place
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
@@ -50,7 +50,7 @@ class SealedNames:
         """The newest row for each wording; none until somebody has unlocked the device."""
         desk, found = self._desk, {}
         for each in rules.sealed_at(desk.state(), own_place(desk)):
-            if each.id not in self._opened and is_of_this_place(desk, each.author):
+            if each.id not in self._opened and clinic_of(desk).had(each.author):
                 with suppress(Locked, DecodeError):
                     if raw := self._envelope.one_for(each.wraps, desk.secrets()):
                         self._opened[each.id] = codec.decode(raw, rules.CatalogueDefine)

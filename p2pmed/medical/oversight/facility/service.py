@@ -24,7 +24,7 @@ from p2pmed.medical.oversight.facility.rules import (
     FacilityExpel,
     may_move,
 )
-from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WrapSharing
+from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WITHHELD, WrapSharing
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
     arriving_at,
@@ -152,7 +152,14 @@ class Facilities:
         await node.catch_up()
         return await self.show()
 
-    @act(ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines, partly=True)
+    @act(
+        ADMINISTRATOR,
+        name="put-out",
+        example="'Mu clinic, desk'",
+        does="Put it out",
+        words=clinic_lines,
+        partly=True,
+    )
     async def put_out(self, device: DeviceKey) -> ClinicComputers:
         """Put one of this clinic's computers out: it reads nothing that is written from now on.
 
@@ -233,6 +240,8 @@ class Facilities:
         self._upkeep.heard(e for e in entries if e.kind != NOTE or e.author != self._node.key)
         if self._has_colleagues and any(e.kind in BUSINESS or e.kind in CLINICAL for e in entries):
             self._upkeep.stir()
+        if any(e.kind == "access.grant" for e in entries) and any(WITHHELD.rows(self._desk.disk)):
+            self._upkeep.stir()  # she may have granted again
 
     async def keep(self) -> None:
         """Background task: accept admissions and share keys, until the node closes."""

@@ -5,8 +5,9 @@ It is repeatable background work: how far each log was searched is stored with w
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -15,12 +16,14 @@ from p2pmed.errors import DecodeError
 from p2pmed.functions.local import LocalTable
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.medical.insurance.scheme import Kept
 from p2pmed.medical.oversight.reports import Wrap
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.colleague_keys import WRAPS_AT_ONCE, seal_secrets
 from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.declining import DECLINE, AccessDecline
 from p2pmed.medical.record.facilities import WRAPS, facility_keys
 from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.vault.face import ephemeral_of
@@ -31,11 +34,14 @@ if TYPE_CHECKING:
 
 SEARCHED: Final = LocalTable(b"facility searched.", erased="never")
 """By whether clinical entries were included (1) and log: the next seq to search (8)."""
+WITHHELD: Final = LocalTable(b"facility withheld.", erased="never")
+"""By transaction: those that a patient's no keeps back, and that are shared if she grants again."""
 ENTRIES_AT_ONCE: Final = 512
 BUSINESS: Final = frozenset(
     {
         *("cashier.receipt", "scheme.member", "scheme.policy"),
         *("payments.post", "payments.share", "payments.extract"),
+        DECLINE,
     }
 )
 """Types that every laptop of a facility would have got, had it been there."""
@@ -68,19 +74,29 @@ class WrapSharing:
         desk = self._node.desk
         if box_id(self._key) not in self._shared or not desk.knows(WRAPS, 1):
             return
+        await self._share_withheld()
         for lane, end in list(desk.logs.frontier()):
             name = bytes([self._is_clinical]) + lane.to_bytes()
             start = int.from_bytes(SEARCHED.get(desk.disk, name) or b"")
             for at in range(start, end, ENTRIES_AT_ONCE):
                 upto = min(end, at + ENTRIES_AT_ONCE)
-                if drafts := list(self._drafts(lane, at, upto)):
+                kinds = BUSINESS | CLINICAL if self._is_clinical else BUSINESS
+                if drafts := list(self._drafts(desk.logs.of_kinds(lane, at, upto, kinds))):
                     await self._node.submit_drafts(drafts)
                 SEARCHED.put(desk.disk, name, upto.to_bytes(8))
                 await desk.give_way()
 
-    def _drafts(self, lane: LaneKey, start: int, end: int) -> Iterator[Draft]:
-        node, kinds = self._node, BUSINESS | CLINICAL if self._is_clinical else BUSINESS
-        entries = node.desk.logs.of_kinds(lane, start, end, kinds)
+    async def _share_withheld(self) -> None:
+        node, disk = self._node, self._node.desk.disk
+        entries = filter(None, (node.find(name) for name, _ in list(WITHHELD.rows(disk))))
+        due = [each for each in entries if not self._has_declined(each)]
+        if drafts := list(self._drafts(due)):
+            await node.submit_drafts(drafts)
+        for each in due:
+            WITHHELD.put(disk, each.id, None)
+
+    def _drafts(self, entries: Iterable[Entry]) -> Iterator[Draft]:
+        node = self._node
         wraps = [wrap for entry in entries for wrap in self._unshared(entry)]
         for name, box in self._own.items():
             ephemerals = [ephemeral_of(each.wrapped) for each in wraps if each.grantee == name]
@@ -96,7 +112,10 @@ class WrapSharing:
         if entry.kind == "consult.request" and entry.author != self._node.key:
             return []  # it was put to one specialist
         own = [each for each in wraps if each.grantee in self._own]
-        return [] if own and self._has_declined(entry.envelope.subject) else own
+        if own and self._has_declined(entry):
+            WITHHELD.put(self._node.desk.disk, entry.id, b"\x01")
+            return []
+        return own
 
     def _body(self, entry: Entry) -> object:
         """A transaction's body; of an extract, that of the insurer's entry in it."""
@@ -106,17 +125,26 @@ class WrapSharing:
                 return self._node.body(open_entry(body.entry, network=self._node.network))
         return body
 
-    def _has_declined(self, patient: bytes) -> bool:
-        """Whether a patient has ended all grants to the facility."""
-        rows = [each.row for each in grants(self._node.state(), patient)] if patient else []
+    def _has_declined(self, entry: Entry) -> bool:
+        """Whether an entry's patient has ended the clinic's access, or all grants to its key."""
+        patient = entry.envelope.subject
+        if not patient or entry.kind == DECLINE:
+            return False
+        rows = (each.row for each in grants(self._node.state(), patient))
         ended = [row.revoked for row in rows if row.grantee in self._shared]
-        return bool(ended) and all(ended)
+        if ended and all(ended):
+            return True
+        return has_ended(self._node.desk, patient) or entry.id in self._revoked_sheets
+
+    @cached_property
+    def _revoked_sheets(self) -> set[bytes]:
+        return self._node.hooks.revoked_sheets()
 
 
 def _wraps_in(value: object) -> Iterator[Wrapped]:
     if isinstance(value, Wrapped):
         yield value
-    elif isinstance(value, Kept):  # a claim's
+    elif isinstance(value, Kept | AccessDecline):
         yield Wrapped(value.grantee, value.wrapped)
     elif isinstance(value, Wrap):  # a report's
         yield Wrapped(value.reader, value.key)

@@ -466,19 +466,27 @@ class Reports:
         desk, days = self._node.desk, ((period.first - EPOCH).days, (period.last - EPOCH).days + 1)
         return desk.asking.gaps_between(place, *map(desk.days.begins_ms, days))
 
-    async def submit_sums(self, period: str, sums: Sums) -> tuple[Receipt, int]:
-        """Seal this facility's sums for the county, as the next revision of a named period."""
+    async def submit_sums(
+        self, period: str, sums: Sums, *, also_for: Sequence[bytes] = ()
+    ) -> tuple[Receipt, int]:
+        """Seal this facility's sums for the county, as the next revision of a named period.
+
+        ``also_for`` are the X25519 keys of further readers.
+        """
         if not self.has_county:
             raise NotFound(
                 say("no county is known here: print the report, or save it as a file"),
                 hint="its log must have been here once, by link, van or stick",
             )
-        return await self._submit(period, sums)
+        return await self._submit(period, sums, also_for)
 
-    async def _submit(self, period: str, sums: Sums) -> tuple[Receipt, int]:
+    async def _submit(
+        self, period: str, sums: Sums, also_for: Sequence[bytes] = ()
+    ) -> tuple[Receipt, int]:
         desk = self._node.desk
         me, place = member(desk.state(), desk.key), own_place(desk)
         readers = [*self._county(), *([me.box_key] if me else []), *desk.readers_at(place)]
+        readers += also_for
         row = rules.signed(desk.state(), period, place)
         revision = row.report.revision + 1 if row else 1
         of = desk.network, place, period, revision

@@ -39,7 +39,7 @@ from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.holding import Holding, join_master, open_share, open_vault
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
 from p2pmed.medical.record.proofs import said
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.membership import MEMBERS, is_revoked, member
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -112,6 +112,11 @@ class Custodians:
         shares, registration = self._own_shares(patient, holding), self._node.find(entry)
         if registration and not shares:
             name = self._node.desk.describe(registration.author).name
+            if is_revoked(self._node.state(), registration.author):
+                raise Denied(
+                    say("this patient's own key was only on {0}, which is lost", name),
+                    hint="enter its recovery words on a new computer, and make her first card there",
+                )
             raise Denied(say("make the first card at {0}, which registered this patient", name))
         return self._opened(patient, entry, holding, shares)
 

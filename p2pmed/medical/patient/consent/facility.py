@@ -12,6 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.drafts import Draft
@@ -97,6 +98,13 @@ class Facility:
                 and are_one_facility(state, desk.key, each, desk.is_invited)
             )
         ]
+
+    def unadmitted_keys(self) -> list[bytes]:
+        """The X25519 keys of the ``usual_holders`` that are not this clinic's yet."""
+        if not own_place(self._node.desk):
+            return []
+        staff, there = self.staff(), self.at_place()
+        return [there[each] for each in self.usual_holders() if each not in staff]
 
     def holders(self) -> list[bytes]:
         """The working devices that share the facility's newest key with this one, if it has it."""

@@ -49,6 +49,7 @@ from p2pmed.medical.patient.consent.answers import (
     RequestRow,
     UnsharedKeys,
 )
+from p2pmed.medical.patient.consent.declining import Declining
 from p2pmed.medical.patient.consent.earlier import EarlierRights, earlier_lines, earlier_rights
 from p2pmed.medical.patient.consent.facility import Facility
 from p2pmed.medical.patient.consent.forms import (
@@ -77,9 +78,9 @@ from p2pmed.medical.patient.consent.words import (
 from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access import lookups, visiting
 from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.ended import declined_grants
 from p2pmed.medical.record.access.parties import emergency_key, newest_key
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
-from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact
 from p2pmed.medical.record.access.rights import STAFF_CHANGED
 from p2pmed.medical.record.access.visiting import ShownCard
 from p2pmed.medical.record.cards import card_row
@@ -137,7 +138,8 @@ LOOK = "see `p2pmed patient readers`"
 
 def _grant(desk: Desk, text: str, patient: bytes) -> bytes:
     found = grants_in_force(desk.state(), patient, desk.now_ms())
-    return find_one((each.id for each in found), text, "grant", LOOK)
+    found += declined_grants(desk, patient)  # a script may go on to end these one by one
+    return find_one({each.id for each in found}, text, "grant", LOOK)
 
 
 def _request(desk: Desk, text: str, patient: bytes) -> bytes:
@@ -174,6 +176,8 @@ class Consent:
         """This facility's shared key and its policy."""
         self.requests = Requests(node)
         """Leave that was asked for."""
+        self.declining = Declining(node)
+        """A patient's no to the whole clinic."""
         self.resealing = Resealing(node)
         self.own_place = OwnPlace(node)
         """Grants that this place's own devices lack."""
@@ -406,7 +410,7 @@ class Consent:
                 raise
             epoch, wraps = found.row.epoch + 1, ()
         body = AccessRevoke(grant=grant, epoch=epoch, wraps=wraps, proof=b"")
-        body = self._by_patient(body, "revoke", patient)
+        body = self.by_patient(body, "revoke", patient)
         refs = self.refs(patient, found.row.entry, *self.standing(patient))
         return (await self._node.submit_drafts([Draft(body=body, subject=patient, refs=refs)]))[-1]
 
@@ -433,7 +437,7 @@ class Consent:
             patient, ended=frozenset(lost), locks=locks, patient_key=patient_key
         )
         body = AccessRotate(reason=reason, epoch=epoch, wraps=wraps, proof=b"")
-        body = self._by_patient(body, "rotate", patient, renewed)
+        body = self.by_patient(body, "rotate", patient, renewed)
         return Draft(body=body, subject=patient, refs=self.refs(patient, *self.standing(patient)))
 
     def new_epoch(
@@ -463,6 +467,7 @@ class Consent:
         )
         now = self._node.opener.now_ms()
         ended |= ending_with(state, patient, set(ended))
+        ended |= {each.id for each in declined_grants(self._node.desk, patient)}
         standing = [
             each
             for each in grants_in_force(state, patient, inherited=self._node.opener.inherited)
@@ -506,10 +511,10 @@ class Consent:
             hint="ask the clinic that registered, or use the patient's card",
         )
 
-    def _by_patient(
+    def by_patient(
         self, body: Any, purpose: str, patient: bytes, renewed: PatientSecrets | None = None
     ) -> Any:
-        """``body`` under the patient's signature, if the card is here and its key the current."""
+        """Internal: ``body`` under the patient's signature, if her current card is here."""
         held = renewed or self._node.opener.hand(patient)
         secrets = held or getattr(self.own_place.hand(patient), "secrets", None)
         keys = patient_keys(self._node.state(), patient)
@@ -672,10 +677,11 @@ class Consent:
     async def withdraw(
         self,
         patient: Patient,
-        grant: GrantId,
+        grant: GrantId = b"",
         *,
         own: Annotated[
-            bool, Says(help="also this clinic's own: then nobody here reads the record")
+            bool,
+            Says(help="end this clinic's own access: then none of its computers reads the record"),
         ] = False,
         no_recall_calls: Annotated[
             bool, Says(help="with --own: keep no name and telephone for a medicine's recall")
@@ -684,26 +690,37 @@ class Consent:
     ) -> Receipt:
         """Revoke access to a patient's record, and rotate its keys.
 
-        The reader can no longer open any record here, or new records anywhere. Revoking this
-        device's own last grant needs ``own``, because the device could not restore it. The device
-        then keeps name and telephone for recalls only, unless the patient declines that.
+        The reader can no longer open any record here, or new records anywhere. With ``own``, and
+        one of this clinic's grants or none, it ends the access of all the clinic's computers, to
+        prescriptions and letters too; only the patient's card restores that. The clinic then keeps
+        name and telephone for recalls only, unless the patient declines that.
         """
+        if own and (not grant or self._is_clinics(patient, grant)):
+            with at_hand(self._node, patient, card):
+                return await self.declining.decline(patient, keeps_contact=not no_recall_calls)
+        if not grant:
+            raise Invalid("which grant?", hint="see `p2pmed patient readers`, or say --own")
         passed_on = ending_with(self._node.state(), patient, {grant})
         ours = [
             each.grant
             for each in self.readers(patient)
             if each.grantee in self._node.opener.secrets() and each.grant not in passed_on
         ]
-        if ours == [grant] and not own:
+        if ours == [grant]:
             raise Invalid(
                 "that is this clinic's own leave: it would read and write nothing of the patient's",
                 hint="if the patient wants that, say --own. Name and telephone are kept for "
                 "recalls, unless you add --no-recall-calls",
             )
         with at_hand(self._node, patient, card):
-            if ours == [grant]:
-                await (drop_contact if no_recall_calls else keep_contact)(self._node, patient)
             return await self.revoke(patient, grant)
+
+    def _is_clinics(self, patient: bytes, grant: bytes) -> bool:
+        """Whether a grant is to one of this clinic's keys, or to one that this device holds."""
+        own = clinic_of(self._node.desk).key_ids().union(self._node.opener.secrets())
+        return any(
+            e.id == grant and e.row.grantee in own for e in grants(self._node.state(), patient)
+        )
 
     @act(ANYBODY, name="readers", example="3f2a", reads=True, words=reader_lines)
     def overview(

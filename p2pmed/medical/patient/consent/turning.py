@@ -27,6 +27,7 @@ from p2pmed.medical.record.consent import (
     rotation_due,
     successor_lacks_keys,
 )
+from p2pmed.medical.record.declining import DECLINE
 from p2pmed.medical.record.facilities import (
     HOLDERS,
     FacilityKeyRow,
@@ -96,7 +97,7 @@ class Turning:
         self._leavers = frozenset[bytes]()
         """The same for the keys of laptops that the clinic has left out or put out."""
         self._rotating = asyncio.Lock()
-        self.upkeep = Upkeep(node, *REVOCATIONS, *_OF_DEVICES, "log.open")
+        self.upkeep = Upkeep(node, *REVOCATIONS, *_OF_DEVICES, DECLINE, "log.open")
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Entries were stored: some may be revocations."""
@@ -276,6 +277,8 @@ class Turning:
         """Turn what is due; how many patients' keys. May be cancelled between patients."""
         await self._node.catch_up()
         await self._renew()
+        with suppress(P2pmedError):  # a full disk: the no holds here all the same
+            await self._node.consent.declining.finish()
         # A lost laptop's colleagues all do this. Each in an order of its own, they share the work.
         due = sorted(self.due(), key=lambda patient: hash_bytes(self._node.key + patient))
         return sum([await self.turn(patient) for patient in due])

@@ -254,7 +254,10 @@ class Reactions:
             at=node.desk.now_ms(),
             read=(),
         )
-        await node.reports.submit_sums(_PERIOD, sums)
+        # A laptop that waits for admission sends for this place too, and would drop counts that
+        # it cannot read. They name no patient.
+        others = node.consent.facility.unadmitted_keys()
+        await node.reports.submit_sums(_PERIOD, sums, also_for=others)
         return ReactionsSent(is_sent=True)
 
     def _of_colleagues(self, held: Sums) -> _Counts:

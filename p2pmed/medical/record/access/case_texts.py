@@ -26,6 +26,7 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.ended import has_withdrawn, last_no
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.parties import (
     devices_at,
@@ -158,6 +159,24 @@ class Islands:
             patient=patient,
             purpose=self.purpose,
         )
+
+    def is_withdrawn(self, case: Entry) -> bool:
+        """Whether the patient's no closes a letter or question here; her card still opens it.
+
+        What another facility sends afterwards opens, since she has gone there for it.
+        """
+        desk, patient = self._node.desk, case.envelope.subject
+        if self._node.opener.hand(patient) or not has_withdrawn(desk, patient):
+            return False
+        no = last_no(desk, patient)
+        return is_of_this_place(desk, case.author) or bool(no and case.envelope.hlc < no.hlc)
+
+    def refuse_withdrawn(self, case: Entry) -> None:
+        """Raise ``Denied`` if the patient's no closes a letter or question here."""
+        if self.is_withdrawn(case):
+            raise Denied(
+                "the patient has ended this clinic's access", hint="ask the patient for a grant"
+            )
 
     def must_treat(self) -> None:
         """Raises ``Denied`` at a device that may not write of cases: before anything is written,
@@ -297,8 +316,11 @@ def _for_role(text: OpenedBody) -> OpenedBody:
 
 
 def is_of_this_place(desk: Desk, author: bytes) -> bool:
-    """Whether ``author`` is this device, or is or was another one of its facility."""
-    return author == desk.key or clinic_of(desk).had(author)
+    """Whether ``author`` is this device or another of its place, admitted or not.
+
+    It tells where an entry was written. Who gets a key, or decides, is ``clinic_of``.
+    """
+    return author == desk.key or clinic_of(desk).shares_place(author)
 
 
 def refuse_closed(closed: bytes, until_ms: int, now_ms: int) -> None:

@@ -24,6 +24,7 @@ from p2pmed.mesh.colleagues import (
     first_laptop,
     is_dropped,
     is_refused,
+    places_of,
 )
 from p2pmed.mesh.expulsions import is_put_out, rivals_of, standing_expulsions
 from p2pmed.mesh.membership import MEMBERS, member
@@ -52,7 +53,7 @@ class Clinic:
         if device == self._device:
             return True
         who = member(self._state, device)
-        if who is None or who.revoked or not self._shares_place(device):
+        if who is None or who.revoked or not self.shares_place(device):
             return False
         if self.has_key:
             return self._is_among(who, self._holders) and not self._is_expelled(who)
@@ -95,10 +96,14 @@ class Clinic:
 
     def wrote(self, entry: Entry) -> bool:
         """Whether an entry's author belonged to it when it wrote that entry."""
-        if entry.author in self:
+        return self.belonged(entry.author, entry.envelope.hlc)
+
+    def belonged(self, device: bytes, hlc: int) -> bool:
+        """Whether a device belongs to it, or had not left it yet at that time."""
+        if device in self:
             return True
-        parted = self._parted(entry.author)
-        return parted is not None and entry.envelope.hlc < parted
+        parted = self._parted(device)
+        return parted is not None and hlc < parted
 
     @cached_property
     def left(self) -> dict[bytes, Member]:
@@ -107,6 +112,15 @@ class Clinic:
             return {}
         others = ((key, row) for key, row in self._working.items() if key not in self)
         return {key: row for key, row in others if self.had(key) and not is_only_pharmacy(row)}
+
+    def key_ids(self) -> frozenset[bytes]:
+        """The ids of all keys that are or were the clinic's, or one of its devices'."""
+        found = {box_id(row.box_key) for key, row in self._at_place() if self.had(key)}
+        if self.held_key():
+            found.update(box_id(row.public) for row in self.key_rows())
+            former = places_of(self._state, self.place)[1:]
+            found.update(box_id(e.public) for at in former for e in facility_keys(self._state, at))
+        return frozenset(found)
 
     def keys_of_leavers(self) -> frozenset[bytes]:
         """The ids of the keys that the devices in ``left`` hold: their own, and the clinic's."""
@@ -124,7 +138,7 @@ class Clinic:
         """Yield the keys of its place, the newest first, without strangers' and rivals'."""
         for row in reversed(facility_keys(self._state, self.place) if self.place else []):
             maker = member(self._state, row.author)
-            if maker and self._shares_place(row.author):
+            if maker and self.shares_place(row.author):
                 ends = self._expelled_from(row.author, maker)
                 if all(row.epoch < epoch for epoch in ends):
                     yield row
@@ -142,7 +156,7 @@ class Clinic:
     def _is_expelled(self, who: Member) -> bool:
         return bool(standing_expulsions(self._state, who))
 
-    def _shares_place(self, device: bytes) -> bool:
+    def shares_place(self, device: bytes) -> bool:
         """Whether a device is of this place, and no stranger who took it by an invitation."""
         if device not in self._neighbours:
             who, is_invited = member(self._state, device), self._desk.is_invited
@@ -157,7 +171,7 @@ class Clinic:
     @cached_property
     def _working(self) -> dict[bytes, Member]:
         there = self._at_place()
-        return {key: row for key, row in there if not row.revoked and self._shares_place(key)}
+        return {key: row for key, row in there if not row.revoked and self.shares_place(key)}
 
     @cached_property
     def _newest(self) -> list[FacilityKeyRow]:
@@ -216,7 +230,7 @@ class Clinic:
     def _parted(self, device: bytes) -> float | None:
         """When a device stopped being a colleague, by the hybrid clock; ``None`` if it was none."""
         who = member(self._state, device)
-        if who is None or self._who is None or not self._shares_place(device):
+        if who is None or self._who is None or not self.shares_place(device):
             return None
         until = float("inf")
         for row in self.key_rows():

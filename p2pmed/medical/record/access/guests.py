@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.ended import lost_with_card
+from p2pmed.medical.record.access.ended import declined_grants, lost_with_card
 from p2pmed.medical.record.consent import Grant, Purpose, grants, readers
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.sealed import body_key
@@ -29,12 +29,13 @@ def past_days(node: Records, patient: bytes) -> list[Grant]:
     and its grants that ended with a lost card.
     """
     lapsed = lost_with_card(node.desk, patient, grants(node.state(), patient))
+    declined = declined_grants(node.desk, patient)
     return [each for each in lapsed if each.row.grantee in node.opener.secrets()] + [
         each
         for each in readers(node.state(), patient, inherited=node.opener.inherited)
         if each.row.since and each.row.since + DAY_MS == each.row.until <= node.opener.now_ms()
         if each.row.purpose == Purpose.TREATMENT and (each.row.proven or each.row.under)
-        if each.row.grantee in node.opener.secrets()
+        if each.row.grantee in node.opener.secrets() and each not in declined
     ]
 
 

@@ -18,6 +18,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.ended import last_no
 from p2pmed.medical.record.access.guests import kept_keys, past_days
 from p2pmed.medical.record.case_keys import RecordKey, open_case, record_key
 from p2pmed.medical.record.category_keys import CategoryKey
@@ -26,7 +27,7 @@ from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS, ReferralRow, ReferralSend
 from p2pmed.medical.record.shredding import is_erased
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.membership import is_distrusted, member
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -110,6 +111,9 @@ class LentRecords:
         state = self._node.state()
         rows = REFERRALS.scan(state, patient)
         found = {name: row.until for name, row in rows if self._is_open(row)}
+        if found and (no := last_no(self._node.desk, patient)):  # a later referral is her wish
+            later = (e for e in map(self._node.find, found) if e and e.envelope.hlc > no.hlc)
+            found = {each.id: found[each.id] for each in later}
         return {} if found and is_erased(state, patient) else found
 
     def _is_open(self, row: ReferralRow) -> bool:
@@ -178,6 +182,8 @@ class LentRecords:
         self, patient: bytes, referral: bytes
     ) -> tuple[CategoryKey, Mapping[bytes, bytes]] | None:
         """The keys in the case; ``None`` if it is for others, or not here yet."""
+        if is_distrusted(self._node.state(), self._node.key):
+            self._held.clear()
         if referral in self._held:
             return self._held[referral]
         entry, opener = self._node.find(referral), self._node.opener

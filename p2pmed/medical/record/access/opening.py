@@ -40,6 +40,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.bodies import RECORDS, Bodies, keys_of
+from p2pmed.medical.record.access.ended import declined_grants
 from p2pmed.medical.record.access.lent_records import LentRecords
 from p2pmed.medical.record.access.open_emergencies import Glass
 from p2pmed.medical.record.access.opened import Opening
@@ -314,6 +315,8 @@ class Opener:
     def case_secrets(self, patient: bytes = b"") -> dict[bytes, BoxSecret]:
         """The secret keys for letters and questions: ``secrets``, and what colleagues shared."""
         own = self.secrets(patient)
+        if is_distrusted(self._node.state(), self._node.key):  # only a card opens anything here
+            return {key: box for key, box in own.items() if key not in self._node.sessions.boxes()}
         if self._is_left_out or not self._facility[1]:
             return dict(own)
         return {**self.shared_wraps.keys(own, self._seen()), **own}
@@ -382,6 +385,8 @@ class Opener:
         if is_distrusted(self._node.state(), self._node.key):  # its grants are its successor's now
             mine -= self._node.sessions.boxes().keys()
         found = readers(self._node.state(), patient, self.now_ms(), inherited=self.inherited)
+        declined = declined_grants(self._node.desk, patient)
+        found = [each for each in found if each not in declined]
         return [e for e in found if e.row.grantee in mine and self.glass.allows(patient, e)]
 
     def categories_of(self, patient: bytes, grant: Grant) -> set[Category]:
@@ -474,8 +479,9 @@ class Opener:
     def revoked_ring(self, patient: bytes) -> KeyRing:
         """The keys of this device's revoked grants: only to recognise what it must stop showing."""
         state, own = self._node.state(), self.secrets(patient)
-        ended = [e for e in all_grants(state, patient) if e.row.revoked and e.row.grantee in own]
-        return self.ring_of(patient, ended)
+        declined = declined_grants(self._node.desk, patient)
+        ended = (e for e in all_grants(state, patient) if e.row.revoked or e in declined)
+        return self.ring_of(patient, [each for each in ended if each.row.grantee in own])
 
     def ring_of(self, patient: bytes, grants: Sequence[Grant]) -> KeyRing:
         """The keys that ``grants`` gave, in force or not; the caller decides what they may open."""

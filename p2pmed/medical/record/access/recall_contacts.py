@@ -1,8 +1,9 @@
 """How to reach a patient who has ended this clinic's access, if a medicine is recalled.
 
 Before the record closes, the device copies name, birth date, telephone and the lots of loose
-medicines that this place gave. The copy is a row of ``Space.LOCAL``, encrypted to the device. It
-is shown only for a recalled lot, each showing is audited, and it is erased with the patient.
+medicines that this place gave. The copy goes into her ``access.decline``, encrypted to the clinic,
+and into a row of ``Space.LOCAL``, encrypted to the device. It is shown only for a recalled lot,
+each showing is audited, and it is erased with the patient.
 """
 
 from __future__ import annotations
@@ -11,19 +12,23 @@ import contextlib
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final, Protocol
 
-from p2pmed.errors import Denied
+from p2pmed.errors import DecodeError, Denied
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.purposes import reads_to
+from p2pmed.identity.sealing import box_id
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.record.access.ended import has_ended
+from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.ended import has_ended, last_no
+from p2pmed.medical.record.declining import DECLINES, KEPT_BYTES_MAX, AccessDecline
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.searches import AuditSearch
+from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Wire
+from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.text import printable
 
 if TYPE_CHECKING:
@@ -36,6 +41,7 @@ if TYPE_CHECKING:
 
 MEDICINE: Final = "urn:p2pmed:medicine"
 LOT: Final = "urn:p2pmed:lot"
+SHEETS_MAX: Final = 256
 _ROW: Final = LocalTable(b"recall contact.", erased="hook")
 
 
@@ -49,6 +55,16 @@ class Contact(Wire):
     """Of loose medicines: code, lot, and when it was given."""
     audit: tuple[AuditSearch, ...]
     """The audit entry for a showing, made while the patient's keys were still open here."""
+
+
+class _Kept(Wire):
+    """What a patient's no leaves with every laptop of the clinic."""
+
+    contact: tuple[Contact, ...]
+    """None if she wants no calls."""
+    wants_calls: bool
+    sheets: tuple[Bytes32, ...]
+    """The entries of her prescriptions, which a laptop without her keys could not recognise."""
 
 
 def loose_lots(dispense: bytes) -> Iterator[tuple[str, str]]:
@@ -70,19 +86,56 @@ def phones_of(patient: bytes) -> str:
 
 async def keep_contact(node: _RecallContactsContext, patient: bytes) -> None:
     """Copy what a recall needs from a record that is about to close; durable on return."""
+    if contact := await _contact(node, patient):
+        sealed = _envelope(node, patient).wrap(node.keys.box_public, codec.encode(contact))
+        _ROW.put(node.desk.disk, patient, sealed)
+        await node.desk.flush()
+
+
+async def sealed_decline(
+    node: _RecallContactsContext, patient: bytes, *, keeps_contact: bool
+) -> AccessDecline:
+    """The patient's no, with what the clinic's other laptops need of her closing record."""
+    contact = await _contact(node, patient) if keeps_contact else None
+    sheets = (*node.hooks.sheet_entries(patient), *closed_sheets(node, patient))[-SHEETS_MAX:]
+    raw = codec.encode(_Kept((contact,) if contact else (), keeps_contact, sheets))
+    if contact and len(raw) > KEPT_BYTES_MAX - 1024:  # years of medicines: the newest lots
+        contact = replace(contact, lots=tuple(sorted(contact.lots, key=lambda e: -e[2])[:64]))
+        raw = codec.encode(_Kept((contact,), keeps_contact, sheets))
+    key = lookups.own_key(node)
+    return AccessDecline(box_id(key), _envelope(node, patient).wrap(key, raw))
+
+
+def closed_sheets(node: Records, patient: bytes) -> tuple[bytes, ...]:
+    """The entries of a patient's prescriptions, as her last no names them."""
+    return kept.sheets if (kept := _kept(node, patient)) else ()
+
+
+def _kept(node: Records, patient: bytes) -> _Kept | None:
+    no = last_no(node.desk, patient)
+    entry = node.find(no.id) if no else None
+    if entry is None or entry.is_blank or not isinstance(body := node.body(entry), AccessDecline):
+        return None
+    with contextlib.suppress(DecodeError):
+        if raw := _envelope(node, patient).one_for([body], node.desk.secrets()):
+            return codec.decode(raw, _Kept)
+    return None
+
+
+async def _contact(node: _RecallContactsContext, patient: bytes) -> Contact | None:
     details, items = None, []
     with contextlib.suppress(Denied), reads_to("select"):
         details = await node.people.details(patient)
         items = await node.timelines.of(patient)
     audit = node.reader.searches_of([(patient, Category.GENERAL)])
     if details is None or not audit:
-        return
+        return None
     from p2pmed.medical.fhir.display.stored import describe_person
 
     person, place = describe_person(details), own_place(node.desk)
     if person["died"]:
-        return
-    contact = Contact(
+        return None
+    return Contact(
         name=person["name"],
         birth_date=person["birth_date"],
         phone=printable(phones_of(details)),
@@ -95,9 +148,6 @@ async def keep_contact(node: _RecallContactsContext, patient: bytes) -> None:
         ),
         audit=tuple(audit),
     )
-    sealed = _envelope(node, patient).wrap(node.keys.box_public, codec.encode(contact))
-    _ROW.put(node.desk.disk, patient, sealed)
-    await node.desk.flush()
 
 
 async def drop_contact(node: Records, patient: bytes) -> None:
@@ -116,7 +166,8 @@ def erase(erased: Erased) -> None:
 
 def kept_lots(node: Records) -> Iterator[tuple[bytes, str, str, int]]:
     """Patient, code, lot and time of the loose medicines in all copies."""
-    for patient, _ in list(_ROW.rows(node.desk.disk)):
+    declined = (key[:16] for key, _ in DECLINES.scan(node.state()))
+    for patient in dict.fromkeys((*(key for key, _ in _ROW.rows(node.desk.disk)), *declined)):
         if contact := _opened(node, patient):
             yield from ((patient, *lot) for lot in contact.lots)
 
@@ -132,10 +183,12 @@ async def contacts(node: Records, patients: Iterable[bytes]) -> dict[bytes, Cont
 
 
 def _opened(node: Records, patient: bytes) -> Contact | None:
-    sealed = _ROW.get(node.desk.disk, patient)
-    if sealed is None or not has_ended(node.desk, patient):
+    sealed, kept = _ROW.get(node.desk.disk, patient), _kept(node, patient)
+    if not (sealed or kept) or not has_ended(node.desk, patient):
         return None
-    raw = _envelope(node, patient).unwrap(sealed, node.sessions.boxes().values())
+    if kept and not (sealed and kept.wants_calls):
+        return next(iter(kept.contact), None)
+    raw = _envelope(node, patient).unwrap(sealed or b"", node.sessions.boxes().values())
     return codec.decode(raw, Contact) if raw else None
 
 

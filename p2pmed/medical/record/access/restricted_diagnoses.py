@@ -178,7 +178,7 @@ class RestrictedDiagnoses:
                 for record in chain.from_iterable(shut):
                     row, entry = record_row(node.state(), record), node.find(record)
                     is_newest = row is not None and not row.superseded_by
-                    if entry and is_newest and clinic_of(desk).wrote(entry):
+                    if entry and is_newest and clinic_of(desk).shares_place(entry.author):
                         return desk.reads_records()
         return False
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _TYPES: Final = {
     "granted": ("access.grant", "access.delegate"),
-    "revoked": ("access.revoke",),
+    "revoked": ("access.revoke", "access.decline"),
     "rekeyed": ("access.rotate", "patient.rekey"),
     "linked": ("patient.link",),
     "unlinked": ("patient.unlink",),

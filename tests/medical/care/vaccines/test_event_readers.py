@@ -34,6 +34,8 @@ async def places(opened_at, meet):
     nodes = office, *[await opened_at(name, "clinic", "shan/mu") for name in ("clinic", "tablet")]
     await office.vaccines.publish(since=0)
     await meet(*nodes)
+    await nodes[1].consent.renew()
+    await meet(*nodes)
     return nodes
 
 

@@ -393,7 +393,7 @@ async def test_a_secret_in_a_dispute_is_as_closed_as_in_the_record(made, opened_
         return {each for each in words if each in seen}
 
     assert len(await told(acts)) == 7
-    assert await told(second.arbitration) == {"Look"}
+    assert await told(second.arbitration) == set()  # it waits to be admitted
     with node.tokens.using(clerk):
         assert await told(acts) == {"Look"}
         with pytest.raises(Denied):

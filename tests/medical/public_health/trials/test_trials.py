@@ -663,6 +663,7 @@ async def test_two_laptops_of_a_site_out_of_touch(net, opened_at, meet, later):
     )
     another = await net.begin("Honey for wounds")
     await meet(other, *net.nodes)
+    await mu.consent.renew()
     mei, li = await person(mu), await person(mu, "Li Na")
     for each in (mei, li):
         await mu.consent.grant(each, other.keys.box_public)

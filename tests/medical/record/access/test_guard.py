@@ -70,6 +70,7 @@ async def test_a_restricted_rows_name_is_known_at_its_facility_only(opened_at, m
     mu, desk = await opened_at("Mu"), await opened_at("Desk")
     tam = await opened_at("Tam", place="shan/mu/tam")
     await meet(mu, desk, tam)
+    await mu.consent.renew()
     patient, words = await register(mu), "the long thinness"
     await mu.visits.record(patient, diagnoses=[words])
     assert (await ask(mu, "reports.code", text=words, rows=["hiv"], keep=True))["entries"] == 1

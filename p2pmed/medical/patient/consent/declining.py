@@ -1,0 +1,117 @@
+"""End a whole clinic's access to a patient in one act. This is ``node.consent.declining``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import Denied
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.ended import declined_grants, last_no
+from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact, sealed_decline
+from p2pmed.medical.record.consent import AccessRevoke, Grant, grants
+from p2pmed.medical.record.declining import DECLINE, DECLINES
+from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.standing import is_grantee, is_managing, own_grants
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import acts_as
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.patient.consent.context import ConsentContext
+
+
+class Declining:
+    """Writes a patient's no, and revokes the grants that it ends."""
+
+    def __init__(self, node: ConsentContext) -> None:
+        self._node = node
+
+    def clinics_grants(self, patient: bytes) -> list[Grant]:
+        """A patient's grants to any key of this clinic, ended ones too."""
+        clinic = clinic_of(self._node.desk)
+        # One that was put out still reads by the clinic's grants, but may not end them.
+        own = {*self._node.sessions.boxes(), *(() if clinic.is_apart else clinic.key_ids())}
+        return [each for each in grants(self._node.state(), patient) if each.row.grantee in own]
+
+    async def decline(self, patient: bytes, *, keeps_contact: bool) -> Receipt:
+        """End all of the clinic's grants in one commit; the receipt of its last entry."""
+        node = self._node
+        held = [each for each in self.clinics_grants(patient) if not each.row.revoked]
+        if not held and not node.opener.grants(patient):
+            return await self._repeated(patient, keeps_contact=keeps_contact)
+        drafts = []
+        if node.desk.knows(DECLINE, 1):
+            body = await sealed_decline(node, patient, keeps_contact=keeps_contact)
+            drafts.append(Draft(body=body, subject=patient, refs=node.consent.refs(patient)))
+        # Under earlier rules, and for a contact too long for an entry, only this laptop has it.
+        await (keep_contact if keeps_contact else drop_contact)(node, patient)
+        if not (drafts := [*drafts, *self._revocations(patient, held)]):
+            raise Denied("this device may end none of these grants", hint="use the patient's card")
+        return (await node.submit_drafts(drafts))[-1]
+
+    async def _repeated(self, patient: bytes, *, keeps_contact: bool) -> Receipt:
+        """Programs have ended a clinic's grants one by one, and the first call now ends all."""
+        node = self._node
+        ended = {each.row.entry for each in self.clinics_grants(patient)}
+        earlier = (e for e in node.desk.about(patient) if e.kind == "access.revoke")
+        names = [each.id for each in earlier if not ended.isdisjoint(each.envelope.refs)]
+        if not names:
+            raise Denied("this device holds no key of that patient")
+        if not keeps_contact:  # she may ask for that later
+            await drop_contact(node, patient)
+            if last_no(node.desk, patient):
+                body = await sealed_decline(node, patient, keeps_contact=False)
+                refs = node.consent.refs(patient)
+                await node.submit_drafts([Draft(body=body, subject=patient, refs=refs)])
+        return node.receipt(names[-1])
+
+    async def finish(self) -> None:
+        """Revoke this device's grants that a no has ended, and that its author could not revoke."""
+        node, state = self._node, self._node.state()
+        for patient in dict.fromkeys(key[:16] for key, _ in DECLINES.scan(state)):
+            left = [each for each in declined_grants(node.desk, patient) if not each.row.revoked]
+            if own := [each for each in left if self._is_concerned(each)]:
+                await node.submit_drafts(
+                    [self._revocation(patient, e, e.row.epoch + 1) for e in own]
+                )
+                await node.catch_up()
+
+    def _revocations(self, patient: bytes, held: list[Grant]) -> list[Draft]:
+        """The first one gives the other readers new keys, if this device may do that."""
+        epoch, wraps = max((each.row.epoch for each in held), default=0), tuple[Wrapped, ...]()
+        if self._may_turn(patient):
+            ended = frozenset(each.id for each in held)
+            try:
+                epoch, wraps = self._node.consent.new_epoch(patient, ended=ended, above=epoch)
+            except Denied:  # a policy keeps the key for that on another laptop
+                epoch += 1
+        else:
+            held, epoch = list(filter(self._is_concerned, held)), epoch + 1
+        # The right to end a colleague's grant goes with this device's own, so those come last.
+        held = sorted(held, key=self._is_concerned)
+        return [
+            self._revocation(patient, e, epoch, () if at else wraps) for at, e in enumerate(held)
+        ]
+
+    def _revocation(
+        self, patient: bytes, grant: Grant, epoch: int, wraps: tuple[Wrapped, ...] = ()
+    ) -> Draft:
+        consent = self._node.consent
+        body = AccessRevoke(grant=grant.id, epoch=epoch, wraps=wraps, proof=b"")
+        refs = consent.refs(patient, grant.row.entry, *consent.standing(patient))
+        return Draft(body=consent.by_patient(body, "revoke", patient), subject=patient, refs=refs)
+
+    def _may_turn(self, patient: bytes) -> bool:
+        node, state = self._node, self._node.state()
+        me = member(state, node.key)
+        rows = own_grants(state, patient, me) if me else []
+        is_manager = any(not row.revoked and is_managing(state, patient, row) for row in rows)
+        return is_manager or bool(node.opener.hand(patient) or node.consent.own_place.hand(patient))
+
+    def _is_concerned(self, grant: Grant) -> bool:
+        """Whether the rules let this device end a grant without managing the patient's consent."""
+        node, state = self._node, self._node.state()
+        if (me := member(state, node.key)) is None or me.revoked:
+            return False
+        return is_grantee(state, me, grant.row) or acts_as(state, node.key, grant.row.author)

@@ -1,0 +1,79 @@
+"""A patient's no is one act for the whole clinic."""
+
+import pytest
+from one_clinic import place_of
+from served_pages import pages_of
+
+from p2pmed.errors import Denied
+from p2pmed.medical.record.access.recall_contacts import contacts
+
+pytestmark = pytest.mark.parametrize("way", ["one place"])
+
+
+async def register(node):
+    person = {"given": ["Su"], "birth_date": "1985-04-05", "gender": "female"}
+    return (await node.registration.receive(family="Khin", phones=["555 0101"], **person)).patient
+
+
+async def listed(node):
+    return [each.patient for each in (await node.prescriptions.listed()).prescriptions]
+
+
+async def test_it_closes_letters_and_leaves_recalls_and_the_hospital(laptops, opened_at):
+    a, b, late = [await laptops.open(each) for each in "ABL"]
+    hospital = await opened_at("Town", "hospital", "shan/town")
+    await laptops.admit(a, b, late, hospital)
+    patient = await register(a)
+    card = (await a.cards.make(patient)).text
+    await a.consent.share(patient, hospital.keys.box_public)
+    sent = await a.referrals.send(patient, "shan/town", reason="diagnosis", text="a lump")
+    sheet = await a.prescriptions.issue(patient, "Amlodipine 5 mg", "1", times=1, days=30)
+    await laptops.sync(a, b, hospital)
+    async with pages_of(b) as pages:
+        status, _, text = await pages.post("/acts/patient.revoke", patient=patient.hex(), own="on")
+        assert status == 200, text
+    await laptops.admit(a, late, b, hospital)
+    for each in (a, b, late):
+        assert not each.opener.grants(patient)
+        assert (await each.referrals.show(sent.receipt.id)).text is None
+        assert not any(await listed(each))
+        assert (await contacts(each, [patient]))[patient].phone == "555 0101"
+    assert "Khin" in str(b.prescriptions.show(sheet.code).patient)
+    assert (await hospital.referrals.show(sent.receipt.id)).text == "a lump"
+    assert [each.name for each in hospital.consent.overview(patient).readers] == ["Town"]
+    await late.consent.withdraw(patient, own=True, no_recall_calls=True)
+    await laptops.sync(a, b, late)
+    assert [await contacts(each, [patient]) for each in (a, b, late)] == [{}] * 3
+    await b.consent.treat(patient, card=await b.cards.open(card))
+    await laptops.sync(a, b, late)
+    assert (await a.referrals.show(sent.receipt.id)).text == "a lump"
+    assert all([any(await listed(each)) for each in (a, b, late)])
+
+
+async def test_it_holds_where_a_laptop_may_not_end_its_colleagues_grant(laptops):
+    """As where an earlier version gave the key, without an admission."""
+    a, b = await laptops.open("A"), await laptops.open("B")
+    patient = await register(a)
+    await a.prescriptions.issue(patient, "Amlodipine 5 mg", "1", times=1, days=30)
+    await laptops.sync(a, b)
+    await a.consent.renew()
+    await laptops.sync(a, b)
+    [grant] = b.opener.grants(patient)
+    for _ in range(2):  # a program may go on, grant by grant
+        await b.consent.withdraw(patient, grant.id, own=True)
+    await a.consent.share(patient, a.desk.reader(f"place:{place_of(a)}"))  # it has not heard yet
+    await laptops.sync(a, b)
+    for each in (a, b):
+        with pytest.raises(Denied):
+            each.opener.ring(patient)
+        assert (each.consent.readers(patient), any(await listed(each))) == ([], False)
+
+
+async def test_ending_one_named_grant_leaves_the_others(laptops):
+    a, b = await laptops.open("A"), await laptops.open("B")
+    await laptops.admit(a, b)
+    patient = await register(a)
+    [own] = [each for each in a.consent.overview(patient).readers if each.device]
+    await a.consent.withdraw(patient, own.grant)
+    await laptops.sync(a, b)
+    assert all(each.opener.grants(patient) for each in (a, b))

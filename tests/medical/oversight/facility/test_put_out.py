@@ -1,0 +1,103 @@
+"""A clinic puts out one of its own laptops, without the county."""
+
+import pytest
+from one_clinic import place_of
+from served_pages import pages_of
+
+from p2pmed.errors import Conflict, Denied
+
+pytestmark = pytest.mark.parametrize("way", ["one place"])
+
+
+async def register(node, family="Khin"):
+    person = {"given": ["Su"], "birth_date": "1985-04-05", "gender": "female"}
+    return (await node.registration.receive(family=family, another_person=True, **person)).patient
+
+
+async def reads(node, patient):
+    if not node.opener.grants(patient):
+        return None
+    return sorted(each.name for each in (await node.charts.read(patient)).problems.items)
+
+
+async def names(node):
+    return "".join(sorted(each.name for each in (await node.facility.show()).devices))
+
+
+async def clinic(laptops, letters):
+    first, *others = every = [await laptops.open(each) for each in letters]
+    for each in others:
+        await laptops.admit(first, each, *(e for e in others if e is not each))
+    return every
+
+
+async def test_one_press_puts_out_and_only_an_admission_brings_back(laptops):
+    a, b = await clinic(laptops, "AB")
+    patient = await register(b)
+    await b.visits.record(patient, diagnoses=["Asthma"])
+    await laptops.sync(a, b)
+    with pytest.raises(Conflict, match="belongs to this clinic"):
+        await a.facility.refuse(b.key)
+    with pytest.raises(Conflict, match="cannot put itself out"):
+        await a.facility.put_out(a.key)
+    async with pages_of(a) as pages:
+        assert (await pages.post("/acts/facility.put-out", device=b.key.hex()))[0] == 200
+    await a.facility.put_out(b.key)  # a second press
+    await a.consent.renew()
+    await a.visits.record(patient, diagnoses=["Gout"])
+    await laptops.sync(a, b)
+    assert [await reads(each, patient) for each in (a, b)] == [["Asthma", "Gout"], ["Asthma"]]
+    async with pages_of(b) as pages:
+        assert "was put out of its clinic" in await pages.get("/today")
+    with pytest.raises(Denied, match="was put out"):
+        await a.consent.renew(devices=(a.key, b.key))
+    await laptops.admit(a, b)
+    assert (await names(a), await reads(b, patient)) == ("AB", ["Asthma", "Gout"])
+
+
+@pytest.mark.parametrize("stolen", "AB")
+async def test_two_that_put_each_other_out_work_apart_until_the_county_decides(
+    laptops, opened_at, stolen
+):
+    every = a, b, c = await clinic(laptops, "ABC")
+    county = await opened_at("Shan", "county", "shan")
+    patient = await register(a)
+    await laptops.sync(county, *every)
+    await a.facility.put_out(b.key)
+    await b.facility.put_out(a.key)
+    own = {a: "Asthma", b: "Gout"}
+    for each, word in own.items():
+        await each.visits.record(patient, diagnoses=[word])
+    await laptops.sync(county, *every)
+    await c.visits.record(patient, diagnoses=["Migraine"])
+    new = {each: await register(each, word) for each, word in own.items()}
+    await a.visits.record(patient, diagnoses=["Anaemia"])
+    await laptops.sync(county, *every)
+    assert [await reads(each, patient) for each in (a, b)] == [["Anaemia", "Asthma"], ["Gout"]]
+    assert [await reads(a, new[b]), await reads(b, new[a])] == [None, None]
+    assert len(await reads(c, patient)) == 4
+    for each in every:
+        assert {one.name for one in (await each.facility.show()).rivals} == {"A", "B"}
+    lost, kept = (a, b) if stolen == "A" else (b, a)
+    await county.service("itself").revoke(lost.key, keep=(kept.key, c.key))
+    await laptops.sync(county, *every)
+    await kept.visits.record(patient, diagnoses=["Epilepsy"])
+    await c.visits.record(patient, diagnoses=["Eczema"])
+    await laptops.sync(county, *every)
+    for each in (kept, c):
+        assert {"Epilepsy", "Eczema", own[kept]} <= {*await reads(each, patient)}
+        assert (await each.facility.show()).rivals == ()
+        assert len(await names(each)) == 2
+
+
+async def test_whom_a_laptop_admits_while_it_is_put_out_is_not_the_clinic(laptops):
+    a, b = await clinic(laptops, "AB")
+    friend = await laptops.open("F")
+    await laptops.sync(a, b, friend)
+    await laptops.admit(b, friend)
+    await a.facility.put_out(b.key)
+    await laptops.sync(a, b, friend)
+    patient = await register(a)
+    await laptops.sync(a, b, friend)
+    assert (await names(a), await reads(friend, patient)) == ("A", None)
+    assert friend.desk.secrets().keys().isdisjoint(b.desk.readers_at(place_of(a)))
