@@ -13,7 +13,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.mesh.membership import is_distrusted, is_revoked
+from p2pmed.mesh.membership import is_distrusted, is_revoked, member
 from p2pmed.wire.codec import Bytes32, Count, Text, Wire
 
 EXPEL: Final = "facility.expel"
@@ -57,8 +57,10 @@ def rivals_of(view: Readable, who: Member) -> list[bytes]:
     return [row.by for row in standing_expulsions(view, who) if row.is_mutual]
 
 
-def forgive(view: View, device: bytes, who: Member) -> None:
-    """Forget that a device was put out, and that it put a rival out: it has been admitted again."""
+def forgive(view: View, device: bytes, epoch: int) -> None:
+    """Forget that a device was put out or became a rival: a later key admits it again."""
+    who = member(view, device)
     for key, row in list(EXPULSIONS.scan(view)):
-        if key[:16] == box_id(who.box_key) or (row.by == device and row.is_mutual):
+        is_its = who is not None and key[:16] == box_id(who.box_key)
+        if row.epoch < epoch and (is_its or (row.by == device and row.is_mutual)):
             EXPULSIONS.delete(view, key)

@@ -134,11 +134,7 @@ def treating(
     found: dict[str, Listed] = {}
     carers = [(key, row) for key, row in MEMBERS.scan(state) if CARERS.intersection(row.roles)]
     doubtful = _doubtful(state, carers, is_invited)
-    waiting = (
-        _waiting(state, logs, [e for e in carers if e[0] not in doubtful])
-        if logs is not None
-        else set()
-    )
+    waiting = _waiting(state, logs, [each for each in carers if each[0] not in doubtful])
     for device, row in carers:
         if row.place and not row.revoked and device not in doubtful:
             roles = CARERS.intersection(row.roles)
@@ -152,8 +148,12 @@ def treating(
     return found
 
 
-def _waiting(state: Readable, logs: Logs, carers: Sequence[tuple[bytes, Member]]) -> set[bytes]:
+def _waiting(
+    state: Readable, logs: Logs | None, carers: Sequence[tuple[bytes, Member]]
+) -> set[bytes]:
     """The laptops that are not their clinic while it has no key: all but its first."""
+    if logs is None:
+        return set()
     places = dict[str, list[bytes]]()
     for device, row in carers:
         if not row.revoked and not is_only_pharmacy(row):

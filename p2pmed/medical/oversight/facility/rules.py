@@ -111,6 +111,10 @@ def _admit(act: Act[FacilityAdmit], view: View) -> None:
     entry = act.entry
     row = Admission(entry.envelope.hlc, entry.id, entry.author, act.member.place, act.body.key)
     ADMISSIONS.add(view, row, act.body.device, entry.id)
+    # No ledger before edition 12 has an expulsion, so this changes nothing there.
+    for key in facility_keys(view, act.member.place):
+        if key.entry == act.body.key:
+            forgive(view, act.body.device, key.epoch)
 
 
 def _check_join(act: Act[FacilityJoin], view: View) -> Checked:
@@ -170,7 +174,6 @@ def _join(act: Act[FacilityJoin], view: View) -> None:
     assert row is not None  # it was checked
     joined = Joined(entry.envelope.hlc, entry.id, row.admitter, row.place)
     note_joined(view, entry.author, joined, was_last=act.body.was_last)
-    forgive(view, entry.author, act.member)  # no ledger before edition 12 has such rows
     if act.body.was_last:
         readdress(view, act.member.place, row.place)
 

@@ -34,7 +34,7 @@ from p2pmed.medical.oversight.facility.waiting import (
     waiting_at,
 )
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.access.clinic import clinic_of, has_rival
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.facilities import FacilityKey
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.record.keyring import Category
@@ -85,7 +85,7 @@ class Facilities:
             refused_by="" if holders or is_put_out else refusing_clinic(desk),
             patients_to_come=await self._node.consent.own_place.count_awaited() if is_pooled else 0,
             kept_back=self._kept_back() if holders[1:] or arriving else (),
-            rivals=tuple(desk.describe(e) for e in (desk.key, *clinic.left) if has_rival(desk, e)),
+            rivals=tuple(map(desk.describe, clinic.rivals)),
             is_put_out=is_put_out,
         )
 

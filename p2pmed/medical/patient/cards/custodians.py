@@ -115,7 +115,7 @@ class Custodians:
             if is_revoked(self._node.state(), registration.author):
                 raise Denied(
                     say("this patient's own key was only on {0}, which is lost", name),
-                    hint="enter its recovery words on a new computer, and make her first card there",
+                    hint="enter its recovery words on a new computer, and make the card there",
                 )
             raise Denied(say("make the first card at {0}, which registered this patient", name))
         return self._opened(patient, entry, holding, shares)

@@ -15,7 +15,10 @@ FUNCTION: Final = Function(
     help="who may read a patient's record",
     service="p2pmed.medical.patient.consent.service:Consent",
     attribute="consent",
-    local=("p2pmed.medical.record.access.recall_contacts",),
+    local=(
+        "p2pmed.medical.record.access.recall_contacts",
+        "p2pmed.medical.patient.consent.turning",
+    ),
     context="records",
     needs=("timelines", "search"),
     erase="p2pmed.medical.record.access.recall_contacts:erase",

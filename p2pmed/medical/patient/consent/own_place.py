@@ -50,6 +50,8 @@ AT_ONCE: Final = 64
 FACILITY_KEY: Final = "facility.key"
 REGISTRATION: Final = "patient.register"
 GRANT: Final = "access.grant"
+_OF_CLINIC: Final = (FACILITY_KEY, JOIN, "credential.revoke")
+"""What changes the clinic's key in force; a revocation decides between rivals."""
 
 
 class OwnPlace:
@@ -57,7 +59,7 @@ class OwnPlace:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._upkeep = Upkeep(node, FACILITY_KEY, JOIN, REGISTRATION, GRANT)
+        self._upkeep = Upkeep(node, *_OF_CLINIC, REGISTRATION, GRANT)
         self._running = asyncio.Lock()
         self._all_here: object = None
         """The facility's keys and admissions when no patient was awaited."""
@@ -66,15 +68,11 @@ class OwnPlace:
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Entries were stored."""
-        found = [
-            each
-            for each in entries
-            if each.envelope.kind in (FACILITY_KEY, JOIN, REGISTRATION, GRANT)
-        ]
+        found = [each for each in entries if each.kind in (*_OF_CLINIC, REGISTRATION, GRANT)]
         if not found:
             return
         self._upkeep.heard(found)
-        if any(entry.kind in (FACILITY_KEY, JOIN) for entry in found):
+        if any(entry.kind in _OF_CLINIC for entry in found):
             self._fresh = None
         elif self._fresh is not None:
             self._fresh.update(dict.fromkeys(each.envelope.subject for each in found))

@@ -21,7 +21,7 @@ from p2pmed.mesh.membership import MEMBERS, as_enrolled, member
 from p2pmed.mesh.successors import with_predecessors
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Desk
+    from p2pmed.node.desk import NodeDesk
 
 POLICY: Final = "facility.policy"
 
@@ -29,7 +29,7 @@ POLICY: Final = "facility.policy"
 class Policies:
     """``node.consent.facility.policies``."""
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, desk: NodeDesk) -> None:
         self._desk = desk
         self._found: dict[LaneKey, tuple[int, list[bytes]]] = {}
         """How far each log was searched, and the ids of its policies."""

@@ -717,9 +717,9 @@ class Consent:
 
     def _is_clinics(self, patient: bytes, grant: bytes) -> bool:
         """Whether a grant is to one of this clinic's keys, or to one that this device holds."""
-        own = clinic_of(self._node.desk).key_ids().union(self._node.opener.secrets())
+        keys = clinic_of(self._node.desk).key_ids().union(self._node.opener.secrets())
         return any(
-            e.id == grant and e.row.grantee in own for e in grants(self._node.state(), patient)
+            e.id == grant and e.row.grantee in keys for e in grants(self._node.state(), patient)
         )
 
     @act(ANYBODY, name="readers", example="3f2a", reads=True, words=reader_lines)

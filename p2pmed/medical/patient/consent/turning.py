@@ -17,12 +17,16 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.finding import own_place
+from p2pmed.functions.local import LocalTable
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.record.access.clinic import clinic_of, has_rival
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import (
+    EPOCH_PURPOSE,
     EPOCHS,
     READER_LEFT,
+    AccessRotate,
     grants,
     rotation_due,
     successor_lacks_keys,
@@ -32,10 +36,12 @@ from p2pmed.medical.record.facilities import (
     HOLDERS,
     FacilityKeyRow,
     facility_keys,
+    facility_of,
     holds_key,
     keys_of_left_out_pharmacies,
 )
 from p2pmed.medical.record.grant_sources import wards_of
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.lost_keys import LostKeys, granted_to, lost_keys
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.standing import has_made_key, is_managing, own_grants
@@ -59,6 +65,8 @@ REVOCATIONS: Final = ("access.revoke", "card.revoke", "card.notice", "patient.re
 _OF_DEVICES: Final = ("credential.revoke", "facility.key", EXPEL, KEEP, SUCCEED)
 _GRANTS: Final = ("patient.register", "access.grant", "access.rotate")
 """The transaction types that may give keys to a device, and arrive after its revocation."""
+TURNED_APART: Final = LocalTable(b"turned apart.", erased="patient")
+"""By patient: those whose new keys the facility did not get, since rivals held each of its own."""
 
 
 def _new_holders(
@@ -142,8 +150,7 @@ class Turning:
         return clinic_of(self._node.desk).keys_of_leavers()
 
     def _has_rivals(self) -> bool:
-        desk = self._node.desk
-        return any(has_rival(desk, each) for each in clinic_of(desk).left)
+        return bool(clinic_of(self._node.desk).rivals)
 
     def _is_due(self, patient: bytes, lost: LostKeys, leavers: frozenset[bytes]) -> bool:
         state, now = self._node.state(), self._node.desk.now_ms()
@@ -201,6 +208,7 @@ class Turning:
                 await self._renew_facility_key()
                 await self._share_with_successors()
                 await self._replace_leavers_key()
+                await self._share_turned_apart()
 
     async def turn(self, patient: bytes) -> bool:
         """Rotate a patient's encryption keys if due and permitted; return whether it was done."""
@@ -213,6 +221,8 @@ class Turning:
             return False
         with suppress(P2pmedError):  # locked, or a full disk: another time
             if self._may_turn(patient) and self._is_of_use(patient):
+                if self._has_rivals() and not clinic_of(self._node.desk).key:
+                    TURNED_APART.put(self._node.desk.disk, patient, b"\x01")
                 await self._node.consent.rotate(patient, reason=READER_LEFT)
                 return True
             if self._node.sessions.unlocked:  # it waits for her card
@@ -242,6 +252,28 @@ class Turning:
         ):
             await facility.republish([node.key, *facility.holders(), *new])
             await node.catch_up()
+
+    async def _share_turned_apart(self) -> None:
+        """Give the clinic what this device wrote while two of its laptops were rivals."""
+        node, disk = self._node, self._node.desk.disk
+        for patient, _ in list(TURNED_APART.rows(disk)):
+            if (key := clinic_of(node.desk).key) is None:
+                return
+            shared = (
+                e for e in node.opener.grants(patient) if facility_of(node.state(), e.row.grantee)
+            )
+            if scope := {c for each in shared for c in node.opener.categories_of(patient, each)}:
+                await node.submit_drafts([self._further_keys(patient, key, scope)])
+            TURNED_APART.put(disk, patient, None)
+
+    def _further_keys(self, patient: bytes, reader: bytes, scope: set[Category]) -> Draft:
+        """A grant would not do: its keys yield to others of the same epoch."""
+        node = self._node
+        ring = node.opener.ring(patient).only(scope)
+        wrap = ring.wrap(reader, network=node.network, purpose=EPOCH_PURPOSE)
+        body = AccessRotate(reason=READER_LEFT, epoch=ring.epoch, wraps=(wrap,), proof=b"")
+        refs = node.consent.refs(patient, *node.consent.standing(patient))
+        return Draft(body=body, subject=patient, refs=refs)
 
     async def _replace_leavers_key(self) -> None:
         """Outsiders write to a place's newest key, so it must not be one that a leaver made."""

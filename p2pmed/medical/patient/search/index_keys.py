@@ -20,7 +20,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.patient.search.index_table import IndexTable
-from p2pmed.medical.record.access.clinic import clinic_of, has_rival
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.parties import are_colleagues, devices_at
 from p2pmed.medical.record.blind_index import (
     INDEX_PURPOSE,
@@ -175,10 +175,10 @@ class IndexKeys:
         await self._expel_leavers(place)
 
     async def _expel_leavers(self, place: str) -> None:
-        use, desk = IndexUse.SEARCH, self._node.desk
-        if has_rival(desk, desk.key):  # each would answer the other's new keys with its own
+        use, clinic = IndexUse.SEARCH, clinic_of(self._node.desk)
+        if clinic.rivals:  # each would answer the other's new keys with its own
             return
-        for row in clinic_of(desk).left.values():
+        for row in clinic.left.values():
             if self.current(use, place) and box_id(row.box_key) in self._grantees(use, place):
                 await self.expel(use, place, row.box_key)
                 await self._node.catch_up()

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import chain, takewhile
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.registry import Member
@@ -33,6 +33,7 @@ from p2pmed.mesh.successors import acts_as, is_or_succeeds
 
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
+    from p2pmed.node.desk import NodeDesk
 
 
 def clinic_of(desk: Desk, device: bytes = b"") -> Clinic:
@@ -45,6 +46,7 @@ class Clinic:
 
     def __init__(self, desk: Desk, device: bytes) -> None:
         self._desk, self._state, self._device = desk, desk.state(), device
+        self._logs = cast("NodeDesk", desk).logs
         self._who = member(self._state, device)
         self.place = self._who.place if self._who else ""
         self._neighbours = {device: True}
@@ -112,6 +114,11 @@ class Clinic:
             return {}
         others = ((key, row) for key, row in self._working.items() if key not in self)
         return {key: row for key, row in others if self.had(key) and not is_only_pharmacy(row)}
+
+    @property
+    def rivals(self) -> list[bytes]:
+        """Its devices that have put each other out, until the county revokes one of them."""
+        return [key for key, row in self._working.items() if rivals_of(self._state, row)]
 
     def key_ids(self) -> frozenset[bytes]:
         """The ids of all keys that are or were the clinic's, or one of its devices'."""
@@ -216,7 +223,7 @@ class Clinic:
             for key, row in self._working.items()
             if CARERS.intersection(row.roles) and not is_only_pharmacy(row)
         ]
-        return first_laptop(self._state, self._desk.logs, clinics)
+        return first_laptop(self._state, self._logs, clinics)
 
     @cached_property
     def _without_key(self) -> list[bytes]:
@@ -247,14 +254,8 @@ class Clinic:
 
     def _came_before(self, lost: bytes) -> bool:
         """Whether a revoked device without the clinic's key was its laptop before it had one."""
-        state, logs = self._state, self._desk.logs
+        state, logs = self._state, self._logs
         if acts_as(state, self._device, lost):
             return True
         is_earlier = began(state, logs, lost) < began(state, logs, self._device)
         return is_earlier and not is_refused(state, lost)
-
-
-def has_rival(desk: Desk, device: bytes) -> bool:
-    """Whether a device and another have put each other out, and the county has yet to decide."""
-    who = member(desk.state(), device)
-    return bool(who and rivals_of(desk.state(), who))

@@ -62,10 +62,14 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
     own = clinic.key_ids()
     every = grants(desk.state(), patient)
     ours = [e for e in every if e.row.grantee in own and e.row.purpose != Purpose.EMERGENCY]
-    times = {e.id: found.envelope.hlc if (found := desk.find(e.row.entry)) else 0 for e in ours}
+    times = {each.id: _given_at(desk, each) for each in ours}
     anew = (each for each in ours if each.row.proven or not clinic.had(each.row.author))
     back = min((times[each.id] for each in anew if times[each.id] > no.hlc), default=inf)
     return [each for each in ours if times[each.id] < back]
+
+
+def _given_at(desk: Desk, grant: Grant) -> int:
+    return entry.envelope.hlc if (entry := desk.find(grant.row.entry)) else 0
 
 
 def has_withdrawn(desk: Desk, patient: bytes) -> bool:

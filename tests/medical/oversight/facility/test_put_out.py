@@ -85,7 +85,7 @@ async def test_two_that_put_each_other_out_work_apart_until_the_county_decides(
     await c.visits.record(patient, diagnoses=["Eczema"])
     await laptops.sync(county, *every)
     for each in (kept, c):
-        assert {"Epilepsy", "Eczema", own[kept]} <= {*await reads(each, patient)}
+        assert {"Epilepsy", "Eczema", "Migraine", own[kept]} <= {*await reads(each, patient)}
         assert (await each.facility.show()).rivals == ()
         assert len(await names(each)) == 2
 
