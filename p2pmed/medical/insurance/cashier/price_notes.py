@@ -69,7 +69,7 @@ class Mistakes:
     ) -> Iterator[str]:
         """Yield a note for each charge that was paid at a mistyped list price."""
         for priced in (each for each in charges if self.recent and each.listed is not None):
-            for line in (each for each in sold if each.item in priced.items and each.paid > 0):
+            for line in (each for each in sold if each.item in priced.items and _is_payment(each)):
                 right = line_price(priced.listed or 0, line.quantity)
                 if line.paid != right and any(_explains(e, line.due, right) for e in self.recent):
                     yield _paid_wrongly(priced.name, line.paid, right, currency)
@@ -93,12 +93,17 @@ class Mistakes:
     def _right_amount(self, line: ReceiptLine) -> int | None:
         """What a sale's line costs after a correction; ``None`` if none concerns it."""
         fitting = [e for e in self.recent if line.due == line_price(e.wrong.of_one, line.quantity)]
-        if not fitting or line.paid <= 0:
+        if not (fitting and _is_payment(line)):
             return None
         rows = [*medicines_at(self._desk.state(), own_place(self._desk)).values()]
         item = priced_item(line.item, rows)
         own = (e for e in fitting if e.gtin in (item.gtin, *map(unit_gtin, item.codes)))
         return next((line_price(each.right.of_one, line.quantity) for each in own), None)
+
+
+def _is_payment(line: PaidLine | ReceiptLine) -> bool:
+    """Whether a line is neither a refund nor waived; the mistyped price itself may be 0."""
+    return line.paid > 0 or line.paid == line.due
 
 
 def _explains(mistake: PriceMistake, then: int | None, now: int) -> bool:

@@ -96,3 +96,10 @@ async def test_a_villages_bills_follow_the_countys_correction(shop, opened_at, m
     await shop.prices.set(TABLETS, "0.30", mistake=True)
     await meet(shop, village)
     assert await debts(village) == {"Wang": 900}
+
+
+async def test_a_bill_that_a_mistake_made_free_is_listed(shop):
+    await shop.prices.set(TABLETS, "0")
+    await shop.cashier.take(wang := await visit(shop, "Wang"))
+    await shop.prices.set(TABLETS, "0.30", mistake=True)
+    assert "0.00 CNY in place of 9.00 CNY" in (await shop.cashier.bill_of(wang)).to_do[0]
