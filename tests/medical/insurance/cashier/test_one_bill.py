@@ -200,3 +200,13 @@ async def test_paying_before_waives_no_fee_and_sets_no_price(shop):
     await shop.cashier.paid_before(wang)
     await give(shop, "Li", zinc)
     assert await debts(shop) == [200, 300]
+
+
+async def test_a_sale_settles_a_restricted_medicine_and_names_nobody(shop):
+    secret = "Sertraline 50 mg tablet"
+    await shop.medicines.add(secret, ingredients=("sertraline",))
+    await shop.prices.set(secret, "0.50", currency="CNY")
+    await give(shop, "Wang", secret)
+    assert await debts(shop) == [500]
+    [told] = (await shop.cashier.sell(lines=[f"{secret}:10"])).to_do
+    assert ("Wang" in told, await debts(shop)) == (False, [])
