@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from enum import StrEnum
 from typing import Final, TypeAlias
+
+from p2pmed.sentences import joined, say
 
 
 class StaffRole(StrEnum):
@@ -38,3 +41,41 @@ BILLING: Final = DESK | COUNTER | ADMINISTRATOR
 """Who takes payments and files claims."""
 STOCK: Final = COUNTER | ADMINISTRATOR | {StaffRole.STOREKEEPER}
 """Who handles goods."""
+
+HeldRoles: TypeAlias = tuple[str, ...]
+"""One person's roles: values of ``StaffRole``, or ``NO_ROLE``. Empty means all."""
+NO_ROLE: Final[HeldRoles] = ("none",)
+"""Held by a person who can sign in, and do nothing else."""
+_INCLUDED: Final[dict[str, set[StaffRole]]] = {
+    StaffRole.NURSE: {StaffRole.RECEPTION, StaffRole.STOREKEEPER},
+    StaffRole.PRESCRIBER: set(ANYBODY - ADMINISTRATOR - PRESCRIBER),
+    StaffRole.PHARMACIST: {StaffRole.STOREKEEPER},
+    StaffRole.ADMINISTRATOR: {StaffRole.STOREKEEPER},
+}
+"""For a role, the others that may do nothing which it may not."""
+
+
+def covered_by(roles: Collection[str]) -> StaffRoles:
+    """All roles whose work a person with these roles may do."""
+    own = ANYBODY.intersection(roles) if roles else ANYBODY
+    return own.union(*(_INCLUDED.get(each, ()) for each in own))
+
+
+def manages(roles: Collection[str]) -> bool:
+    """Whether a person with these roles is an administrator."""
+    return StaffRole.ADMINISTRATOR in covered_by(roles)
+
+
+def lesser(one: HeldRoles, other: HeldRoles) -> HeldRoles:
+    """The roles that allow only what both allow; ``NO_ROLE`` if they have none in common."""
+    common = covered_by(one) & covered_by(other)
+    for each in (one, other):
+        if covered_by(each) == common:
+            return each
+    included = {role for each in common for role in _INCLUDED.get(each, ())}
+    return tuple(each for each in StaffRole if each in common - included) or NO_ROLE
+
+
+def roles_text(held: Collection[str]) -> str:
+    """A person's roles in a sentence."""
+    return joined(", ", held) if held else say("all")

@@ -1,21 +1,35 @@
-"""A clinic's list of staff accounts, which any of its laptops may change.
+"""A clinic's staff: what administrators decided about each person, and what follows from it.
 
-A person has one account, with its own key and passphrase, on each laptop. A decision about a name
-holds for all accounts of that name that are known at the time. So two laptops that come together
-change nothing of each other's namesakes, until an administrator next decides about that name.
+Roles and removals belong to a person, who is a name. An account only lets her sign in on one
+laptop. Each decision names those that it replaces, so no clock orders them. Of several that nothing
+has replaced, the lesser rights hold. Implements ``spec/facilities.md``, section 4.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Sequence
+from enum import StrEnum
+from functools import reduce
+from typing import Final
 
-from p2pmed.functions.roles import StaffRole
-from p2pmed.values import replace
-from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
+from p2pmed.functions.roles import NO_ROLE, HeldRoles, StaffRole, covered_by, lesser, manages
+from p2pmed.values import Value, replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.hashing import digest
+from p2pmed.wire.text import composed
+
+_LEAST: Final = (StaffRole.STOREKEEPER,)
+"""What a laptop of 0.8.0 is told of a person who has no role."""
+
+
+def person_of(name: str) -> str:
+    """The form in which names are compared: capitals and spacing make no other person."""
+    return " ".join(composed(name).casefold().split())
 
 
 class Account(Wire):
-    """One person's key on one laptop."""
+    """One person's key on one laptop. It names who wrote an entry, and is all that 0.8.0 reads."""
 
     person: Bytes32
     name: Text
@@ -25,41 +39,244 @@ class Account(Wire):
     is_removed: bool
 
 
-class StaffList:
-    """The accounts by key. Lists that have merged the same accounts are equal, in any order."""
+class Origin(StrEnum):
+    """How a decision came about."""
 
-    def __init__(self, accounts: Iterable[Account] = ()) -> None:
+    FIRST = "first"
+    """A new person's first account, or the first one after her removal."""
+    DECIDED = "decided"
+    BROUGHT = "brought"
+    """An account that a laptop had when it joined the clinic."""
+    INHERITED = "inherited"
+    """An account as an earlier version left it."""
+
+
+class Decision(Wire, tag=1):
+    """One person's roles, or her removal."""
+
+    name: Text
+    origin: Origin
+    roles: tuple[StaffRole, ...] = ()
+    """Empty means all."""
+    is_removal: bool = False
+    at: TimeMs = 0
+    """Later than each decision that it replaces."""
+    device: OptionalId = b""
+    by: Text = ""
+    replaces: tuple[Bytes16, ...] = ()
+    keys: tuple[Bytes32, ...] = ()
+    """With ``FIRST``: her former accounts, which stay ended. With ``INHERITED``: that account."""
+
+    @property
+    def id(self) -> bytes:
+        """Equal decisions are one."""
+        return digest("staff decision", codec.encode(self))[:16]
+
+
+class Applied(Wire):
+    """An account with the roles that its laptop applies."""
+
+    person: Bytes32
+    name: Text
+    roles: tuple[Text, ...]
+    """Empty means all."""
+    is_fixed: bool
+    """No decision reaches it: the default account, or one that follows a county's staff."""
+
+
+class Report(Wire, tag=2):
+    """What one laptop really applies."""
+
+    accounts: tuple[Applied, ...]
+    heard: OptionalId
+    """``StaffList.digest`` there."""
+    secret: OptionalId
+    """The codes for taking this laptop over are derived from it."""
+    since: OptionalId
+    """Changes whenever the laptop joins a clinic, and so needs its list."""
+
+
+class Standing(Value):
+    """What holds for a person, or for one of her accounts."""
+
+    roles: HeldRoles
+    is_removed: bool = False
+
+
+def brought(device: bytes, accounts: Iterable[Applied]) -> list[Decision]:
+    """What a laptop's accounts say when it joins. Its clinic can replace these beforehand."""
+    named = (each for each in accounts if not each.is_fixed and each.roles != NO_ROLE)
+    return [Decision(e.name, Origin.BROUGHT, _known(e.roles), device=device) for e in named]
+
+
+def _known(roles: Collection[str]) -> tuple[StaffRole, ...]:
+    return tuple(each for each in StaffRole if each in roles) or (_LEAST if roles else ())
+
+
+class StaffList:
+    """Decisions, and accounts by key. Lists that have merged the same are equal, in any order."""
+
+    def __init__(self, accounts: Iterable[Account] = (), decisions: Iterable[Decision] = ()):
         self.accounts = {each.person: each for each in accounts}
+        self.decisions: dict[bytes, Decision] = {}
+        self._about: dict[str, dict[bytes, Decision]] = {}
+        self.note(decisions)
+
+    def note(self, decisions: Iterable[Decision]) -> None:
+        """Take in decisions, of this laptop or of a colleague."""
+        for each in decisions:
+            self.decisions[key := each.id] = each
+            self._about.setdefault(person_of(each.name), {})[key] = each
 
     def merge(self, accounts: Iterable[Account]) -> None:
-        """Take in a colleague's accounts: a removal is final, and otherwise the newest counts."""
+        """Take in a colleague's accounts: an ended key stays so, and else the newest counts."""
         for new in accounts:
             both = new, self.accounts.get(new.person, new)
             self.accounts[new.person] = max(both, key=lambda e: (e.is_removed, e.changed, e.roles))
 
-    def note_present(self, local: Account) -> None:
-        """Record that a local account is new, or has other roles than were recorded."""
-        known = self.accounts.get(local.person)
-        if known is not None and (known.is_removed or known.roles == local.roles):
+    def digest(self) -> bytes:
+        """Equal on two laptops once each has heard all that the other has."""
+        return digest("staff list", b"".join(sorted(self.decisions)))
+
+    def names(self) -> list[str]:
+        """Everybody about whom there is a decision, as the newest one spells her."""
+        return sorted(self.in_force(each)[-1].name for each in self._about)
+
+    def in_force(self, name: str) -> list[Decision]:
+        """The decisions about a person that nothing has replaced, the oldest first."""
+        about = self._about.get(person_of(name), {})
+        replaced = {key for each in about.values() for key in each.replaces}
+        found = sorted((each.at, key) for key, each in about.items() if key not in replaced)
+        return [about[key] for _, key in found]
+
+    def decide(self, decision: Decision) -> None:
+        """Let a decision replace all about that person that this laptop knows."""
+        before = self.in_force(decision.name)
+        at = max([decision.at, *(each.at + 1 for each in before)])
+        self.note([replace(decision, at=at, replaces=tuple(each.id for each in before))])
+
+    def keys_of(self, name: str) -> list[bytes]:
+        """The keys of all accounts that a person has or had."""
+        return sorted(k for k, e in self.accounts.items() if person_of(e.name) == person_of(name))
+
+    def standing(self, name: str, key: bytes = b"") -> Standing | None:
+        """What holds for a person, or for her account with this key; ``None`` for a stranger."""
+        if not (found := self._counting(name, key)):
+            return None
+        returns = (e for e in self._about[person_of(name)].values() if e.origin is Origin.FIRST)
+        if any(each.is_removal for each in found) or any(key in each.keys for each in returns):
+            return Standing(NO_ROLE, is_removed=True)
+        roles: list[HeldRoles] = [each.roles for each in found]
+        return Standing(reduce(lesser, roles))
+
+    def _counting(self, name: str, key: bytes) -> list[Decision]:
+        """An update lowers nobody: an inherited account goes by no other inherited one."""
+        found = self.in_force(name)
+        own = [each for each in found if each.origin is Origin.INHERITED and key in each.keys]
+        if not own or any(each.origin is Origin.BROUGHT for each in found):
+            return found
+        return [*own, *(each for each in found if each.origin is not Origin.INHERITED)]
+
+    def due(self, account: Applied, last_administrator: str = "") -> Standing:
+        """What a laptop must apply to an account."""
+        found = None if account.is_fixed else self.standing(account.name, account.person)
+        if found is None:
+            return Standing(account.roles)
+        if person_of(account.name) != last_administrator or manages(found.roles):
+            return found
+        return Standing(_known({*found.roles, StaffRole.ADMINISTRATOR}))
+
+    def last_administrator(self, accounts: Sequence[Applied]) -> str:
+        """Who stays an administrator against the decisions, since the clinic would have none.
+
+        It is the one who lost that role last, of those who still have it on some laptop.
+        """
+        if any(manages(self.due(each).roles) for each in accounts):
+            return ""
+        names = (person_of(each.name) for each in accounts if manages(each.roles))
+        return max(names, key=lambda name: (self.in_force(name)[-1].at, name), default="")
+
+    def open_question(self, name: str) -> str:
+        """Why an administrator should decide about a person; empty if nobody need."""
+        found = self.in_force(name)
+        if all(self.standing(name, key) == Standing(NO_ROLE, True) for key in _inherited(found)):
+            return ""
+        if any(each.is_removal for each in found):
+            return "removed-earlier"
+        if len({covered_by(each.roles) for each in found}) > 1:
+            return "differs"
+        if all(each.origin is Origin.BROUGHT for each in found):
+            return "arrived"
+        return "by-removed" if any(map(self._is_by_removed, found)) else ""
+
+    def _is_by_removed(self, decision: Decision) -> bool:
+        """Whether its author was removed, and her laptop had not heard of it yet."""
+        removals = (e for e in self.in_force(decision.by) if e.origin is Origin.DECIDED)
+        return any(each.is_removal and each.at < decision.at for each in removals)
+
+    def inherit(self, accounts: Iterable[Account]) -> None:
+        """Take each account as an earlier version left it, and who has none left as removed."""
+        accounts = list(accounts)
+        staying = {person_of(each.name) for each in accounts if not each.is_removed}
+        for each in accounts:
+            decision = Decision(each.name, Origin.INHERITED)
+            if not each.is_removed:
+                self.note(
+                    [replace(decision, roles=each.roles, at=each.changed, keys=(each.person,))]
+                )
+            elif person_of(each.name) not in staying:
+                self.note([replace(decision, is_removal=True)])
+
+    def merge_older(self, accounts: Iterable[Account], device: bytes) -> None:
+        """Take in the list of a laptop that runs 0.8.0, and what was decided there."""
+        theirs = StaffList()
+        theirs.merge(accounts)
+        for name in sorted({person_of(each.name) for each in theirs.accounts.values()}):
+            self._read_older([theirs.accounts[key] for key in theirs.keys_of(name)], device)
+        self.merge(theirs.accounts.values())
+
+    def _read_older(self, accounts: Sequence[Account], device: bytes) -> None:
+        """Work out from one person's accounts what 0.8.0 did with her."""
+        news = [each for each in accounts if self._is_news(each)]
+        if not news:
             return
-        namesakes = self._called(local.name)
-        if known is None and namesakes and not local.roles:
-            # A nurse who gets an account on a second laptop must not gain every right by that.
-            local = replace(local, roles=max(namesakes, key=lambda each: each.changed).roles)
-        for each in (*namesakes, known or local):
-            changed = max(local.changed, each.changed + 1)
-            self.accounts[each.person] = replace(each, roles=local.roles, changed=changed)
+        last = max(news, key=lambda each: (not each.is_removed, each.changed))
+        decision = Decision(last.name, Origin.DECIDED, last.roles, at=last.changed, device=device)
+        state = {(each.is_removal, each.device) for each in self.in_force(last.name)}
+        if all(each.is_removed for each in accounts):
+            self.decide(replace(decision, is_removal=True))
+        elif last.is_removed:
+            return  # she only got new keys
+        elif state == {(True, device)}:  # it had removed her itself
+            self.decide(replace(decision, origin=Origin.FIRST, keys=(*self.keys_of(last.name),)))
+        elif self._is_plain_change(news):
+            self.decide(decision)
+        else:
+            self.inherit(each for each in news if not each.is_removed)
 
-    def note_ended(self, ended: Mapping[bytes, str], still_here: Iterable[str]) -> None:
-        """Record the local keys that have ended. A name that is still here only got new keys."""
-        staying = set(still_here)
-        for person, name in ended.items():
-            known = self.accounts.setdefault(person, Account(person, name, (), 0, is_removed=True))
-            if not known.is_removed:
-                gone = [known] if name in staying else self._called(name)
-                self.merge(replace(each, is_removed=True) for each in gone)
+    def _is_news(self, account: Account) -> bool:
+        if (known := self.accounts.get(account.person)) is None:
+            return not account.is_removed
+        is_changed = account.changed > known.changed and account.roles != known.roles
+        return not known.is_removed and (account.is_removed or is_changed)
 
-    def _called(self, name: str) -> list[Account]:
-        return [
-            each for each in self.accounts.values() if each.name == name and not each.is_removed
-        ]
+    def _is_plain_change(self, news: Sequence[Account]) -> bool:
+        """With a new account, 0.8.0 stamps the roles that it knows as new, however old they are."""
+        is_known = all(each.person in self.accounts for each in news)
+        return is_known and not any(each.is_removal for each in self.in_force(news[0].name))
+
+    def follow_decisions(self) -> None:
+        """Write into each account what holds for it."""
+        for key, each in self.accounts.items():
+            if each.is_removed or (found := self.standing(each.name, key)) is None:
+                continue
+            if found.is_removed:
+                self.accounts[key] = replace(each, is_removed=True)
+            elif (roles := _known(found.roles)) != each.roles:
+                changed = max(each.changed + 1, self.in_force(each.name)[-1].at)
+                self.accounts[key] = replace(each, roles=roles, changed=changed)
+
+
+def _inherited(decisions: Iterable[Decision]) -> list[bytes]:
+    """No account, and then each that has a standing of its own."""
+    return [b"", *(key for e in decisions if e.origin is Origin.INHERITED for key in e.keys)]

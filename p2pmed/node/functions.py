@@ -141,6 +141,7 @@ _AT_HOME: Final = (
         help="who may unlock a device",
         service="p2pmed.node.access.staff:Staff",
         attribute="staff",
+        local=("p2pmed.node.access.accounts",),
         needs=("tokens",),
     ),
     _own(

@@ -21,7 +21,7 @@ from p2pmed.functions.answers import Written, notes_of, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
 from p2pmed.ledger.partly import partly
-from p2pmed.node.access.staff_roles import require_role
+from p2pmed.node.access.staff_roles import WITHOUT_ROLE, require_role, require_some_role
 from p2pmed.node.functions import act_named, all_functions, no_medicine
 from p2pmed.node.node import Node
 from p2pmed.node.requests import around_operation, leaves_rows, only_once
@@ -61,15 +61,21 @@ def operations_of(function: Function) -> Iterator[tuple[str, Operation]]:
         yield act.operation, partial(carry_out, function, act)
 
 
+def _require_rights(function: Function, act: Act, node: Node) -> None:
+    require_role(node.sessions, act.roles)
+    if act.operation not in WITHOUT_ROLE:
+        require_some_role(node.sessions)
+    if function.name != "session" and act.operation not in ("staff.passwd", "staff.list"):
+        node.sessions.people.refuse_given(node.sessions.person)
+
+
 async def carry_out(
     function: Function, act: Act, node: Node, arguments: Arguments, report: Report
 ) -> dict[str, Any]:
     """Do one operation as it was asked; its answer as JSON values."""
     service = node.services.serving(function)
     if node.has_medicine:  # else it has no staff
-        require_role(node.sessions, act.roles)
-        if function.name != "session" and act.operation not in ("staff.passwd", "staff.list"):
-            node.sessions.people.refuse_given(node.sessions.person)
+        _require_rights(function, act, node)
     is_own = any(each.name == "once_key" for each in act.parameters)  # an application's
     once = "" if is_own else arguments.text("once_key", "", limit=255)
     # The request opens before the arguments are parsed: finding a name is a reading too.

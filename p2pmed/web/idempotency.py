@@ -96,7 +96,7 @@ class Idempotent:
             return answer
 
     def _roles(self) -> list[str]:
-        return [each.value for each in own_roles(self._node.sessions) or ANYBODY]
+        return [str(each) for each in own_roles(self._node.sessions) or ANYBODY]
 
     def _rights(self, subjects: Iterable[bytes]) -> list[tuple[bytes, bytes]]:
         """Each grant and emergency by which these are read now, with its patient."""

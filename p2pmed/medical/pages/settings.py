@@ -14,7 +14,7 @@ from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Conflict, Invalid, Locked, OutOfReach, P2pmedError
-from p2pmed.functions.roles import StaffRole
+from p2pmed.functions.roles import StaffRole, covered_by
 from p2pmed.identity.release import version_order
 from p2pmed.medical.pages.drive_exchange import DriveExchange
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
@@ -24,6 +24,7 @@ from p2pmed.medical.pages.switches import Switches
 from p2pmed.medical.patient.consent.earlier import earlier_advice
 from p2pmed.node.access.security import Security
 from p2pmed.node.access.staff import Staff
+from p2pmed.node.access.staff_roles import has_no_role
 from p2pmed.node.admin.words import backed_up
 from p2pmed.node.home.daily_backup import carriers
 from p2pmed.node.home.staff_files import ENVELOPE
@@ -46,6 +47,7 @@ def add_settings(site: Site) -> None:
     updates = _Updates()
     site.shared(DriveExchange)  # while it can still ask to be closed
     add_form(site, "/staff", _staff, _change_staff, does="staff.add")
+    add_form(site, "/take-over", _take_over_form, _take_over, does="staff.take-over")
     add_form(site, "/security", _security, _end_session, does="security.end")
     add_form(site, "/me", _me, _change_me, does="staff.pin")
     add_form(site, "/functions", _functions, _switch, does="", readers="staff.role")
@@ -65,6 +67,10 @@ async def _staff(page: FormPage) -> web.StreamResponse:
         elsewhere=everybody.elsewhere,
         others=everybody.others,
         on_other_computers={e.name for e in accounts if not (e.is_removed or e.person in here)},
+        laptops=everybody.laptops,
+        questions=everybody.questions,
+        code=None,
+        keeps_roles=False,
         has_envelope=len(people) < len(everybody.staff),
         done=None,
         asks=None,
@@ -98,16 +104,17 @@ async def _change_staff(page: FormPage) -> None:
     staff: Staff = page.node.services.built_in_named("staff")
     if page.typed["act"] in ("add", "start", "envelope"):
         _must_have_own_staff(page)
+    if _looked_up(page, staff):
+        return
     typed, name, act = page.typed, page.typed["name"], page.typed["act"]
     roles = _chosen_roles(staff, typed)
-    if act in ("add", "role") and not roles:  # without any, a person may do everything
+    # Without any, a person may do everything. A further account gets those that she has.
+    if act in ("add", "role") and not roles and not _is_further(typed):
         raise Invalid("choose at least one role")
-    if act in ("reset", "remove") and not typed["sure"]:
-        page.results["asks"] = staff.safeguards(name).safeguards
-        return
     match act:
         case "add":
-            await staff.add(name, words=_new_words(page), roles=roles, given=bool(typed["given"]))
+            await _add(page, staff, roles)
+            return
         case "role":
             staff.role(name, roles=roles)
         case "reset":
@@ -124,6 +131,53 @@ async def _change_staff(page: FormPage) -> None:
             raise Invalid("choose one of the answers")
     _leave_if_locked(page)
     page.done(done=act, name=name)
+
+
+def _is_further(typed: Fields) -> bool:
+    """Whether the form only lets a person of the clinic's staff sign in here too."""
+    return typed["act"] == "add" and bool(typed["further"])
+
+
+def _looked_up(page: FormPage, staff: Staff) -> bool:
+    """Answer a button that changes nothing yet; whether it was one."""
+    name, act = page.typed["name"], page.typed["act"]
+    if act in ("reset", "remove") and not page.typed["sure"]:
+        page.results["asks"] = staff.safeguards(name).safeguards
+    elif act == "code":
+        device = page.node.desk.device(page.typed["device"])
+        page.results["code"] = staff.code(page.node.sessions.name, device).code
+    return bool(page.results) or act == "choose"
+
+
+async def _add(page: FormPage, staff: Staff, roles: tuple[StaffRole, ...]) -> None:
+    name, accounts = page.typed["name"], page.node.sessions.accounts
+    known = accounts.stored().standing(name)
+    if _is_further(page.typed) and (known is None or known.is_removed):
+        raise Conflict("this person was removed meanwhile")
+    made = await staff.add(
+        name, words=_new_words(page), roles=roles, given=bool(page.typed["given"])
+    )
+    keeps_roles = bool(roles) and covered_by(made.roles) != covered_by(roles)
+    page.done(done="add", name=name, keeps_roles=keeps_roles)
+
+
+async def _take_over_form(page: FormPage) -> web.StreamResponse:
+    accounts = page.node.sessions.accounts
+    return page.show(
+        "take-over.html",
+        has_no_role=has_no_role(page.node.sessions),
+        is_needed=accounts.lacks_administrator(),
+        administrators=accounts.administrators_elsewhere(),
+        done=None,
+    )
+
+
+async def _take_over(page: FormPage) -> None:
+    staff: Staff = page.node.services.built_in_named("staff")
+    await staff.take_over(page.typed["name"], page.typed["secret"], words=_new_words(page))
+    if not page.site.visitors.knows(page.request):  # a removed person had unlocked it
+        raise web.HTTPSeeOther("/signin?changed=1&to=/staff")
+    page.done(done=page.typed["name"])
 
 
 async def _me(page: FormPage) -> web.StreamResponse:

@@ -6,6 +6,7 @@ Rule: what somebody decides about a row is a form on that row; the row goes when
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from datetime import date, datetime
 from enum import Enum
 from functools import partial
@@ -14,7 +15,7 @@ from weakref import WeakKeyDictionary
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, StorageError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.purposes import reads_to
@@ -162,6 +163,7 @@ def add_today(site: Site, saved: Saved) -> None:
             uncoded=await _uncoded(site),
             wrong_answers=await _wrong_answers(site),
             to_count=_to_count(site),
+            **_of_staff(site),
             **_recalls(site),
             **await _of_trials(site),
             **from_home,
@@ -356,6 +358,24 @@ def picked_day(text: str) -> int | None:
         raise ConfigError(
             "that is no date", hint="write it as 2027-03-31", code="not-a-date"
         ) from None
+
+
+def _of_staff(site: Site) -> dict[str, Any]:
+    """For an administrator: whom to decide about, and the laptops that need one."""
+    view = None
+    with suppress(StorageError):  # Staff says that the file of roles is damaged
+        if site.may("staff.role"):
+            view = site.node.sessions.accounts.view()
+    if view is None:
+        return {"staff_questions": (), "unmanaged_laptops": ()}
+    return {
+        "staff_questions": view.questions(),
+        "unmanaged_laptops": [
+            each
+            for each in view.laptops()
+            if each["lacks_administrator"] or any(row["is_removed"] for row in each["accounts"])
+        ],
+    }
 
 
 def _recalls(site: Site) -> dict[str, Any]:

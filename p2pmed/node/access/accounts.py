@@ -1,73 +1,272 @@
-"""Compare this laptop's staff with the clinic's list, and apply what colleagues decided."""
+"""Store the clinic's list of staff, and keep this laptop's accounts and roles equal to it."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError
-from p2pmed.functions.roles import StaffRole
-from p2pmed.functions.staff_list import Account, StaffList
+from p2pmed.errors import StorageError
+from p2pmed.functions.local import LocalTable
+from p2pmed.functions.roles import NO_ROLE, HeldRoles, StaffRole, lesser, manages
+from p2pmed.functions.staff_list import (
+    Account,
+    Applied,
+    Decision,
+    Origin,
+    Report,
+    StaffList,
+    brought,
+    person_of,
+)
+from p2pmed.identity.staff import StaffFile, read_staff
 from p2pmed.node.access.security_log import Event
-from p2pmed.node.access.staff_roles import FILE, keep_roles, must_keep_one, roles_at
-from p2pmed.node.home.staff_files import DEFAULT_NAME, ENVELOPE
+from p2pmed.node.access.staff_roles import FILE, keep_roles, roles_at
+from p2pmed.node.access.staff_view import StaffView
+from p2pmed.node.home import staff_files as files
+from p2pmed.node.home.enrolled import enrolled_at
 from p2pmed.values import replace
+from p2pmed.wire import codec
 
 if TYPE_CHECKING:
     from p2pmed.node.access.sessions import Sessions
+    from p2pmed.node.ports import Machine
+
+SECRET_BYTES: Final = 16
+ACCOUNTS: Final = LocalTable(b"clinic staff.", erased="never")
+"""By person's key: the ``Account``."""
+DECISIONS: Final = LocalTable(b"clinic staff decided.", erased="never")
+"""By its id: the ``Decision``."""
+REPORTS: Final = LocalTable(b"clinic staff applied.", erased="never")
+"""By device: the timestamp (8) and its newest ``Report``."""
 
 
 class LocalAccounts:
-    """``node.sessions.accounts``: the staff files and roles of this home."""
+    """``node.sessions.accounts``: the staff files and roles of this home, and the clinic's list."""
 
-    def __init__(self, sessions: Sessions) -> None:
-        self._sessions = sessions
+    def __init__(self, sessions: Sessions, node: Machine) -> None:
+        self._sessions, self._node = sessions, node
+        self.colleagues: Callable[[], Sequence[bytes]] = list
+        """Gives the clinic's other laptops."""
+        self.applicants: Callable[[], Mapping[bytes, Sequence[Applied]]] = dict
+        """Gives the accounts of the laptops that wait to be admitted."""
 
-    def note_in(self, staff: StaffList, now: int) -> list[Account]:
-        """Enter what was decided here into ``staff``; return the local accounts."""
+    def stored_accounts(self) -> list[Account]:
+        """All accounts that the clinic's laptops have or had."""
+        return [codec.decode(raw, Account) for _, raw in ACCOUNTS.rows(self._node.desk.disk)]
+
+    def stored(self) -> StaffList:
+        """The clinic's list as this laptop knows it."""
+        rows = DECISIONS.rows(self._node.desk.disk)
+        return StaffList(self.stored_accounts(), (codec.decode(raw, Decision) for _, raw in rows))
+
+    def report_of(self, device: bytes) -> Report | None:
+        """What a laptop last said that it applies."""
+        raw = REPORTS.get(self._node.desk.disk, device)
+        return codec.decode(raw[8:], Report) if raw else None
+
+    def own_report(self) -> Report:
+        """This laptop's report as of the last ``update``."""
+        known = self.report_of(self._node.key)
+        return known or Report((), b"", self._node.desk.entropy.token(SECRET_BYTES), b"")
+
+    def keep_report(self, device: bytes, report: Report, hlc: int = 0) -> None:
+        """Store a laptop's report, unless a newer one is known."""
+        disk, raw = self._node.desk.disk, hlc.to_bytes(8, "big") + codec.encode(report)
+        if (known := REPORTS.get(disk, device) or b"") != raw and known[:8] <= raw[:8]:
+            REPORTS.put(disk, device, raw)
+
+    def local(self) -> list[Applied]:
+        """This laptop's accounts. Raises ``StorageError`` if the file of roles is damaged."""
         home = self._sessions.folder
-        roles, files = roles_at(home), self._sessions.staff()
-        named = (each for each in files if not each.anonymous and each.name != ENVELOPE)
-        local = [
-            Account(e.person, e.name, roles.get(e.name, ()), now, is_removed=False) for e in named
+        roles, countys = roles_at(home), set[str]()
+        with suppress(StorageError):  # a damaged list of key files hides no staff
+            countys = {*enrolled_at(home).from_county}
+        return [
+            Applied(
+                each.person,
+                each.name,
+                roles.get(each.name, ()),
+                is_fixed=each.anonymous or each.person.hex() in countys,
+            )
+            for each in self._sessions.staff()
+            if each.name != files.ENVELOPE
         ]
-        for each in local:
-            # Deleting a damaged file of roles is no decision to give everybody every right.
-            if each.person not in staff.accounts or (home / FILE).exists():
-                staff.note_present(each)
-        former = self._sessions.former_names().items()
-        ended = {key: name for key, name in former if name not in ("", DEFAULT_NAME, ENVELOPE)}
-        staff.note_ended(ended, (each.name for each in local))
-        return local
 
-    def apply(self, local: Account, decided: Account) -> Account:
-        """Apply a colleague's removal or change of roles here; return the resulting account."""
-        sessions, name, roles = self._sessions, local.name, decided.roles
-        if not decided.is_removed and roles == local.roles:
-            return decided
-        # Else a mistake, or a thief, at one laptop could lock everybody out of the others.
-        if self._is_last_administrator(local):
-            roles = _with_administrator(decided)
-        elif decided.is_removed:
-            sessions.people.end_key_files(name)
-            sessions.expel(local.person)
-            sessions.endings.note(local.person)
-            keep_roles(sessions.folder, name, ())
-            return decided
-        if roles != local.roles:
-            keep_roles(sessions.folder, name, roles)
-            sessions.changed(Event.ROLES_CHANGED, name, ", ".join(roles) or "all", by="")
-        return replace(decided, roles=roles)
+    def elsewhere(self) -> list[Applied]:
+        """The accounts that the clinic's other laptops have reported."""
+        reports = filter(None, map(self.report_of, self.colleagues()))
+        return [account for each in reports for account in each.accounts]
 
-    def _is_last_administrator(self, local: Account) -> bool:
-        try:
-            must_keep_one(self._sessions.folder, local.name)
-        except ConfigError:
-            return not local.roles or StaffRole.ADMINISTRATOR in local.roles
+    def view(self) -> StaffView:
+        """What pages and commands show of all that. Raises ``StorageError``."""
+        return StaffView(self, self._node.desk)
+
+    def lacks_administrator(self) -> bool:
+        """Whether nobody who signs in here may manage the staff."""
+        if self._sessions.home is not None and self._sessions.county is None:
+            with suppress(StorageError):  # the sign-in page must open all the same
+                return not any(manages(each.roles) for each in self.local())
         return False
 
+    def administrators_elsewhere(self) -> list[str]:
+        """The clinic's administrators who have no account here."""
+        staff, here = self.stored(), {*map(person_of, self._node.desk.staff().values())}
+        found = ((name, staff.standing(name)) for name in staff.names())
+        return [name for name, e in found if e and manages(e.roles) and person_of(name) not in here]
 
-def _with_administrator(account: Account) -> tuple[StaffRole, ...]:
-    if account.is_removed:
-        return (StaffRole.ADMINISTRATOR,)
-    kept = {*account.roles, StaffRole.ADMINISTRATOR} if account.roles else ()
-    return tuple(each for each in StaffRole if each in kept)
+    # --- changes ----------------------------------------------------------------------------
+
+    def update(self) -> None:
+        """Note what has changed in this home, and apply the list. Raises ``StorageError``."""
+        with self.changing():
+            pass
+
+    @contextmanager
+    def changing(self, *, applies: bool = True) -> Iterator[StaffList]:
+        """Give the list to a block that changes it; then store it, and apply it here."""
+        staff, disk = self.stored(), self._node.desk.disk
+        accounts, decisions = dict(staff.accounts), set(staff.decisions)
+        if applies:
+            self._note_local(staff)
+        yield staff
+        for key in sorted(staff.decisions.keys() - decisions):
+            DECISIONS.put(disk, key, codec.encode(new := staff.decisions[key]))
+            if new.is_removal and new.origin is Origin.DECIDED and new in staff.in_force(new.name):
+                self._end_key_files(new.name)
+        if applies:
+            self._apply(staff)
+        for person, account in staff.accounts.items():
+            if account != accounts.get(person):
+                ACCOUNTS.put(disk, person, codec.encode(account))
+
+    def decide(self, name: str, roles: Collection[str] = (), *, is_removal: bool = False) -> None:
+        """Give a person these roles, or remove her, on all laptops of the clinic."""
+        with self.changing() as staff:
+            for device, accounts in self.applicants().items():
+                theirs = (each for each in accounts if person_of(each.name) == person_of(name))
+                staff.note(brought(device, theirs))
+            staff.decide(replace(self._decision(name, roles), is_removal=is_removal))
+
+    def keep_new(self, raw: bytes, roles: Collection[str]) -> StaffFile:
+        """Store a new account. It sets its person's roles only if she is not on the staff."""
+        home, name = self._sessions.folder, read_staff(raw).name
+        if name == files.ENVELOPE:
+            return files.keep_staff(home, raw)
+        with self.changing() as staff:
+            file, known = files.keep_staff(home, raw), staff.standing(name)
+            if known is None or known.is_removed:
+                roles = roles or roles_at(home).get(name, ())
+                former = (*staff.keys_of(name),) if known else ()
+                staff.decide(replace(self._decision(name, roles), origin=Origin.FIRST, keys=former))
+            elif roles and staff.open_question(name) == "arrived":
+                # Nobody has confirmed what her laptop brought, so the lesser roles hold.
+                staff.note([replace(self._decision(name, roles), origin=Origin.FIRST)])
+                roles = lesser(known.roles, (*roles,))
+            else:
+                roles = known.roles
+            keep_roles(home, name, roles)
+        return file
+
+    def note_removed(self, file: StaffFile) -> None:
+        """An account was removed here, and so is its person, unless it was only misspelt."""
+        staying = map(person_of, self._node.desk.staff().values())
+        if not file.anonymous and person_of(file.name) not in (*staying, files.ENVELOPE):
+            self.decide(file.name, is_removal=True)
+
+    def begin_again(self, since: bytes) -> None:
+        """This laptop has joined a clinic. Of its own past, only its present accounts count."""
+        disk, staff = self._node.desk.disk, StaffList()
+        staff.note(brought(self._node.key, local := self.local()))
+        for key, _ in list(DECISIONS.rows(disk)):
+            DECISIONS.put(disk, key, None)
+        for key, each in staff.decisions.items():
+            DECISIONS.put(disk, key, codec.encode(each))
+        self.change_report(accounts=tuple(local), since=since)
+
+    def renew_secret(self) -> None:
+        """End all codes for taking this laptop over."""
+        self.change_report(secret=self._node.desk.entropy.token(SECRET_BYTES))
+
+    def change_report(self, **changes: object) -> None:
+        """Change fields of this laptop's own report."""
+        self.keep_report(self._node.key, replace(self.own_report(), **changes))
+
+    def _decision(self, name: str, roles: Collection[str]) -> Decision:
+        chosen, now = tuple(each for each in StaffRole if each in roles), self._node.desk.now_ms()
+        by = self._sessions.name
+        return Decision(name, Origin.DECIDED, chosen, at=now, device=self._node.key, by=by)
+
+    def _note_local(self, staff: StaffList) -> None:
+        """Enter what the home has and the list lacks: it is older, or its files were changed."""
+        local = [each for each in self.local() if not each.is_fixed]
+        self._note_keys(staff, local)
+        if (last := self.report_of(self._node.key)) is None:
+            own = {each.person: self._as_account(staff, each) for each in local}
+            staff.inherit((staff.accounts | own).values())
+            return
+        self._note_roles(staff, local, {each.name: each.roles for each in last.accounts})
+        self._note_gone(staff, {each.name for each in last.accounts if not each.is_fixed})
+
+    def _note_roles(
+        self, staff: StaffList, local: Sequence[Applied], before: Mapping[str, HeldRoles]
+    ) -> None:
+        # Deleting a damaged file of roles is no decision to give everybody every right.
+        has_file = (self._sessions.folder / FILE).exists()
+        for each in (each for each in local if each.roles != NO_ROLE):
+            is_edited = has_file and before.get(each.name, each.roles) != each.roles
+            if is_edited or not staff.in_force(each.name):
+                staff.decide(self._decision(each.name, each.roles))
+
+    def _note_gone(self, staff: StaffList, before: set[str]) -> None:
+        """A restore ends the keys that had ended since its backup.
+
+        They may only have been renewed, so where colleagues know better, their notes decide.
+        """
+        here = {*map(person_of, self._node.desk.staff().values())}
+        for name in sorted(each for each in before if person_of(each) not in here):
+            standing = staff.standing(name)
+            if standing and not standing.is_removed and not self.colleagues():
+                staff.decide(replace(self._decision(name, ()), is_removal=True))
+
+    def _as_account(self, staff: StaffList, local: Applied) -> Account:
+        known = staff.accounts.get(local.person)
+        roles = tuple(each for each in StaffRole if each in local.roles)
+        changed = known.changed if known else self._node.desk.now_ms()
+        return Account(local.person, local.name, roles, changed, is_removed=False)
+
+    def _note_keys(self, staff: StaffList, local: Sequence[Applied]) -> None:
+        new = (each for each in local if not each.is_fixed and each.person not in staff.accounts)
+        staff.merge([self._as_account(staff, each) for each in new])
+        for key, name in self._sessions.former_names().items():
+            if name not in ("", files.DEFAULT_NAME, files.ENVELOPE):
+                staff.merge([Account(key, name, (), 0, is_removed=True)])
+
+    def _apply(self, staff: StaffList) -> None:
+        local, last = self.local(), self.report_of(self._node.key)
+        before = {each.name for each in (last.accounts if last else local)}
+        # A new account has no roles yet, which must not make it the last administrator.
+        held = [e if e.is_fixed or e.name in before else replace(e, roles=NO_ROLE) for e in local]
+        spared = staff.last_administrator([*held, *self.elsewhere()])
+        for each in (each for each in local if not each.is_fixed):
+            due = staff.due(each, spared)
+            # The last key stays, without a role: nothing else could open the laptop's records.
+            if due.is_removed and len(self._sessions.staff()) > 1:
+                self._end(each)
+            elif due.roles != each.roles:
+                keep_roles(self._sessions.folder, each.name, due.roles)
+                roles = ", ".join(due.roles) or "all"
+                self._sessions.changed(Event.ROLES_CHANGED, each.name, roles, by="")
+        self._note_keys(staff, local := self.local())
+        staff.follow_decisions()
+        self.change_report(accounts=tuple(local), heard=staff.digest())
+
+    def _end_key_files(self, name: str) -> None:
+        with suppress(StorageError):  # a damaged list has none that count
+            self._sessions.people.end_key_files(name)
+
+    def _end(self, account: Applied) -> None:
+        self._end_key_files(account.name)
+        self._sessions.expel(account.person)
+        self._sessions.endings.note(account.person)
+        keep_roles(self._sessions.folder, account.name, ())

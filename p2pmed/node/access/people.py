@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import Conflict, Denied, Invalid, StorageError
+from p2pmed.functions.staff_list import person_of
 from p2pmed.node.access.security_log import Event
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.enrolled import begin_enrolled, enrolled_at, keep_enrolled
 from p2pmed.sentences import say
-from p2pmed.wire.text import composed, is_printable
+from p2pmed.wire.text import is_printable
 
 if TYPE_CHECKING:
     from p2pmed.node.access.sessions import Sessions
@@ -27,10 +28,6 @@ if TYPE_CHECKING:
 
 EARLIER: Final = "earlier key file "
 """Begins the name of a key file from before the list, until an administrator names its owner."""
-
-
-def _folded(name: str) -> str:
-    return " ".join(composed(name).casefold().split())
 
 
 async def _was_used(desk: NodeDesk, key: bytes, before_ms: int) -> bool:
@@ -66,7 +63,7 @@ class EnrolledPeople:
 
     def must_be_different(self, keys: Sequence[bytes]) -> None:
         """Raise ``Denied`` unless each key is that of another enrolled person."""
-        names = [_folded(self.name_of(key)) for key in keys]
+        names = [person_of(self.name_of(key)) for key in keys]
         if all(names) and len(set(names)) == len(names):
             return
         self._sessions.note(Event.REFUSED, "two people")
@@ -111,7 +108,7 @@ class EnrolledPeople:
     def enrol(self, name: str, key: bytes) -> None:
         """Let a key count as the person ``name``, who need not have a staff file."""
         home, name = self._sessions.folder, " ".join(name.split())
-        if not is_printable(name) or _folded(name) in ("", files.DEFAULT_NAME, files.ENVELOPE):
+        if not is_printable(name) or person_of(name) in ("", files.DEFAULT_NAME, files.ENVELOPE):
             raise Invalid("a key file needs its owner's name")
         if (owner := self.name_of(key)) and owner != name and not owner.startswith(EARLIER):
             raise Conflict(say("this key file is enrolled for {0}", owner))
@@ -122,7 +119,7 @@ class EnrolledPeople:
 
     def keys_of(self, name: str) -> list[bytes]:
         """The key files of one person."""
-        return [key for key, its in self.key_files().items() if _folded(its) == _folded(name)]
+        return [key for key, its in self.key_files().items() if person_of(its) == person_of(name)]
 
     def end_key_files(self, name: str) -> None:
         """Let no key file of this person count any more."""

@@ -124,15 +124,11 @@ class Sessions:
         self.at_sign_in: list[Callable[[], None]] = []
         self.before_work: list[Callable[[], Awaitable[None]]] = []
         """Awaited before a sign-in returns; one may find that the person was removed elsewhere."""
-        self.clinic_accounts: Callable[[], list[Account]] = list
-        """Gives the accounts of all laptops of this clinic."""
-        self.change_accounts: Callable[[list[Account]], None] = lambda accounts: None
-        """Stores a decision about accounts of the clinic's other laptops, and sends it there."""
         self.at_sign_out: list[Callable[[bytes], None]] = []
         """Given the key of a person who leaves while others stay."""
         self.closed = False
         """The node has ended, and nobody can unlock it."""
-        self.accounts = LocalAccounts(self)
+        self.accounts = LocalAccounts(self, node)
         self.endings = Endings(node)
         """What keeps removed staff and revoked tokens ended after a restore."""
         self.guesses = Guesses()
@@ -724,6 +720,10 @@ class Sessions:
         roles = roles_at(self.folder).get(name)
         return not roles or not set(roles).isdisjoint(allowed(operation))
 
+    def clinic_accounts(self) -> list[Account]:
+        """The accounts that the laptops of this clinic have or had."""
+        return self.accounts.stored_accounts()
+
     def names(self) -> dict[bytes, str]:
         """The names of the clinic's present and former staff, by key."""
         clinics = {each.person: each.name for each in self.clinic_accounts()}
@@ -734,11 +734,11 @@ class Sessions:
         former = rows_under(self._node.desk.disk, Space.LOCAL, FORMER)
         return {key: name.decode() for key, name in former}
 
-    async def add(self, name: str, words: str) -> bytes:
+    async def add(self, name: str, words: str, *, roles: Collection[str] = ()) -> bytes:
         """Add a staff member who may unlock this device; returns their new key (32 bytes).
 
-        The node must be unlocked, because the new member needs the device's secret. Raises
-        ``Locked`` or ``ConfigError``.
+        The node must be unlocked, because the new member needs the device's secret. ``roles``
+        count only if she is new to the clinic. Raises ``Locked`` or ``ConfigError``.
         """
         home, vault = self.folder, self.own_vault
         self.people.refuse_given(self.person)
@@ -751,7 +751,7 @@ class Sessions:
             created_ms=self._node.desk.clock.wall_ms(),
             cost=self._cost,
         )
-        file = files.keep_staff(home, raw)
+        file = self.accounts.keep_new(raw, roles)
         if file.name != files.ENVELOPE:
             self.changed(Event.STAFF_ADDED, file.name)
         return file.person
@@ -804,6 +804,7 @@ class Sessions:
         self.people.end_key_files(file.name)
         self.expel(file.person)
         self.endings.note(file.person)
+        self.accounts.note_removed(file)
         return file.person
 
     def expel(self, person: bytes) -> None:

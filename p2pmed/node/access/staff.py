@@ -6,26 +6,27 @@ records.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 
-from p2pmed.errors import ConfigError, Conflict, Invalid, StorageError
-from p2pmed.functions.asked import People
+from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, StorageError
+from p2pmed.functions.asked import DeviceKey, People
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole
-from p2pmed.functions.staff_list import Account
 from p2pmed.identity.chosen_secrets import is_strict
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access import staff_words as words
 from p2pmed.node.access.county_staff import own_staff
 from p2pmed.node.access.security_log import Event
 from p2pmed.node.access.staff_roles import keep_roles, must_keep_one, require, roles_at
+from p2pmed.node.access.staff_view import StaffView
+from p2pmed.node.access.taking_over import check_code, take_over_code
 from p2pmed.node.admin.answer_types import SessionStatus
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.envelope import change_start, make_envelope
-from p2pmed.values import Value, replace
+from p2pmed.values import Value
 
 if TYPE_CHECKING:
     from p2pmed.node.access.tokens import Tokens
@@ -39,6 +40,8 @@ class Person(Value):
     """A person's key."""
 
     person: bytes
+    roles: tuple[str, ...] = ()
+    """The roles that she has; empty means all."""
 
 
 class Safeguards(Value):
@@ -68,6 +71,21 @@ class Everybody(Value):
     ``token``, ``adopted``) and ``what`` it is called."""
     elsewhere: tuple[Mapping[str, Any], ...] = ()
     """The ``name`` and ``roles`` of each person who signs in only at the clinic's other laptops."""
+    laptops: tuple[Mapping[str, Any], ...] = ()
+    """The clinic's other laptops: ``device``, ``name``, ``short_id``, whether it ``has_heard`` all
+    decisions, whether it ``lacks_administrator``, and the ``accounts`` that it last reported, each
+    with ``name``, the ``roles`` applied there, ``default`` and ``is_removed``."""
+    questions: tuple[Mapping[str, Any], ...] = ()
+    """The people about whom an administrator should decide: ``name``, the ``reason`` (``differs``,
+    ``arrived``, ``by-removed``, ``removed-earlier`` or ``last-administrator``), the roles that are
+    ``choices``, and each laptop's name with the roles ``applied`` there."""
+
+
+class TakeOverCode(Value):
+    """What lets an administrator make her account on a laptop that has none."""
+
+    code: str
+    """For ``staff take-over`` on that laptop. It works once."""
 
 
 class Words(Value):
@@ -134,7 +152,7 @@ class Staff:
     @act(ANYBODY, words=words.people)
     def list(self) -> Everybody:
         """Who may unlock this device."""
-        here = self._node.sessions.signed_in()
+        here, view = self._node.sessions.signed_in(), self._view()
         roles = roles_at(self._node.sessions.folder)
         others = tuple(dict(zip(("name", "kind", "what"), e, strict=True)) for e in self._others())
         return Everybody(
@@ -148,25 +166,18 @@ class Staff:
                     "default": file.anonymous and file.name == files.DEFAULT_NAME,
                     "unlocked": file.name in here,
                     "must_change": self._node.sessions.people.must_change(file.person),
-                    "roles": [each.value for each in roles.get(file.name, ())],
+                    "roles": [*map(str, roles.get(file.name, ()))],
                 }
                 for file in self._node.sessions.staff()
             ),
             others,
-            self._elsewhere(),
+            view.elsewhere(),
+            view.laptops(),
+            view.questions(),
         )
 
-    def _elsewhere(self) -> tuple[dict[str, Any], ...]:
-        people = sorted(self._accounts_elsewhere().items())
-        return tuple({"name": name, "roles": [*map(str, own[-1].roles)]} for name, own in people)
-
-    def _accounts_elsewhere(self) -> Mapping[str, Sequence[Account]]:
-        """By name, the accounts of those who sign in only at the clinic's other laptops."""
-        here, found = self._node.desk.staff().values(), dict[str, tuple[Account, ...]]()
-        for each in sorted(self._node.sessions.clinic_accounts(), key=lambda each: each.changed):
-            if not each.is_removed and each.name not in here:
-                found[each.name] = (*found.get(each.name, ()), each)
-        return found
+    def _view(self) -> StaffView:
+        return self._node.sessions.accounts.view()
 
     def _others(self) -> Iterator[tuple[str, str, str]]:
         sessions = self._node.sessions
@@ -183,18 +194,43 @@ class Staff:
     async def add(
         self, name: Name, *, words: NewWords, roles: Roles = (), given: Given = False
     ) -> Person:
-        """Let another person unlock this device."""
+        """Let another person unlock this device.
+
+        Roles are given only to somebody new: a person of the clinic's staff keeps hers.
+        """
         sessions = self._node.sessions
         if name.strip() == files.ENVELOPE:
             raise Conflict(
                 "a staff member of that name is there already", code="taken", field="name"
             )
-        person = await sessions.add(name, words)
+        person = await sessions.add(name, words, roles=roles)
         name = files.file_of(sessions.folder, person.hex())[0].name
-        keep_roles(sessions.folder, name, roles)
+        held = roles_at(sessions.folder).get(name, ())
         sessions.people.set_given(person, is_given=given)
-        sessions.changed(Event.ROLES_CHANGED, name, ", ".join(roles) or "all")
-        return Person(person)
+        sessions.changed(Event.ROLES_CHANGED, name, ", ".join(held) or "all")
+        return Person(person, (*map(str, held),))
+
+    @act(ADMINISTRATOR, example="'Dr Hla' 'Mu clinic, desk'")
+    def code(self, name: Name, device: DeviceKey) -> TakeOverCode:
+        """Get the code with which an administrator takes over another laptop of the clinic."""
+        self._node.sessions.must_be_open()
+        return TakeOverCode(take_over_code(self._node.sessions.accounts, name, device))
+
+    @act(ANYBODY, name="take-over", example="'Dr Hla' 7G2K-M9QD-X4TB-R8WC")
+    async def take_over(
+        self,
+        name: Name,
+        code: Annotated[str, Says(help="from `staff code` on another laptop", limit=64)],
+        *,
+        words: NewWords,
+    ) -> Person:
+        """Give an administrator of the clinic an account on this laptop, which has none left."""
+        sessions = self._node.sessions
+        sessions.must_be_open()
+        name = check_code(sessions, name, code)
+        person = await sessions.add(name, words)
+        sessions.accounts.renew_secret()
+        return Person(person, (*map(str, roles_at(sessions.folder).get(name, ())),))
 
     @act(ADMINISTRATOR, example="Aye --person aye.keys", words=words.people)
     def enrol(
@@ -209,14 +245,16 @@ class Staff:
 
     @act(ADMINISTRATOR, example="Aye --role nurse --role pharmacist", words=words.people)
     def role(self, name: Name, *, roles: Roles = ()) -> Everybody:
-        """Say what a person may do at this device."""
+        """Say what a person may do, on all laptops of the clinic."""
         sessions = self._node.sessions
         sessions.must_be_open()
-        if accounts := self._accounts_elsewhere().get(name):
-            chosen = tuple(each for each in StaffRole if each in roles)
-            sessions.change_accounts([replace(each, roles=chosen) for each in accounts])
-        else:
+        sessions.accounts.update()
+        view = self._view()
+        if view.is_removed(name):  # else a page that was left open would bring her back
+            raise NotFound("this person was removed", hint="add her again")
+        if not view.is_only_elsewhere(name):
             name = self._set_local_roles(name, roles)
+        sessions.accounts.decide(name, roles)
         sessions.changed(Event.ROLES_CHANGED, name, ", ".join(roles) or "all")
         return self.list()
 
@@ -234,7 +272,7 @@ class Staff:
     @act(ADMINISTRATOR, typed=False, words=words.safeguards)
     def safeguards(self, name: Name) -> Safeguards:
         """What ends with the keys of a person who is to be removed, or to get new ones."""
-        if self._keys_without_account(name):
+        if self._has_no_account(name):
             return Safeguards(())
         file, _ = files.file_of(self._node.sessions.folder, name)
         applications = self._node.applications
@@ -251,22 +289,23 @@ class Staff:
         self._node.sessions.people.set_given(person, is_given=True, only_on_pages=not is_binding)
         return Ended(hanging, person=person, tokens=tokens)
 
-    def _keys_without_account(self, name: str) -> Sequence[bytes]:
-        """The keys of a person who cannot sign in here: of key files, and of other laptops."""
-        sessions = self._node.sessions
-        if any(each.name == name for each in sessions.staff()):
-            return ()
-        accounts = self._accounts_elsewhere().get(name, ())
-        return (*sessions.people.keys_of(name), *(each.person for each in accounts))
+    def _has_no_account(self, name: str) -> bool:
+        """Whether a person cannot sign in here, and has a key file or is known at other laptops."""
+        if name in self._node.desk.staff().values():
+            return False
+        return bool(self._node.sessions.people.keys_of(name)) or self._view().is_only_elsewhere(
+            name
+        )
 
     @act(ADMINISTRATOR, example="Aye", words=words.ended, confirm="safeguards")
     def remove(self, name: Name) -> Ended:
-        """No longer let a person unlock this device; their key files and tokens end too."""
+        """Remove a person from all laptops of the clinic; their key files and tokens end too."""
         sessions = self._node.sessions
-        if keys := self._keys_without_account(name):
+        if self._has_no_account(name):
             sessions.must_be_open()
-            if accounts := self._accounts_elsewhere().get(name):
-                sessions.change_accounts([replace(each, is_removed=True) for each in accounts])
+            keys = [*sessions.people.keys_of(name), *sessions.accounts.stored().keys_of(name), b""]
+            if self._view().is_only_elsewhere(name):
+                sessions.accounts.decide(name, is_removal=True)
             sessions.people.end_key_files(name)
             sessions.changed(Event.STAFF_REMOVED, name)
             return Ended((), person=keys[0])

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, moment
+from p2pmed.functions.roles import roles_text
 from p2pmed.sentences import joined, say
 
 
@@ -35,7 +36,27 @@ def people(answer: Mapping[str, Any]) -> list[str]:
     rows += [[e["name"], e["what"], "", "", say(e["kind"])] for e in answer.get("others", ())]
     for each in answer.get("elsewhere", ()):
         rows.append([each["name"], say("at another computer"), "", "", joined(", ", each["roles"])])
-    return columns(rows, empty=say("nobody may unlock this device"))
+    lines = columns(rows, empty=say("nobody may unlock this device"))
+    lines += [line for each in answer.get("laptops", ()) for line in _laptop(each)]
+    return lines + [
+        say("Decide about {0}: `p2pmed staff role` or `p2pmed staff remove`", each["name"])
+        for each in answer.get("questions", ())
+    ]
+
+
+def _laptop(laptop: Mapping[str, Any]) -> Iterator[str]:
+    name = laptop["name"]
+    for each in laptop["accounts"]:
+        yield say("At {0}, {1} has the roles: {2}", name, each["name"], roles_text(each["roles"]))
+        if each["is_removed"]:
+            yield say(
+                "{0} is removed, and still opens {1}. To put it out: `p2pmed facility put-out {2}`",
+                *(each["name"], name, laptop["short_id"]),
+            )
+    if not laptop["has_heard"]:
+        yield say("{0} has not heard of the latest changes yet.", name)
+    if laptop["lacks_administrator"]:
+        yield say("{0} has no administrator. To take it over: `p2pmed staff code`", name)
 
 
 def events(answer: Mapping[str, Any]) -> list[str]:

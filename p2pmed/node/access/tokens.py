@@ -29,7 +29,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access.security_log import Event
-from p2pmed.node.access.staff_roles import roles_at
+from p2pmed.node.access.staff_roles import require_some_role, roles_at
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.request import FHIR, OpenRequest, changed, current, opening
@@ -316,6 +316,7 @@ class Tokens:
             self._node.sessions.acting(token.person),
             self.around(),
         ):
+            require_some_role(self._node.sessions)
             yield
 
     def ending_with(self, person: bytes) -> tuple[str, ...]:

@@ -15,12 +15,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from base64 import b32encode
+from collections.abc import Collection
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.engine import Entropy
-from p2pmed.errors import ConfigError, Locked
+from p2pmed.errors import ConfigError, Locked, StorageError
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff, with_words
@@ -155,14 +156,16 @@ async def use_envelope(
 ) -> None:
     """Give ``name`` a new passphrase at a running node; the envelope is used up.
 
-    With ``start`` it starts the node too. Raises as ``open_envelope``.
+    An administrator of the clinic who has no account here gets one. With ``start`` the passphrase
+    starts the node too. Raises as ``open_envelope``.
     """
     sessions = node.sessions
+    coming = sessions.accounts.administrators_elsewhere()
     await sessions.judge(passphrase, "passphrase", name)
     try:
         async with sessions.guesses.passphrase(ENVELOPE):  # one at a time, so they work once
             _, made = await asyncio.to_thread(
-                _new_file, sessions.folder, words, passphrase, name, USUAL
+                _new_file, sessions.folder, words, passphrase, name, USUAL, coming
             )
             if start:  # first, so that a power cut leaves the envelope valid
                 await _set_start(node, passphrase, ENVELOPE)
@@ -170,13 +173,15 @@ async def use_envelope(
     except Locked:
         sessions.note(Event.SIGN_IN_FAILED, who=ENVELOPE)
         raise
+    with contextlib.suppress(StorageError):  # a damaged file of roles must not bar the way back
+        sessions.accounts.update()
     sessions.changed(Event.ENVELOPE_USED, who, by=ENVELOPE)
     if old is not None:
         await sessions.replaced(old)
 
 
 def _new_file(
-    home: Path, words: str, passphrase: str, name: str, cost: Cost
+    home: Path, words: str, passphrase: str, name: str, cost: Cost, coming: Collection[str] = ()
 ) -> tuple[DeviceKeys, bytes]:
     """The device's keys, and a staff file with new keys for the person; nothing is written."""
     sealed = read_file(home / ENVELOPE)
@@ -193,7 +198,7 @@ def _new_file(
     others = {each.name: each for each, _ in files.every_staff(home) if each.name != ENVELOPE}
     # Nobody beside the paper: an earlier version was cut short in this very act.
     who = name or (next(iter(others)) if len(others) == 1 else "" if others else files.DEFAULT_NAME)
-    if others and who not in others:
+    if others and who not in (*others, *coming):
         raise ConfigError(
             "which staff member?", hint=say("add a name to the command: {0}", ", ".join(others))
         )
@@ -206,7 +211,7 @@ def _new_file(
         created_ms=SystemClock().wall_ms(),
         entropy=SystemEntropy(),
         cost=cost,
-        anonymous=who not in others or others[who].anonymous,
+        anonymous=others[who].anonymous if who in others else who not in coming,
     )
 
 

@@ -33,7 +33,7 @@ from p2pmed.functions.partly_saved import SavedEntries, saving
 from p2pmed.functions.roles import ANYBODY, CARE, StaffRole, StaffRoles
 from p2pmed.identity.chosen_secrets import strictly
 from p2pmed.ledger.partly import partly
-from p2pmed.node.access.staff_roles import allowed, has_role, own_roles, require_role
+from p2pmed.node.access.staff_roles import allowed, has_no_role, has_role, own_roles, require_role
 from p2pmed.node.application import first
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.home.envelope import use_envelope
@@ -71,6 +71,8 @@ T = TypeVar("T")
 PageT = TypeVar("PageT", Page, Page | None)
 SAVED: Final = web.RequestKey[SavedEntries]("saved")
 MAIN: Final = '<main id="main">'
+TAKE_OVER: Final = "/take-over"
+"""Where a person without any role is led."""
 OWN_SECRETS: Final = "/me"
 """The only page for a person whose passphrase somebody else chose."""
 SIGNED_IN: Final = "session.lock"
@@ -556,7 +558,7 @@ class Site(Generic[NodeT_co]):
         may, why = partial(self._may, frozenset(roles)), self.words(request).gettext(OTHER_ROLE)
         return partial(limited, path=request.path, may=may, why=why)
 
-    def _may(self, roles: StaffRoles, path: str, button: str | None) -> bool:
+    def _may(self, roles: frozenset[str], path: str, button: str | None) -> bool:
         """Whether ``roles`` may open the page at ``path``, and press ``button`` if one is named."""
         if path.startswith("/acts/"):
             return not roles.isdisjoint(self.roles(path.removeprefix("/acts/")))
@@ -565,7 +567,8 @@ class Site(Generic[NodeT_co]):
         if access is None:
             return True
         pressed = None if button is None else access.buttons.get(button, access.buttons.get(""))
-        return all(roles & self.roles(each) for each in (access.readers, pressed) if each)
+        needed = (self.roles(each) for each in (access.readers, pressed) if each)
+        return all(each == ANYBODY or roles & each for each in needed)
 
     @contextmanager
     def _serving(self, request: web.Request) -> Iterator[None]:
@@ -655,13 +658,8 @@ class Site(Generic[NodeT_co]):
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}")
             if request.method != "GET" and not is_ours(request):
                 return self.show(request, "sorry.html", 403, title="This page is from elsewhere")
-            who, sessions = self.visitors.who(request), self.node.sessions
-            if (
-                who
-                and request.path != OWN_SECRETS
-                and sessions.people.must_change(who.begun.person)
-            ):
-                raise web.HTTPSeeOther(OWN_SECRETS)
+            sessions = self.node.sessions
+            self._lead_to_what_is_left(request)
             self.visitors.touch(request)
             try:
                 if of and of not in self._offered():
@@ -681,6 +679,16 @@ class Site(Generic[NodeT_co]):
                 )
 
         return served
+
+    def _lead_to_what_is_left(self, request: web.Request) -> None:
+        """Redirect a person who must change her passphrase first, or who has no role."""
+        who, sessions = self.visitors.who(request), self.node.sessions
+        if who is None or request.path == OWN_SECRETS:
+            return
+        if sessions.people.must_change(who.begun.person):
+            raise web.HTTPSeeOther(OWN_SECRETS)
+        if request.path != TAKE_OVER and has_no_role(sessions):
+            raise web.HTTPSeeOther(TAKE_OVER)
 
     # --- drafts -----------------------------------------------------------------------------
 
@@ -750,6 +758,7 @@ class Site(Generic[NodeT_co]):
             status,
             people=[each for each in people if each != ENVELOPE],
             has_envelope=ENVELOPE in people and self.node.sessions.county is None,
+            lacks_administrator=self.node.sessions.accounts.lacks_administrator(),
             to=to,
             fault=fault,
             after=request.query,
@@ -762,6 +771,7 @@ class Site(Generic[NodeT_co]):
     async def _envelope(self, request: web.Request) -> web.StreamResponse:
         """Set one person's passphrase by the envelope's words."""
         people, fault, chosen = [each for each in self._people() if each != ENVELOPE], "", ""
+        people += self.node.sessions.accounts.administrators_elsewhere()
         if request.method == "POST":
             if not is_ours(request):
                 return self.show(request, "sorry.html", 403, title="This page is from elsewhere")

@@ -19,7 +19,11 @@ FUNCTION: Final = Function(
     context="records",
     needs=("medicines", "mesh", "scheme", "search"),
     kinds=("p2pmed.medical.oversight.facility.rules",),
-    local=("p2pmed.medical.oversight.facility.sharing", "p2pmed.medical.oversight.facility.staff"),
+    local=(
+        "p2pmed.medical.oversight.facility.sharing",
+        "p2pmed.medical.oversight.facility.staff",
+        "p2pmed.medical.oversight.facility.staff_applicants",
+    ),
     tasks=("keep", "keep_due"),
     hears=("heard",),
 )

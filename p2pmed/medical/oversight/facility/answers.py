@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from p2pmed.functions.desk import Device
+from p2pmed.functions.roles import roles_text
 from p2pmed.identity.keys import short_id
 from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import joined, say, say_code
@@ -22,6 +23,10 @@ class Applicant(Value, kw_only=True):
     """Compare it with what that computer shows: anybody can choose a name."""
     was_dropped: bool
     """Whether a computer had admitted it that was stolen since."""
+    accounts: tuple[Mapping[str, Any], ...] = ()
+    """Who signs in there, if it has told: ``name``, the ``roles`` there, those that she ``gets``
+    here, ``default``, ``is_removed``, whether her roles are a question (``is_open``), and its
+    ``choices``."""
 
 
 class ClinicComputers(Value, kw_only=True):
@@ -67,6 +72,7 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("{0} waits to be admitted: `p2pmed facility admit {1}`", name, number))
         if each["was_dropped"]:
             lines.append(say("A stolen computer had admitted {0}: is it here with you?", name))
+        lines += map(_account_line, each.get("accounts", ()))
     lines += [
         say("{0} is admitted. It joins as soon as somebody is signed in there.", each["name"])
         for each in answer["arriving"]
@@ -76,6 +82,19 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
     if count := answer["patients_to_come"]:
         lines.append(say("Patients still to come from the other computers: {0}", count))
     return [*lines, *_limits(answer)]
+
+
+def _account_line(account: Mapping[str, Any]) -> str:
+    name, roles = account["name"], roles_text(account["gets"])
+    if account["is_removed"]:
+        return say("{0} signs in there, and was removed here: that account will end.", name)
+    if account["is_open"]:
+        return say(
+            "{0} signs in there, and would get the roles: {1}. "
+            "Is that right? Decide with `p2pmed staff role` or `p2pmed staff remove`.",
+            *(name, roles),
+        )
+    return say("{0} signs in there, and would get the roles: {1}.", name, roles)
 
 
 def _limits(answer: Mapping[str, Any]) -> Iterator[str]:

@@ -111,6 +111,7 @@ class Facilities:
         if not is_there and not (is_asked and named_clinic(desk, desk.key) == place):
             self._must_be_free_for(place)
             await self._write(FacilityAsk(place))
+            await self._staff.applicants.send_own()
         return await self.show()
 
     @act(ADMINISTRATOR, does="Withdraw", words=clinic_lines)
@@ -210,9 +211,9 @@ class Facilities:
         node = self._node
         async with self._settling:
             await node.catch_up()
+            self._staff.notice_joining()  # or it would take itself for an old member
             await accept_admission(node)
-            await self._staff.read()
-            await self._staff.send()
+            await self._staff.exchange()
             self._has_colleagues = len(self._holders()) > 1
             if not self._has_colleagues or await node.consent.pharmacy_keys.unnamed():
                 return
@@ -283,6 +284,7 @@ class Facilities:
                 name=device_names(state, [each]),
                 short_id=short_id(each),
                 was_dropped=is_dropped(state, each),
+                accounts=self._staff.applicants.accounts_of(each),
             )
             for each in waiting_at(desk, me.place)
         )

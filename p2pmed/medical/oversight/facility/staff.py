@@ -2,37 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, StorageError
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
-from p2pmed.functions.staff_list import Account, StaffList
+from p2pmed.functions.staff_list import Account, Decision, Report, StaffList
+from p2pmed.medical.oversight.facility.staff_applicants import ApplicantAccounts
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.facility_notes import NOTE
-from p2pmed.mesh.colleagues import JOINED, has_admission
-from p2pmed.mesh.successors import acts_as
+from p2pmed.mesh.colleagues import JOINED
+from p2pmed.mesh.successors import with_predecessors
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
+    from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.context import Records
 
 TOPIC: Final = "staff"
 ACCOUNTS_IN_A_NOTE: Final = 64
+NOTE_BYTES_MAX: Final = 24 * 1024
 PADDED_TO: Final = 1024
-ACCOUNTS: Final = LocalTable(b"clinic staff.", erased="never")
-"""By person's key: the ``Account``."""
 READ: Final = LocalTable(b"clinic staff read.", erased="never")
 SENT: Final = LocalTable(b"clinic staff sent.", erased="never")
-"""One row: a digest of the readers to whom the list was sent, while nothing has changed here."""
+"""One row: a digest of the list that was sent last, and of its readers."""
+MEMBERSHIP: Final = LocalTable(b"clinic staff member.", erased="never")
+"""One row: ``_APART``, or ``_INSIDE`` and the id of this laptop's last join."""
+_APART: Final = b"apart"
+_INSIDE: Final = b"inside"
+
+
+class _Listed(Wire, tag=3):
+    account: Account
 
 
 class _Note(Wire):
+    version: int
+    """2. It also keeps 0.8.0 from reading this as an ``_OlderNote``."""
+    parts: tuple[Decision | Report | _Listed, ...]
+
+
+class _OlderNote(Wire):
+    """What 0.8.0 writes and reads."""
+
     accounts: tuple[Account, ...]
 
 
@@ -40,53 +58,117 @@ class ClinicStaff:
     """Applies colleagues' decisions about staff on this laptop, and sends its own."""
 
     def __init__(self, node: Records) -> None:
-        self._node, self._desk, self._sessions = node, node.desk, node.sessions
+        self._node, self._desk, self._accounts = node, node.desk, node.sessions.accounts
+        self.applicants = ApplicantAccounts(node)
         node.sessions.before_work.append(self.read)
-        node.sessions.clinic_accounts = self.accounts
-        node.sessions.change_accounts = self._change
+        self._accounts.colleagues = self._colleagues
+        self._accounts.applicants = self.applicants.waiting
 
-    def accounts(self) -> list[Account]:
-        """All accounts that the clinic's laptops have or had."""
-        return [codec.decode(raw, Account) for _, raw in ACCOUNTS.rows(self._desk.disk)]
-
-    def _change(self, accounts: Iterable[Account]) -> None:
-        now = self._desk.now_ms()
-        self._update(replace(each, changed=max(now, each.changed + 1)) for each in accounts)
-        SENT.put(self._desk.disk, b"", None)
+    async def exchange(self) -> None:
+        """Read what has come, and send what is new. Raises ``Locked``."""
+        try:
+            await self.read()
+        finally:  # also if a removal has just locked this laptop: the clinic must learn of it
+            await self.send()
 
     async def read(self) -> None:
         """Apply the notes that have come. Raises ``Locked``."""
+        if self._node.sessions.home is None:
+            return
         # A full disk or a damaged file of roles must not keep the staff out, or keys unshared.
         with suppress(StorageError):
+            await self._node.catch_up()
+            self.notice_joining()
+            self._accounts.update()
             if self._is_shared():
                 await self._read_notes()
+            self.applicants.read()
+
+    def notice_joining(self) -> None:
+        """Begin the list again if this laptop has come into a clinic since the last call."""
+        desk, before = self._desk, MEMBERSHIP.get(self._desk.disk)
+        join = self._last_join(desk.key)[1]
+        now = _APART if clinic_of(desk).is_apart else _INSIDE + join
+        if now == before or self._node.sessions.home is None:
+            return
+        has_others = join or self._colleagues() or with_predecessors(desk.state(), desk.key)[1:]
+        with suppress(StorageError):
+            if before is not None and now != _APART and has_others:
+                self._accounts.begin_again(desk.entropy.token(16))
+            MEMBERSHIP.put(desk.disk, b"", now)
 
     async def _read_notes(self) -> None:
-        await self._node.catch_up()
-        self._update(())
+        has_news = False
         for batch in new_notes(self._node, TOPIC, READ):
-            for text in (text for entry, text in batch if self._is_trusted(entry.author)):
-                with suppress(DecodeError):  # a damaged note takes nothing from the others
-                    self._update(codec.decode(text, _Note).accounts)
+            if notes := [(entry, text) for entry, text in batch if self._counts(entry)]:
+                # A later note may take back what this one says, and an ended account stays so.
+                with self._accounts.changing(applies=False) as staff:
+                    self._take(staff, notes)
+                has_news = True
             await self._desk.give_way()
+        if has_news:
+            self._accounts.update()
+
+    def _counts(self, entry: Entry) -> bool:
+        """What a laptop decided before it joined was not the clinic's."""
+        is_known = entry.lane == self._desk.own_log
+        return not is_known and entry.envelope.hlc > self._last_join(entry.author)[0]
+
+    def _last_join(self, device: bytes) -> tuple[int, bytes]:
+        rows = JOINED.scan(self._desk.state(), device)
+        return max(((row.hlc, row.id) for _, row in rows), default=(0, b""))
+
+    def _take(self, staff: StaffList, notes: Sequence[tuple[Entry, bytes]]) -> None:
+        older: list[Account] = []
+        for entry, text in notes:
+            with suppress(DecodeError):  # a damaged note takes nothing from the others
+                self._take_parts(staff, entry, codec.decode(text, _Note))
+            with suppress(DecodeError):
+                older += codec.decode(text, _OlderNote).accounts
+        staff.merge_older(older, notes[0][0].author)  # a batch is of one log
+
+    def _take_parts(self, staff: StaffList, entry: Entry, note: _Note) -> None:
+        for part in note.parts:
+            if isinstance(part, Decision):
+                staff.note([part])
+            elif isinstance(part, _Listed):
+                staff.merge([part.account])
+            elif entry.author != self._node.key:
+                self._accounts.keep_report(entry.author, part, entry.envelope.hlc)
 
     async def send(self) -> None:
-        """Send the whole list, if it has changed here or has new readers."""
-        desk, accounts = self._desk, self.accounts()
-        if not (accounts and desk.knows(NOTE, 1)):
+        """Send the whole list and this laptop's report, if they are new or have new readers."""
+        if self._node.sessions.home is None or not self._desk.knows(NOTE, 1):
             return
+        await self.applicants.send_own()
+        staff, colleagues = self._accounts.stored(), self._colleagues()
+        if colleagues or (staff.accounts and self._is_shared()):
+            await self._send_list(staff, colleagues)
+
+    async def _send_list(self, staff: StaffList, colleagues: Sequence[bytes]) -> None:
+        desk = self._desk
+        reports = [self._accounts.report_of(each) for each in colleagues]
+        texts = [*self._texts(staff), *(_older_texts(staff) if None in reports else ())]
         place = own_place(desk)
         joins = tuple(row.id for _, row in JOINED.scan(desk.state()) if row.place == place)
-        readers = digest("name", b"".join((*desk.readers_at(place), *joins)))
-        if SENT.get(desk.disk) == readers:
+        # A colleague that was updated, or began again, could not keep what was sent before.
+        readers = (desk.readers_at(place), joins, [each and each.since for each in reports])
+        if SENT.get(desk.disk) == (mark := digest("name", codec.encode((texts, readers)))):
             return
-        starts = range(0, len(accounts), ACCOUNTS_IN_A_NOTE)
-        texts = [codec.encode(_Note((*accounts[at : at + ACCOUNTS_IN_A_NOTE],))) for at in starts]
         # A reader trusts the note only once it knows of the admissions.
         if drafts := note_drafts(desk, TOPIC, texts, PADDED_TO):
             await self._node.submit_drafts([replace(each, refs=joins[:32]) for each in drafts])
-        if accounts == self.accounts():
-            SENT.put(desk.disk, b"", readers)
+        SENT.put(desk.disk, b"", mark)
+
+    def _texts(self, staff: StaffList) -> Iterator[bytes]:
+        """The newest decisions first, so that a part of the list brings back no replaced one."""
+        decisions = sorted(staff.decisions.values(), key=lambda each: (-each.at, each.id))
+        listed = map(_Listed, staff.accounts.values())
+        for parts in _filling_notes([self._accounts.own_report(), *decisions, *listed]):
+            yield codec.encode(_Note(2, parts))
+
+    def _colleagues(self) -> list[bytes]:
+        return [each for each in clinic_of(self._desk).devices if each != self._node.key]
 
     def _is_shared(self) -> bool:
         """Whether a colleague or a replacement could ever read this laptop's list."""
@@ -95,27 +177,24 @@ class ClinicStaff:
         is_replaceable = desk.scope.is_village and (
             desk.scope.has_county or desk.is_invited(desk.key)
         )
-        return self._sessions.home is not None and (is_replaceable or self._is_pooled(desk.key))
+        return is_replaceable or clinic_of(desk).has_key
 
-    def _is_trusted(self, author: bytes) -> bool:
-        """A device that only shares the place must not give anybody a role here."""
-        me = self._node.key
-        return acts_as(self._node.state(), me, author) or all(map(self._is_pooled, (me, author)))
 
-    def _is_pooled(self, device: bytes) -> bool:
-        return has_admission(self._node.state(), device)
+def _filling_notes(
+    parts: Iterable[Decision | Report | _Listed],
+) -> Iterator[tuple[Decision | Report | _Listed, ...]]:
+    note: list[Decision | Report | _Listed] = []
+    size = 0
+    for each in parts:
+        if note and size + len(codec.encode(each)) > NOTE_BYTES_MAX:
+            yield tuple(note)
+            note, size = [], 0
+        note.append(each)
+        size += len(codec.encode(each))
+    yield tuple(note)
 
-    def _update(self, received: Iterable[Account]) -> None:
-        """Record what was decided here, merge ``received``, and apply the result."""
-        staff, disk = StaffList(self.accounts()), self._desk.disk
-        stored = dict(staff.accounts)
-        local = self._sessions.accounts.note_in(staff, self._desk.now_ms())
-        if staff.accounts != stored:
-            SENT.put(disk, b"", None)
-        staff.merge(received)
-        for each in local:
-            decided = staff.accounts[each.person]
-            staff.accounts[each.person] = self._sessions.accounts.apply(each, decided)
-        for person, account in staff.accounts.items():
-            if account != stored.get(person):
-                ACCOUNTS.put(disk, person, codec.encode(account))
+
+def _older_texts(staff: StaffList) -> Iterator[bytes]:
+    accounts = list(staff.accounts.values())
+    for at in range(0, len(accounts), ACCOUNTS_IN_A_NOTE):
+        yield codec.encode(_OlderNote((*accounts[at : at + ACCOUNTS_IN_A_NOTE],)))

@@ -89,6 +89,19 @@ def seal_notes(desk: Desk, *topics: Sequence[PlainNote]) -> list[Draft]:
     return [Draft(body=each) for each in notes] if readers else []
 
 
+def note_for(desk: Desk, readers: Sequence[bytes], topic: str, text: bytes, size: int) -> Draft:
+    """A note for these X25519 keys, which need not be this clinic's."""
+    sealed = sealed_note(
+        [NoteText(topic, text)],
+        readers,
+        network=desk.network,
+        author=desk.key,
+        entropy=desk.entropy,
+        size=size,
+    )
+    return Draft(body=sealed)
+
+
 async def submit_noted(
     node: Records,
     drafts: Sequence[Draft],
@@ -144,6 +157,14 @@ def new_notes(
                 yield [
                     (e, note.text) for e, note in batch if note.topic == topic and clinic.wrote(e)
                 ]
+
+
+def notes_by(node: Records, device: bytes, topic: str, positions: LocalTable) -> Iterator[bytes]:
+    """Yield a topic's unread texts of one device, which need be no colleague. Raises ``Locked``."""
+    desk = node.desk
+    for log, span in [*logs_with_notes(desk.state(), desk.describe(device).place or "")]:
+        for batch in _notes_of(node, log, span, positions) if log.author == device else ():
+            yield from (note.text for _, note in batch if note.topic == topic)
 
 
 def _notes_of(

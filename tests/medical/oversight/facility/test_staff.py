@@ -1,13 +1,16 @@
 """Names, roles and removals of staff reach every laptop of a clinic, and no stranger's do."""
 
+import asyncio
 import re
 
 import pytest
+from one_clinic import place_of
 from served_pages import pages_of
 
-from p2pmed.errors import Locked
+from p2pmed.errors import Conflict, Denied, Invalid, Locked, NotFound
 from p2pmed.functions.roles import StaffRole
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
+from p2pmed.node.home.envelope import use_envelope
 
 WORDS = "seven quiet river stones"
 NURSE, PRESCRIBER = (StaffRole.NURSE,), (StaffRole.PRESCRIBER,)
@@ -17,6 +20,17 @@ pytestmark = pytest.mark.parametrize("way", ["one place"])
 def roles_at(node):
     people = node.service("staff").list().staff
     return {each["name"]: each["roles"] for each in people if not each["default"]}
+
+
+def questions_at(node):
+    return {each["name"]: each["reason"] for each in node.service("staff").list().questions}
+
+
+async def set_up_by(node, name):
+    """As the browser's set-up leaves a laptop: one person with all rights, and no keeper."""
+    await add(node, name)
+    await node.sessions.unlock(WORDS, name=name)
+    node.service("staff").remove("keeper")
 
 
 async def add(node, name="Aye", roles=()):
@@ -87,28 +101,90 @@ async def test_a_removed_person_cannot_sign_in_at_a_laptop_that_was_locked(lapto
     assert (west.sessions.unlocked, roles_at(west)) == (False, {})
 
 
-async def test_namesakes_keep_their_roles_and_new_keys_remove_nobody(laptops, clinic):
+async def test_namesakes_get_the_lesser_roles_and_new_keys_remove_nobody(laptops, clinic):
     east, west = clinic
     await add(east, roles=NURSE)
     await add(west, roles=PRESCRIBER)
     await laptops.admit(east, west)
-    assert (roles_at(east), roles_at(west)) == ({"Aye": ["nurse"]}, {"Aye": ["prescriber"]})
+    assert roles_at(east) == roles_at(west) == {"Aye": ["nurse"]}
+    assert questions_at(east) == {"Aye": "differs"}
+    east.service("staff").role("Aye", roles=PRESCRIBER)
     await east.service("staff").reset("Aye", words=WORDS)
     await laptops.sync(east, west)
-    assert "Aye" in roles_at(west)
+    assert (roles_at(west), questions_at(west)) == ({"Aye": ["prescriber"]}, {})
 
 
-async def test_a_laptops_last_administrator_stays_one_until_another_is_added(laptops, clinic):
+@pytest.fixture
+async def outpost(laptops, clinic):
+    """Mya has set West up, and Hla owns the clinic."""
     east, west = clinic
-    await add(east)
-    await add(west)
-    await west.sessions.unlock(WORDS, name="Aye")
-    west.service("staff").remove("keeper")
+    await set_up_by(east, "Hla")
+    await set_up_by(west, "Mya")
     await laptops.admit(east, west)
-    east.service("staff").remove("Aye")
+    return east, west
+
+
+async def test_the_last_key_of_a_removed_person_only_lets_an_administrator_in(
+    laptops, outpost, ask
+):
+    east, west = outpost
+    await east.registration.receive(family="Khin", birth_date="1985-04-05", gender="female")
+    east.service("staff").remove("Mya")
     await laptops.sync(east, west)
-    assert roles_at(west) == {"Aye": ["administrator"]}
-    await add(west, "Hla")
+    async with pages_of(east, WORDS, "Hla") as pages:
+        assert "Mya is removed, and still opens West" in await pages.get("/today")
+        assert "/acts/facility.put-out" in await pages.get("/staff")
+        *_, page = await pages.post("/staff", act="code", device=west.key.hex())
+    [code] = re.findall(r'class="big" dir="ltr">([0-9A-Z-]+)<', page)
+    with pytest.raises(Denied, match="no role"):
+        await ask(west, "patient.list")
+    with pytest.raises(NotFound, match="removed"):
+        east.service("staff").role("Mya", roles=NURSE)
+    async with pages_of(west, WORDS, "Mya") as pages:
+        _, path, page = await pages.post("/find", who="Khin")
+        assert (path, "Khin" in page, 'name="secret"' in page) == ("/take-over", False, True)
+        form = {"name": "Hla", "words": WORDS, "words_again": WORDS}
+        assert (await pages.post("/take-over", secret="AAAA-AAAA-AAAA-AAAA", **form))[0] == 400
+        await pages.post("/take-over", secret=code.lower(), **form)
+    await west.sessions.unlock(WORDS, name="Hla")
+    await laptops.sync(east, west)
+    assert roles_at(west) == {"Hla": []}
+    assert east.service("staff").code("Hla", west.key).code != code
+
+
+async def test_a_laptop_without_an_administrator_works_on_and_is_taken_over(laptops, outpost, ask):
+    east, west = outpost
+    await add(west, "Aye", NURSE)
+    await west.sessions.unlock(WORDS, name="Aye")
+    await laptops.sync(east, west)
+    code, staff = east.service("staff").code("Hla", west.key).code, west.service("staff")
+    with pytest.raises(Conflict, match="has an administrator"):
+        await staff.take_over("Hla", code, words=WORDS)
+    with pytest.raises(Invalid):
+        east.service("staff").code("Aye", west.key)
+    east.service("staff").remove("Mya")
+    await add(east, "Zaw")
+    await laptops.sync(east, west)
+    assert roles_at(west) == {"Aye": ["nurse"]}
+    assert east.service("staff").list().laptops[0]["lacks_administrator"]
+    for name in ("Zaw", "Mya", "Stranger"):
+        with pytest.raises(Denied):
+            await staff.take_over(name, code, words=WORDS)
+    await ask(west, "staff.take-over", name="Hla", code=code, words=WORDS)
+    assert roles_at(west) == {"Aye": ["nurse"], "Hla": []}
+
+
+async def test_the_envelope_lets_an_administrator_take_a_laptop_over(laptops, outpost, meet):
+    east, west = outpost
+    paper = (await west.service("staff").envelope()).words
+    west.sessions.lock()
+    east.service("staff").remove("Mya")
+    await east.facility.settle()
+    await meet(east, west)
+    with pytest.raises(Locked, match="removed"):
+        await west.sessions.sign_in(WORDS, "Mya")
+    assert west.sessions.accounts.administrators_elsewhere() == ["Hla"]
+    await use_envelope(west, paper, WORDS, "Hla")
     await west.sessions.unlock(WORDS, name="Hla")
     assert roles_at(west) == {"Hla": []}
 
@@ -139,12 +215,117 @@ async def test_a_replacement_knows_the_staff(laptops, clinic, opened_at):
     assert roles_at(spare) == {"Aye": ["nurse"]}
 
 
-async def test_colleagues_of_an_earlier_release_share_staff_once_admitted(laptops, clinic):
+async def test_a_named_laptop_shares_staff_until_it_is_left_out(laptops, clinic):
     east, west = clinic
+    await add(east, roles=NURSE)
+    await add(west)
     await laptops.sync(east, west)
     await east.consent.facility.publish()
-    person = await add(east)
     await laptops.sync(east, west)
-    assert person not in west.sessions.names()
+    assert roles_at(west) == {"Aye": ["nurse"]}
+    await east.consent.facility.publish([east.key])
+    west.service("staff").role("Aye")
+    await laptops.sync(east, west)
+    assert roles_at(east) == {"Aye": ["nurse"]}
+    assert east.service("staff").list().laptops == ()
+
+
+async def test_a_laptops_past_removes_nobody_from_the_clinic_that_it_joins(laptops, clinic):
+    east, west = clinic
+    await add(east, roles=NURSE)
+    await add(west)
+    west.service("staff").remove("Aye")
     await laptops.admit(east, west)
-    assert west.sessions.names()[person] == "Aye"
+    assert (roles_at(east), questions_at(east)) == ({"Aye": ["nurse"]}, {})
+
+
+async def test_an_admission_lists_the_accounts_and_takes_an_answer(laptops, clinic):
+    east, west = clinic
+    await add(east, "Aye", NURSE)
+    for name in ("aye", "Mya", "Zaw"):
+        await add(west, name)
+    await laptops.sync(east, west)
+    await west.facility.join(place_of(east))
+    await laptops.sync(east, west)
+    [applicant] = (await east.facility.show()).waiting
+    gets = {each["name"]: each["gets"] for each in applicant.accounts}
+    assert gets == {"aye": ["nurse"], "Mya": [], "Zaw": [], "keeper": []}
+    async with pages_of(east) as pages:
+        assert "<bdi>Mya</bdi></b>: May do everything" in await pages.get("/today")
+        await pages.post("/staff", act="role", name="Mya", reception="1")
+        await pages.post("/staff", act="remove", name="Zaw", sure="1")
+        await east.facility.admit(west.key)
+        await laptops.sync(east, west)
+        assert roles_at(west) == {"aye": ["nurse"], "Mya": ["reception"]}
+        assert "different rights" in await pages.get("/today")
+        await pages.post("/staff", act="role", name="Aye", nurse="1")
+        assert "different rights" not in await pages.get("/today")
+
+
+async def test_a_stale_button_brings_no_removed_person_back(laptops, clinic):
+    east, west = clinic
+    await add(east, roles=NURSE)
+    await laptops.admit(east, west)
+    east.service("staff").remove("Aye")
+    await laptops.sync(east, west)
+    async with pages_of(west) as pages:
+        form = {"name": "Aye", "further": "1", "words": WORDS, "words_again": WORDS}
+        assert "removed meanwhile" in (await pages.post("/staff", act="add", **form))[2]
+    assert roles_at(west) == {}
+
+
+async def test_two_who_remove_each_other_leave_one_administrator(laptops, clinic):
+    east, west = clinic
+    await set_up_by(east, "Hla")
+    await set_up_by(west, "Mya")
+    await laptops.admit(east, west)
+    east.service("staff").remove("Mya")
+    await asyncio.sleep(0.002)  # so that her removal is the earlier one
+    west.service("staff").remove("Hla")
+    await laptops.sync(east, west)
+    assert (roles_at(east), roles_at(west)) == ({"Hla": ["administrator"]}, {"Mya": ["none"]})
+    assert questions_at(east) == {"Hla": "last-administrator"}
+    east.service("staff").role("Hla")
+    await laptops.sync(east, west)
+    assert (roles_at(east), questions_at(east)) == ({"Hla": []}, {})
+
+
+async def test_what_a_removed_administrator_decided_unaware_is_asked(laptops, clinic):
+    east, west = clinic
+    await set_up_by(west, "Mya")
+    await laptops.admit(east, west)
+    east.service("staff").remove("Mya")
+    await add(west, "Friend", PRESCRIBER)
+    await east.facility.settle()
+    await west.sessions.unlock(WORDS, name="Friend")
+    await laptops.sync(east, west)
+    assert questions_at(east) == {"Friend": "by-removed"}
+
+
+async def test_roles_for_somebody_whom_nobody_confirmed_are_not_passed_over(laptops, outpost):
+    east, west = outpost
+    assert questions_at(east) == {"Mya": "arrived"}
+    assert (await east.service("staff").add("Mya", words=WORDS, roles=NURSE)).roles == NURSE
+    await laptops.sync(east, west)
+    assert (roles_at(west), questions_at(east)) == ({"Mya": ["nurse"]}, {"Mya": "differs"})
+
+
+async def test_a_long_list_goes_in_several_notes(laptops, clinic, monkeypatch):
+    east, west = clinic
+    monkeypatch.setattr("p2pmed.medical.oversight.facility.staff.NOTE_BYTES_MAX", 100)
+    await add(east, roles=NURSE)
+    east.service("staff").remove("Aye")
+    await add(east, roles=PRESCRIBER)
+    await add(west)
+    await laptops.admit(east, west)
+    assert roles_at(west) == {"Aye": ["prescriber"]}
+    assert east.service("staff").list().laptops[0]["has_heard"]
+
+
+async def test_a_misspelt_account_is_removed_without_its_person(clinic):
+    east, _ = clinic
+    await add(east, "aye", NURSE)
+    await add(east, "Aye", NURSE)
+    east.service("staff").remove("aye")
+    await east.facility.settle()
+    assert roles_at(east) == {"Aye": ["nurse"]}

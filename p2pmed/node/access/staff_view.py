@@ -1,0 +1,112 @@
+"""What ``staff list`` and the page *Staff* say about the clinic's other laptops."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.functions.roles import covered_by, manages
+from p2pmed.functions.staff_list import Applied, StaffList, brought, person_of
+from p2pmed.identity.keys import short_id
+
+if TYPE_CHECKING:
+    from p2pmed.node.access.accounts import LocalAccounts
+    from p2pmed.node.desk import NodeDesk
+
+
+class StaffView:
+    """The clinic's list and its laptops' reports, at one moment."""
+
+    def __init__(self, accounts: LocalAccounts, desk: NodeDesk) -> None:
+        self._accounts, self._desk, self._staff = accounts, desk, accounts.stored()
+        self._local, self._others = accounts.local(), accounts.elsewhere()
+        self._spared = self._staff.last_administrator([*self._local, *self._others])
+
+    def is_only_elsewhere(self, name: str) -> bool:
+        """Whether a person has no account of this name here, and can be decided about."""
+        if any(each.name == name for each in self._local):
+            return False
+        coming = (each for some in self._accounts.applicants().values() for each in some)
+        known = {person_of(each.name) for each in (*self._others, *coming) if not each.is_fixed}
+        standing = self._staff.standing(name)
+        return person_of(name) in known or bool(standing and not standing.is_removed)
+
+    def is_removed(self, name: str) -> bool:
+        """Whether a person's removal holds, and is no question."""
+        standing = self._staff.standing(name)
+        is_open = person_of(name) == self._spared or self._staff.open_question(name)
+        return bool(standing and standing.is_removed and not is_open)
+
+    def elsewhere(self) -> tuple[dict[str, Any], ...]:
+        """The staff who have no account on this laptop, with their roles."""
+        here, found = {person_of(each.name) for each in self._local}, []
+        for name in self._staff.names():
+            standing = self._staff.standing(name)
+            if standing and not standing.is_removed and person_of(name) not in here:
+                found.append({"name": name, "roles": [*map(str, standing.roles)]})
+        return tuple(found)
+
+    def laptops(self) -> tuple[dict[str, Any], ...]:
+        """The other laptops, each with what it last reported."""
+        return tuple(sorted(map(self._laptop, self._accounts.colleagues()), key=_by_name))
+
+    def _laptop(self, device: bytes) -> dict[str, Any]:
+        report = self._accounts.report_of(device)
+        due = [(e, self._staff.due(e, self._spared)) for e in (report.accounts if report else ())]
+        return {
+            "device": device,
+            "name": self._desk.describe(device).name or "",
+            "short_id": short_id(device),
+            "has_heard": bool(report and report.heard == self._staff.digest()),
+            "lacks_administrator": bool(report) and not any(manages(e.roles) for _, e in due),
+            "accounts": [_row(each) | {"is_removed": its.is_removed} for each, its in due],
+        }
+
+    def questions(self) -> tuple[dict[str, Any], ...]:
+        """The people about whom an administrator should decide."""
+        found = []
+        for name in self._staff.names():
+            is_spared = person_of(name) == self._spared
+            if reason := "last-administrator" if is_spared else self._staff.open_question(name):
+                applied = self._applied(name)
+                choices = [e for _, e in applied[:1]] if is_spared else _choices(self._staff, name)
+                found.append(
+                    {"name": name, "reason": reason, "choices": choices, "applied": applied}
+                )
+        return tuple(found)
+
+    def _applied(self, name: str) -> list[tuple[str, list[str]]]:
+        """The name of each laptop on which a person signs in, and her roles there."""
+        own = self._desk.describe(self._desk.key).name or "", map(_row, self._local)
+        laptops = own, *((each["name"], each["accounts"]) for each in self.laptops())
+        rows = ((laptop, row) for laptop, some in laptops for row in some)
+        return [(at, row["roles"]) for at, row in rows if person_of(row["name"]) == person_of(name)]
+
+    def on_admission(self, device: bytes) -> tuple[dict[str, Any], ...]:
+        """A waiting laptop's accounts, each with what it would get in this clinic."""
+        staff, accounts = self._accounts.stored(), self._accounts.applicants().get(device, ())
+        staff.note(brought(device, accounts))
+        return tuple(
+            _row(each)
+            | {
+                "gets": [*map(str, staff.due(each).roles)],
+                "is_removed": staff.due(each).is_removed,
+                "is_open": not each.is_fixed and bool(staff.open_question(each.name)),
+                "choices": _choices(staff, each.name),
+            }
+            for each in accounts
+        )
+
+
+def _choices(staff: StaffList, name: str) -> list[list[str]]:
+    """The roles that the decisions about a person give, the least first."""
+    given = (each.roles for each in staff.in_force(name) if not each.is_removal)
+    distinct = {covered_by(each): [*map(str, each)] for each in given}
+    return [distinct[each] for each in sorted(distinct, key=len)]
+
+
+def _row(account: Applied) -> dict[str, Any]:
+    return {"name": account.name, "roles": [*map(str, account.roles)], "default": account.is_fixed}
+
+
+def _by_name(laptop: dict[str, Any]) -> tuple[str, str]:
+    return laptop["name"], laptop["short_id"]

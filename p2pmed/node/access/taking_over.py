@@ -1,0 +1,64 @@
+"""The code with which a clinic's administrator gets an account on a laptop that has none left.
+
+Whoever is signed in there cannot vouch for her: a receptionist could type any name. So she shows a
+code that only administrators are told, at another laptop. It is derived from a secret in the
+laptop's report, and therefore works while the two laptops are apart.
+"""
+
+from __future__ import annotations
+
+from secrets import compare_digest
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
+from p2pmed.functions.roles import manages
+from p2pmed.functions.staff_list import Report, person_of
+from p2pmed.node.access.security_log import Event
+from p2pmed.wire.hashing import digest
+from p2pmed.wire.typed_codes import read_crockford, spell_crockford
+
+if TYPE_CHECKING:
+    from p2pmed.node.access.accounts import LocalAccounts
+    from p2pmed.node.access.sessions import Sessions
+
+CODE_BYTES: Final = 10
+"""80 bits, so tries need no limit."""
+
+
+def take_over_code(accounts: LocalAccounts, name: str, device: bytes) -> str:
+    """The code for one administrator and one of the clinic's other laptops."""
+    standing = accounts.stored().standing(name)
+    if standing is None or not manages(standing.roles):
+        raise Invalid(
+            "that is no administrator of this clinic",
+            hint="add yourself by name first",
+            field="name",
+        )
+    if device not in accounts.colleagues() or (report := accounts.report_of(device)) is None:
+        raise NotFound(
+            "that is no other laptop of this clinic, or it has not reported yet",
+            hint="see `p2pmed staff list`",
+        )
+    return spell_crockford(_code(report, name))
+
+
+def check_code(sessions: Sessions, name: str, typed: str) -> str:
+    """Return the administrator's name as the clinic spells it. Raises unless the code is hers."""
+    accounts, code = sessions.accounts, read_crockford(typed)
+    if not accounts.lacks_administrator():
+        raise Conflict(
+            "this computer has an administrator", hint="she lets others sign in under Staff"
+        )
+    report = accounts.own_report()
+    for each in accounts.administrators_elsewhere():
+        if person_of(each) == person_of(name) and compare_digest(code, _code(report, name)):
+            return each
+    sessions.note(Event.REFUSED, "take-over code")
+    raise Denied(
+        "that is not this administrator's code for this computer",
+        hint="she gets it under Staff, on another computer of the clinic",
+    )
+
+
+def _code(report: Report, name: str) -> bytes:
+    return digest("take over", report.secret + person_of(name).encode())[:CODE_BYTES]

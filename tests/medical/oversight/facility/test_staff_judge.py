@@ -1,0 +1,80 @@
+"""Each person may do on each laptop what a plain model says, and Staff shows it."""
+
+from random import Random
+
+import pytest
+from staff_judge import StaffWorld, WholeWorld, staff_history
+
+NURSE, RECEPTION = ("nurse",), ("reception",)
+STORIES = {
+    "a laptop's only administrator is removed": [("admit", "Mya"), ("remove", 0, "Mya")],
+    "a receptionist sets a laptop up": [("add", 0, "Aye", RECEPTION), ("admit", "Aye")],
+    "accounts are made while decisions wait": [
+        *(("add", 0, name, NURSE) for name in ("Aye", "Zaw")),
+        ("admit", "Mya"),
+        ("cut", 1),
+        ("role", 0, "Aye", RECEPTION),
+        ("remove", 0, "Zaw"),
+        *(("add", 1, name, NURSE) for name in ("Aye", "Zaw")),
+        ("heal",),
+    ],
+    "a promotion outlasts a stale account, and a clash leaves no role": [
+        *(("add", 0, name, RECEPTION) for name in ("Aye", "Zaw")),
+        ("admit", "Mya"),
+        ("cut", 1),
+        ("role", 0, "Aye", NURSE),
+        ("add", 1, "Aye", RECEPTION),
+        ("role", 0, "Zaw", RECEPTION),
+        ("role", 1, "Zaw", ("pharmacist",)),
+        ("heal",),
+        ("cut", 1),
+        ("remove", 0, "Mya"),
+    ],
+}
+
+
+@pytest.fixture
+async def world(laptops, meet):
+    await (made := StaffWorld(laptops, meet)).begin()
+    return made
+
+
+@pytest.mark.parametrize("way", ["one place"])
+@pytest.mark.parametrize("story", STORIES)
+async def test_stories(world, story):
+    await world.play(STORIES[story])
+    assert await world.judge() == []
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("seed", range(8))
+async def test_generated_histories(world, seed):
+    steps = staff_history(Random(seed), 14)
+    for part in (steps[:10], steps[10:], [("heal",)]):
+        await world.play(part)
+        assert await world.judge() == [], world.story
+
+
+@pytest.fixture
+async def whole(laptops, opened_at):
+    return WholeWorld(laptops, await opened_at("Shan", "county", "shan"), seed=0)
+
+
+@pytest.mark.parametrize("way", ["one place"])
+async def test_a_laptop_that_waits_or_is_put_out_decides_nothing(whole):
+    await whole.begin("AB")
+    for step in (
+        *("register A", "hire A Aye reception", "hire B Aye nurse", "dismiss B Aye", "admit B"),
+        *("put_out A B", "set_roles B Aye nurse"),
+    ):
+        await whole.take(*step.split())
+    assert await whole.judge() == []
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("seed", range(8))
+async def test_the_whole_judge(whole, seed):
+    whole.dice.seed(seed)
+    await whole.begin("ABCD")
+    await whole.wander(18)
+    assert await whole.judge() == [], whole.log
