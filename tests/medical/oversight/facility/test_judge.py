@@ -50,4 +50,4 @@ async def test_generated_histories(world, seed):
     world.dice.seed(seed)
     await world.begin("ABCD", strict="C" if seed % 4 == 3 else "")
     await world.wander(12)
-    assert await world.judge() == [], world.log
+    assert await world.judge() == [], "; ".join(map(" ".join, world.log))
