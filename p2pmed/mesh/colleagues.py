@@ -289,12 +289,15 @@ def first_laptop(view: Readable, logs: Logs, devices: Collection[bytes]) -> byte
     if len(devices) == 1 and not any(ADMISSIONS.scan(view, *devices)):
         return next(iter(devices))
     ranks = {each: (is_applicant(view, each), began(view, logs, each), each) for each in devices}
-    accepted = (each for each in devices if not _is_refused_by_earlier(view, logs, each))
+    accepted = (each for each in devices if not is_refused_by_earlier(view, logs, each))
     return min(accepted, key=ranks.__getitem__, default=b"")
 
 
-def _is_refused_by_earlier(view: Readable, logs: Logs, device: bytes) -> bool:
-    """Before a clinic has a key, the rules take a refusal from any device of its place."""
+def is_refused_by_earlier(view: Readable, logs: Logs, device: bytes) -> bool:
+    """Whether a device is refused, unless it is older than its refuser and never asked that one.
+
+    Before a clinic has a key, the rules take a refusal from any device of its place.
+    """
     answer = last_answer(view, device, getattr(member(view, device), "place", ""))
     if answer is None or answer.key:
         return False

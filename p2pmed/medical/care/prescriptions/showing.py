@@ -25,6 +25,7 @@ from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import replace
 
@@ -158,13 +159,15 @@ def unfinished(desk: Desk, closed: Container[bytes] = ()) -> Waiting:
     content.
     """
     here, day, state = own_place(desk), desk.days.this_day(), desk.state()
-    waiting = []
+    waiting, places = [], set(places_of(state, here))  # a laptop brings its prescriptions along
     for each, row in PRESCRIPTIONS.scan(state):
         if day > row.terms.until:
             continue
         facts = facts_of(state, each)
         holder = facts.holder(day)
-        ours = here in (row.place, row.terms.pharmacy, holder.place if holder else None)
+        ours = not places.isdisjoint(
+            (row.place, row.terms.pharmacy, holder.place if holder else None)
+        )
         if (ours or _owes(facts, here)) and facts.state(day) not in OVER:
             waiting.append((row.terms.written, each))
     waiting.sort(reverse=True)

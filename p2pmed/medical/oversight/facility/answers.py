@@ -51,6 +51,8 @@ class ClinicComputers(Value, kw_only=True):
     """The categories that an admission has not shared, since a computer's policy forbids it."""
     rivals: tuple[Device, ...] = ()
     """The computers that have put each other out, until the county revokes one."""
+    is_last: bool = False
+    """Whether it waits since a theft, and no computer is left that could admit it."""
     is_put_out: bool = False
     """Whether this computer belonged to the clinic at its place, and was put out or left out."""
 
@@ -59,7 +61,15 @@ def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
     """Say which computers are the clinic, and what remains to be done."""
     names = joined("; ", sorted(_told_apart(answer["devices"])))
     lines = [say("The computers of {0}: {1}", answer["place"], names)]
-    if clinic := answer["waits_for"]:
+    if answer.get("is_last"):
+        lines.append(
+            say(
+                "The computer that had admitted this one is revoked, and no other is left. "
+                "Ask the county to revoke it again, with `--keep {0}`.",
+                answer["short_id"],
+            )
+        )
+    elif clinic := answer["waits_for"]:
         lines.append(
             say(
                 "This computer waits to be admitted. At {0}, run `p2pmed facility admit {1}`.",

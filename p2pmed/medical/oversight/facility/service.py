@@ -28,6 +28,7 @@ from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WITHHE
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
     arriving_at,
+    is_last_dropped,
     is_waiting,
     named_clinic,
     refusing_clinic,
@@ -87,6 +88,7 @@ class Facilities:
             kept_back=self._kept_back() if holders[1:] or arriving else (),
             rivals=tuple(map(desk.describe, clinic.rivals)),
             is_put_out=is_put_out,
+            is_last=is_last_dropped(desk),
         )
 
     @act(ADMINISTRATOR, example="'Mu clinic'", does="Send", words=clinic_lines)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from p2pmed.errors import LocalProtocolError
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.oversight.facility.rules import open_admissions
 from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.parties import devices_at
 from p2pmed.mesh.colleagues import JOINED, REQUESTS, is_dropped, last_answer
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
@@ -41,6 +44,15 @@ def is_waiting(desk: NodeDesk, device: bytes) -> bool:
     clinic = clinic_of(desk, device)
     # One that lost the key was left out on purpose.
     return clinic.is_apart and not clinic.held_key()
+
+
+def is_last_dropped(desk: NodeDesk) -> bool:
+    """Whether this device lost its admission with a theft, and its clinic has no other."""
+    if not (is_dropped(desk.state(), desk.key) and is_waiting(desk, desk.key)):
+        return False
+    with suppress(LocalProtocolError):  # several claim that place
+        return not devices_at(desk, named_clinic(desk, desk.key))
+    return False
 
 
 def refusing_clinic(desk: NodeDesk) -> str:

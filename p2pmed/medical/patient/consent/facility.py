@@ -146,7 +146,8 @@ class Facility:
             return await self._node.submit(FacilityAsk(self.place))
         pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
         chosen = self.usual_holders() if devices is None else list(devices)
-        return await self._publish(chosen, named=[e for e in chosen if e in pharmacies])
+        named = [e for e in chosen if e in pharmacies or is_refused(self._node.state(), e)]
+        return await self._publish(chosen, named=named)
 
     def _would_admit_itself(self) -> bool:
         desk, state = self._node.desk, self._node.state()

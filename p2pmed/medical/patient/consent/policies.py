@@ -2,7 +2,7 @@
 
 The state keeps one policy for a place, whoever wrote it last. A laptop that waits there, or one
 that joins, has its own, so these are read from the laptops' logs. A policy that a laptop brought
-along stays in force on it, until somebody sets the clinic's policy afterwards.
+along stays in force on it, until somebody sets a policy on that laptop again.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.facilities import HOLDERS, FacilityPolicy, policy_entry, policy_of
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import DEFAULT_POLICY, Audience, Policy, read_policy
-from p2pmed.mesh.colleagues import JOINED
+from p2pmed.mesh.colleagues import JOINED, last_answer
 from p2pmed.mesh.membership import MEMBERS, as_enrolled, member
 from p2pmed.mesh.successors import with_predecessors
 
@@ -57,9 +57,7 @@ class Policies:
         entry = self._clinics(clinic)
         policy = self._policy(entry) if entry else self._without_entry(clinic)
         for device in devices:
-            own = [each for each in self._written(device) if self._is_brought(clinic, each)]
-            # Who sets the clinic's policy after an admission sets it for that laptop too.
-            if own and not (entry and entry.envelope.hlc > self._joined(device, clinic)):
+            if (own := self._written(device)) and self._is_brought(clinic, own[-1]):
                 brought = self._policy(own[-1])
                 policy = {c: tuple(e for e in to if e in brought[c]) for c, to in policy.items()}
         return policy
@@ -75,7 +73,9 @@ class Policies:
         there = (key for key, row in MEMBERS.scan(state) if row.place == clinic.place)
         written = (e for device in there if clinic.had(device) for e in self._written(device))
         ours = (each for each in written if self._is_clinics(clinic, each))
-        return max(ours, key=lambda each: each.envelope.hlc, default=None)
+        # Earlier versions made laptops colleagues by the key alone, under the place's one policy.
+        is_named = clinic.wrote(newest) and not last_answer(state, newest.author, clinic.place)
+        return max(ours, key=lambda each: each.envelope.hlc, default=newest if is_named else None)
 
     def _without_entry(self, clinic: Clinic) -> Policy:
         """A snapshot comes before its entries; an invited laptop cannot tell whose the row is."""
@@ -89,13 +89,13 @@ class Policies:
 
     def _is_brought(self, clinic: Clinic, entry: Entry) -> bool:
         """Whether its author wrote a policy before it joined this clinic, or has yet to join."""
-        if (joined := self._joined(entry.author, clinic)) == float("inf"):
-            return self._desk.describe(entry.author).place != clinic.place
-        return entry.envelope.hlc < joined
-
-    def _joined(self, device: bytes, clinic: Clinic) -> float:
-        rows = (row for _, row in JOINED.scan(self._desk.state(), device))
-        return min((row.hlc for row in rows if row.place == clinic.place), default=float("inf"))
+        desk, author = self._desk, entry.author
+        joins = [e.hlc for _, e in JOINED.scan(desk.state(), author) if e.place == clinic.place]
+        if joins:
+            return entry.envelope.hlc < min(joins)
+        if desk.describe(author).place != clinic.place:
+            return True
+        return entry.envelope.hlc < clinic.admitted_at(author)
 
     def _written(self, device: bytes) -> list[Entry]:
         """A device's policies that count, the oldest first."""

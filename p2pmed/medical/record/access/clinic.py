@@ -24,10 +24,12 @@ from p2pmed.mesh.colleagues import (
     first_laptop,
     is_dropped,
     is_refused,
+    is_refused_by_earlier,
+    last_answer,
     places_of,
 )
-from p2pmed.mesh.expulsions import is_put_out, rivals_of, standing_expulsions
-from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.expulsions import expulsions_of, is_put_out, rivals_of, standing_expulsions
+from p2pmed.mesh.membership import MEMBERS, incarnations, member
 from p2pmed.mesh.pharmacies import is_only_pharmacy
 from p2pmed.mesh.successors import acts_as, is_or_succeeds
 
@@ -58,7 +60,7 @@ class Clinic:
         if who is None or who.revoked or not self.shares_place(device):
             return False
         if self.has_key:
-            return self._is_among(who, self._holders) and not self._is_expelled(who)
+            return self._is_among(who, self._holders) and not self._is_out(device, who)
         return device in self._without_key
 
     @cached_property
@@ -80,8 +82,9 @@ class Clinic:
         """The X25519 key that its devices share and no former one holds, if there is such a key."""
         if not self.has_key:
             return None
-        others = (row for key, row in self._at_place() if key != self._device and not row.revoked)
-        out = [box_id(row.box_key) for row in others if self._is_expelled(row)]
+        there = self._at_place() if len(self._holders) > 1 else ()
+        others = ((key, row) for key, row in there if key != self._device and not row.revoked)
+        out = [box_id(row.box_key) for key, row in others if self._is_out(key, row)]
         safe = (row for row in self._newest if self._given(row).isdisjoint(out))
         return next((row.public for row in safe), None)
 
@@ -91,6 +94,13 @@ class Clinic:
         return bool(who) and any(
             who and self._is_among(who, self._given(e)) for e in self.key_rows()
         )
+
+    def admitted_at(self, device: bytes) -> int:
+        """When a colleague first gave a device the key, by the hybrid clock; 0 if it made that."""
+        who = member(self._state, device)
+        given = [e for e in self.key_rows() if who and box_id(who.box_key) in self._given(e)]
+        entry = self._desk.find(given[-1].entry) if given else None
+        return entry.envelope.hlc if entry and entry.author != device else 0
 
     def had(self, device: bytes) -> bool:
         """Whether a device belongs to it, or did so earlier."""
@@ -110,10 +120,18 @@ class Clinic:
     @cached_property
     def left(self) -> dict[bytes, Member]:
         """The working devices that it has left out or put out, pharmacies excepted."""
-        if not self.has_key:
+        if not self.has_key or self._is_unchanged():
             return {}
         others = ((key, row) for key, row in self._working.items() if key not in self)
         return {key: row for key, row in others if self.had(key) and not is_only_pharmacy(row)}
+
+    def _is_unchanged(self) -> bool:
+        """Whether all who ever got a key still belong. Every write asks, so it is kept cheap."""
+        rows = facility_keys(self._state, self.place)
+        if any(not self._given(row) <= self._holders for row in rows):
+            return False
+        there = self._at_place() if len(self._holders) > 1 else ()
+        return not any(self._is_out(key, row) for key, row in there)
 
     @property
     def rivals(self) -> list[bytes]:
@@ -160,8 +178,20 @@ class Clinic:
         rows = standing_expulsions(self._state, who)
         return [row.epoch for row in rows if not (row.is_mutual and device == self._device)]
 
-    def _is_expelled(self, who: Member) -> bool:
-        return bool(standing_expulsions(self._state, who))
+    def _is_out(self, device: bytes, who: Member) -> bool:
+        """Whether a device does not belong, even if it holds the newest key."""
+        return bool(standing_expulsions(self._state, who)) or self._stays_refused(device, who)
+
+    def _stays_refused(self, device: bytes, who: Member) -> bool:
+        """Whether no key has named a device since its refusal; version 0.8 renewed for it too."""
+        answer = last_answer(self._state, device, self.place)
+        if answer is None or answer.key or expulsions_of(self._state, who):
+            return False
+        marks = {row.opened_by for row in incarnations(self._state, device).values()}
+        entries = filter(None, (self._desk.find(row.entry) for row in self.key_rows()))
+        later = (e for e in entries if e.envelope.hlc > answer.hlc and e.author != device)
+        is_named = any(not marks.isdisjoint(each.envelope.refs) for each in later)
+        return not is_named and is_refused_by_earlier(self._state, self._logs, device)
 
     def shares_place(self, device: bytes) -> bool:
         """Whether a device is of this place, and no stranger who took it by an invitation."""
@@ -203,9 +233,10 @@ class Clinic:
     @cached_property
     def has_key(self) -> bool:
         """Whether the device holds the newest key that counts at its place."""
-        if self._who is None or is_dropped(self._state, self._device):
+        who, device = self._who, self._device
+        if who is None or is_dropped(self._state, device) or is_put_out(self._state, who):
             return False
-        return self._is_among(self._who, self._holders) and not is_put_out(self._state, self._who)
+        return self._is_among(who, self._holders) and not self._stays_refused(device, who)
 
     def _given(self, row: FacilityKeyRow) -> frozenset[bytes]:
         """The key ids of the devices that got a key. The state has none for the earliest keys."""

@@ -65,6 +65,7 @@ async def test_a_laptop_that_worked_alone_brings_its_work_along(laptops):
         moved = measures(changes, today, today)
         assert [moved[e] for e in ("received", "used", "adjusted", "closing")] == [100, 10, 0, 90]
         assert (await each.cashier.month()).receipts == 1
+        assert [e.patient for e in (await each.prescriptions.listed()).prescriptions] == ["Su Moe"]
         assert len((await each.cashier.bill_of(hers, visit.receipt.id)).receipts) == 1
         assert [e.name for e in (await each.charts.read(hers)).problems.items] == ["HIV infection"]
     for written in (
@@ -236,6 +237,31 @@ async def test_a_policy_that_keeps_a_category_back_holds_at_an_admission(laptops
     assert "Dolutegravir" not in str(west.prescriptions.show(sheet.number).medicine)
 
 
+@pytest.mark.parametrize("way", ["one place"])
+@pytest.mark.parametrize("strict", [0, 1])
+async def test_an_admission_shares_what_both_policies_allow_and_says_the_rest(laptops, strict):
+    """Whichever laptop has the stricter policy, and although the other's is newer."""
+    both = east, west = await laptops.open("East"), await laptops.open("West")
+    await both[strict].consent.hand_out(category=Category.HIV_STI, audiences=["device"])
+    await laptops.sync(*both)
+    await both[1 - strict].consent.hand_out(category=Category.SURGERY, audiences=["facility"])
+    ours, hers = await register(east), await register(west, "Moe")
+    await laptops.sync(*both)
+    shown = await east.facility.admit(west.key)
+    assert shown.kept_back == (Category.HIV_STI,)
+    assert "Not shared" in clinic_lines(plain(shown))[-1]
+    await east.consent.own_place.run()
+    await laptops.sync(*both)
+    await east.consent.hand_out(category=Category.SURGERY, audiences=["facility"])
+    await laptops.sync(*both)
+    for node, patient in ((east, hers), (west, ours)):
+        held = node.opener.ring(patient).categories
+        assert (Category.GENERAL in held, Category.HIV_STI in held) == (True, False)
+    await west.consent.share_restricted()
+    await laptops.sync(*both)
+    assert (Category.HIV_STI in east.opener.ring(hers).categories) == bool(strict)
+
+
 @invited
 async def test_a_move_waits_for_an_older_village(laptops, opened_at):
     east, west = await laptops.open("East"), await laptops.open("West")
@@ -313,6 +339,7 @@ async def test_a_laptop_that_was_dropped_by_mistake_is_kept_later(laptops, opene
     assert len((await itself.revoke(east.key)).dropped) == 1
     await laptops.sync(county, west)
     assert not west.opener.grants(patient)
+    assert "with `--keep " in clinic_lines(plain(await west.facility.show()))[1]
     await itself.revoke(east.key, keep=(west.key,))
     await laptops.sync(county, west)
     assert (await west.visits.record(patient, diagnoses=["Cough"])).receipt.verdict.applied
@@ -370,10 +397,16 @@ async def test_an_erased_patient_holds_up_no_admission_and_no_export(laptops, tm
 
 
 @invited
-async def test_a_colleague_is_told_where_to_make_a_first_card(laptops):
+async def test_a_colleague_is_told_where_to_make_a_first_card(laptops, opened_at):
     east, west = await laptops.open("East"), await laptops.open("West")
     await laptops.admit(east, west)
     patient = await register(east)
     await laptops.sync(east, west)
     with pytest.raises(Denied, match="first card at East"):
+        await west.cards.make(patient)
+    county = await opened_at("Shan", "county", "shan")
+    await laptops.sync(east, west, county)
+    await county.service("itself").revoke(east.key, keep=(west.key,))
+    await laptops.sync(west, county)
+    with pytest.raises(Denied, match="only on East, which is lost"):
         await west.cards.make(patient)

@@ -5,6 +5,7 @@ from one_clinic import place_of
 from served_pages import pages_of
 
 from p2pmed.errors import Conflict, Denied
+from p2pmed.medical.record.consent import EPOCHS
 
 pytestmark = pytest.mark.parametrize("way", ["one place"])
 
@@ -88,6 +89,58 @@ async def test_two_that_put_each_other_out_work_apart_until_the_county_decides(
         assert {"Epilepsy", "Eczema", "Migraine", own[kept]} <= {*await reads(each, patient)}
         assert (await each.facility.show()).rivals == ()
         assert len(await names(each)) == 2
+
+
+async def test_a_refused_laptop_belongs_only_once_it_is_named(laptops):
+    a, b = await laptops.open("A"), await laptops.open("B")
+    await laptops.sync(a, b)
+    await a.facility.refuse(b.key)
+    await a.consent.facility.republish([a.key, b.key])  # as a renewal by version 0.8 did
+    await laptops.sync(a, b)
+    patient = await register(a)
+    await laptops.sync(a, b)
+    assert (await names(a), await reads(b, patient)) == ("A", None)
+    await a.consent.renew(devices=(a.key, b.key))
+    await a.consent.renew()
+    await laptops.sync(a, b)
+    assert (await names(a), await reads(b, patient)) == ("AB", [])
+
+
+async def test_under_edition_11_a_clinic_puts_out_and_a_patient_says_no(laptops, monkeypatch):
+    every = a, b, c = await clinic(laptops, "ABC")
+    for each in every:
+        knows, new = each.desk.knows, ("facility.expel", "access.decline")
+        monkeypatch.setattr(each.desk, "knows", lambda k, v, f=knows, n=new: k not in n and f(k, v))
+    stays, leaves = await register(c), await register(a, "Moe")
+    await laptops.sync(*every)
+    await b.facility.put_out(c.key)
+    await b.consent.withdraw(leaves, own=True)
+    await laptops.sync(*every)
+    await a.visits.record(stays, diagnoses=["Gout"])
+    await laptops.sync(*every)
+    assert [await reads(each, stays) for each in every] == [["Gout"], ["Gout"], []]
+    assert [await reads(each, leaves) for each in every] == [None] * 3
+
+
+@pytest.mark.promise("privacy.md", "After a laptop is lost or put out")
+async def test_after_a_theft_a_colleague_does_not_wait_for_the_registering_laptop(
+    laptops, opened_at, meet
+):
+    every = away, nurse, stolen = await clinic(laptops, "ANS")
+    county = await opened_at("Shan", "hospital", "shan")
+    office = await opened_at("Office", "county", "shan")
+    patient = await register(away)
+    await laptops.sync(county, office, *every)
+    sent = await stolen.referrals.send(patient, "shan", reason="diagnosis", text="a lump")
+    await laptops.sync(county, office, *every)
+    await office.service("itself").revoke(stolen.key, keep=(away.key, nurse.key))
+    held = stolen.desk.secrets().keys()
+    await meet(office, nurse)
+    await nurse.visits.record(patient, diagnoses=["Gout"])
+    assert held.isdisjoint(EPOCHS.get(nurse.state(), patient).recipients)
+    assert (await stolen.referrals.show(sent.receipt.id)).text == "a lump"
+    await meet(office, stolen)
+    assert (await stolen.referrals.show(sent.receipt.id)).text is None
 
 
 async def test_whom_a_laptop_admits_while_it_is_put_out_is_not_the_clinic(laptops):
