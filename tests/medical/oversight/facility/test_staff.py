@@ -9,7 +9,9 @@ from served_pages import pages_of
 
 from p2pmed.errors import Conflict, Denied, Invalid, Locked, NotFound
 from p2pmed.functions.roles import StaffRole
+from p2pmed.medical.oversight.facility.answers import clinic_lines
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
+from p2pmed.node.access import staff_words
 from p2pmed.node.home.envelope import use_envelope
 
 WORDS = "seven quiet river stones"
@@ -138,6 +140,10 @@ async def test_the_last_key_of_a_removed_person_only_lets_an_administrator_in(
     [code] = re.findall(r'class="big" dir="ltr">([0-9A-Z-]+)<', page)
     with pytest.raises(Denied, match="no role"):
         await ask(west, "patient.list")
+    told = "\n".join(staff_words.people(await ask(east, "staff.list")))
+    assert "Mya is removed, and still opens West" in told
+    assert "At West, Mya has the roles: none" in told
+    assert (await ask(east, "staff.code", name="Hla", device="West"))["code"] == code
     with pytest.raises(NotFound, match="removed"):
         east.service("staff").role("Mya", roles=NURSE)
     async with pages_of(west, WORDS, "Mya") as pages:
@@ -239,7 +245,7 @@ async def test_a_laptops_past_removes_nobody_from_the_clinic_that_it_joins(lapto
     assert (roles_at(east), questions_at(east)) == ({"Aye": ["nurse"]}, {})
 
 
-async def test_an_admission_lists_the_accounts_and_takes_an_answer(laptops, clinic):
+async def test_an_admission_lists_the_accounts_and_takes_an_answer(laptops, clinic, ask):
     east, west = clinic
     await add(east, "Aye", NURSE)
     for name in ("aye", "Mya", "Zaw"):
@@ -250,7 +256,10 @@ async def test_an_admission_lists_the_accounts_and_takes_an_answer(laptops, clin
     [applicant] = (await east.facility.show()).waiting
     gets = {each["name"]: each["gets"] for each in applicant.accounts}
     assert gets == {"aye": ["nurse"], "Mya": [], "Zaw": [], "keeper": []}
+    told = "\n".join(clinic_lines(await ask(east, "facility.show")))
+    assert "aye signs in there, and would get the roles: nurse. Is that right?" in told
     async with pages_of(east) as pages:
+        assert "Save" in (await pages.post("/staff", act="choose", name="Mya"))[2]
         assert "<bdi>Mya</bdi></b>: May do everything" in await pages.get("/today")
         await pages.post("/staff", act="role", name="Mya", reception="1")
         await pages.post("/staff", act="remove", name="Zaw", sure="1")
