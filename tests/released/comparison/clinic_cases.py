@@ -213,6 +213,18 @@ def _payments(days):
             f"a price list from {first}",
             [*steps, _at_county("prices.publish", table), BILL, take()],
         )
+    name, head = "Metformin 500 mg tablet", "name,amount,currency,place,from"
+    wrong, right = (f"{head}\n{name},{each},CNY,shan,{ago(3)}\n" for each in ("3.00", "0.30"))
+    steps = [_at_county("prices.publish", wrong), seen(order(name, 30))]
+    yield (
+        "a list is loaded again for its first day",
+        [*steps, _at_county("prices.publish", right), BILL],
+    )
+    for name in (ZINC, "Bandage"):
+        more = attempt("cashier.take", "@patient", sold=[f"{name}:1:0.10"], see=RECEIPT)
+        yield f"{name} is sold with a bill", [ordered(), more]
+    again = attempt("cashier.take", "@patient", prices=[f"{ZINC}:0.10"])
+    yield "a paid line gets a price", [ordered(), take(), again]
     name = "Omeprazole 20 mg capsule"
     first = _at_county("prices.set", name, "0.30", currency="CNY")
     rise = _at_county("prices.set", name, "0.40", currency="CNY")
@@ -236,6 +248,27 @@ def counter(_):
     begun = ("with_county", {ZINC: "0.10", AMLODIPINE: "0.20"}), ADULT, ("clean_slate", ["clinic"])
     for name, steps in (*_sales(days), *_payments(days), *_packs()):
         yield name, [*begun, *steps, ("owed",), ("used",)]
+
+
+def laptops(_):
+    """Who reads a patient, after each way in which a second laptop comes or goes."""
+    desk, far, shop = "clinic shan/mu", "clinic shan/tam", "pharmacy shan/mu"
+    admit = "about", desk, "facility.admit"
+    join = ("switch", far), do("facility.join", "shan/mu"), ("switch", far), ("meet",)
+    grant = ("grant", far, ["DEMOGRAPHICS", "GENERAL"]), ("meet",)
+    stories = {
+        "a laptop waits": ([desk], []),
+        "a laptop is refused": ([desk], [("about", desk, "facility.refuse")]),
+        "a laptop is admitted beside a pharmacy": ([desk, shop], [admit]),
+        "the key is renewed after an admission": ([desk], [admit, do("consent.renew")]),
+        "a laptop of another place is admitted": ([far], [*join, ("about", far, "facility.admit")]),
+        "a clinic of two laptops grants": ([desk, far], [admit, *grant]),
+    }
+    words = ["Wang", "HIV infection", "Before", "After"]
+    for name, (devices, steps) in stories.items():
+        first = "save", visit(diagnoses=["HIV infection"], note="Before", at=ago(1)), True
+        begun = [("open", "clinic"), ADULT, first, ("meet", *devices)]
+        yield name, [*begun, *steps, seen(note="After"), ("readers", words)]
 
 
 def claims(_):

@@ -27,6 +27,7 @@ FAMILIES = {
         clinic_cases.shelves,
         clinic_cases.visits,
         clinic_cases.counter,
+        clinic_cases.laptops,
         clinic_cases.claims,
         manual_cases.manual,
     )

@@ -73,6 +73,15 @@ def _orders():
     yield "seven tablets as needed", _order(antibiotic, 10, as_needed, quantity=seven)
     patch = {"text": "every 3 days", "timing": {"repeat": {"duration": 72, "durationUnit": "h"}}}
     yield "a patch for 72 hours", _order("Fentanyl patch", 10, patch)
+    month = _dosage(timing={"code": {"text": "Once daily"}}, duration=30, durationUnit="d")
+    for name, reason in (("without", {}), ("with", {"statusReason": {"text": "Bleeding"}})):
+        stopped = _order(warfarin, 35, month) | {"status": "stopped"} | reason
+        yield f"a past month, stopped {name} a reason", stopped
+    yield "a week of last spring", _order(antibiotic, 200, _dosage(**week))
+    yield (
+        "no length, and an expired validity",
+        _order(antibiotic, 20, _dosage(), validityPeriod=_period(20, 5)),
+    )
     taken = {"effectivePeriod": _period(10, -10), "dosage": [_dosage(**week)]}
     yield "a statement with a last day", _record("MedicationStatement", warfarin, **taken)
 

@@ -359,6 +359,13 @@ class Facility:
         """Change places with a device of ``meet``, which has not seen what came since."""
         self.node, self._others[device] = self._others[device], self.node
 
+    async def about(self, device, operation):
+        """Call an operation with the key of a device of ``meet``, and let its effects spread."""
+        await self.do(operation, (self._others[device].key,), {}, "")
+        for _ in range(2):
+            await self.meet()
+            await asyncio.sleep(5)
+
     async def remember_visit(self):
         self._answers["remembered"] = self.visits[-1]
 

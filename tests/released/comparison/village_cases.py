@@ -88,6 +88,26 @@ def _fills(days):
     yield "filled in two parts, of which the second is undone", steps
 
 
+def _shared_bills(days):
+    """A fill is on the bills of the clinic and of its pharmacy; then something changes."""
+    undo = ("at", "pharmacy"), do("prescriptions.undo", "@issue.number")
+    supply = do("cashier.bill_of_supply", "@give.receipt.id", see="left")
+    part = do(
+        "cashier.take", "@bill_of_supply.patient", visit="@bill_of_supply.visit", amount="1.00"
+    )
+    stories = {
+        "paid in part at the pharmacy": lambda _: [supply, part],
+        "paid in part at the clinic": lambda _: [("at", "clinic"), take(amount="1.00")],
+        "paid at the clinic, and undone": lambda _: [("at", "clinic"), take(), *undo],
+        "paid at the pharmacy, and undone": lambda _: [("pay_all",), *undo],
+        "paid by a sale, and undone": lambda many: [sell(f"{AMOXICILLIN}:{many}"), *undo],
+    }
+    for name, story in stories.items():
+        steps = [seen(), issue(AMOXICILLIN, many := next(days)), ("at", "pharmacy"), FILL]
+        steps += [*story(many), *_at_each(("pharmacy", "clinic"), ("owed",)), ("pay_all",)]
+        yield f"a fill is {name}", [*steps, ("at", "pharmacy"), ("owed",)]
+
+
 def _prices(days):
     """A price changes between a visit and its bill."""
     names = iter(("Amlodipine 5 mg tablet", "Enalapril 5 mg tablet", "Aspirin 100 mg tablet"))
@@ -138,7 +158,7 @@ def _cashiers(steps):
 
 def cashier(_):
     days = count(4)
-    for name, steps in (*_fills(days), *_visit_bills(days), *_prices(days)):
+    for name, steps in (*_fills(days), *_visit_bills(days), *_shared_bills(days), *_prices(days)):
         yield name, [BEGIN[0], ("clean_slate", _cashiers(steps)), BEGIN[1], *steps]
 
 
