@@ -301,6 +301,7 @@ class Facility:
     async def _set_up_village(self, stock):
         for name, (role, place) in VILLAGE.items():
             self._devices[name] = await self._network.open(self._network.home(role, place=place))
+            self._move_wall(1_000)  # the laptop that began first is the clinic
         await self._network.found_mesh(engine="raft")
         for node in self._devices.values():
             await node.medicines.adopt()
@@ -364,7 +365,8 @@ class Facility:
         await self.do(operation, (self._others[device].key,), {}, "")
         for _ in range(2):
             await self.meet()
-            await asyncio.sleep(5)
+            for node in (self.node, self._others[device]):
+                await node.facility.settle()
 
     async def remember_visit(self):
         self._answers["remembered"] = self.visits[-1]
