@@ -11,7 +11,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at, day_text
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive
+from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionIssue
 from p2pmed.medical.care.prescriptions.contents import Handed, names_of, told_key
 from p2pmed.medical.care.prescriptions.fhir import DISPENSE, goods_members
 from p2pmed.medical.care.prescriptions.finding import opened
@@ -23,6 +23,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named
 from p2pmed.medical.record.access.sent_back import SENT_BACK
+from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.typed_fields import fhir_json
 from p2pmed.medical.supply.drugs import patient_of
@@ -115,7 +116,8 @@ def fill_of(desk: NodeDesk, given: bytes) -> Fill | None:
     if entry is None or not isinstance(body, PrescriptionGive):
         return None
     name, row = entry.envelope.subject, GIVEN.get(desk.state(), body.prescription, given)
-    key = told_key(body.told, desk.secrets(), network=desk.network, name=name) or b""
+    told = (*body.told, *_told_to_prescriber(desk, body))
+    key = told_key(told, desk.secrets(), network=desk.network, name=name) or b""
     handed = handed_of(desk, given, key)
     if row is None or handed is None or (goods := goods_in(handed)) is None:
         return None
@@ -129,6 +131,13 @@ def fill_of(desk: NodeDesk, given: bytes) -> Fill | None:
         is_undone=bool(row.undone),
         customer=_customer(desk, body, handed, goods),
     )
+
+
+def _told_to_prescriber(desk: NodeDesk, body: PrescriptionGive) -> tuple[Wrapped, ...]:
+    """The key of our own prescription: a supply does not tell it to a laptop that still waits."""
+    entry = desk.find(body.prescription)
+    issued = desk.body(entry) if entry and entry.author == desk.key else None
+    return issued.told if isinstance(issued, PrescriptionIssue) else ()
 
 
 def _customer(

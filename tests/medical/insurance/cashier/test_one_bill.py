@@ -210,3 +210,16 @@ async def test_a_sale_settles_a_restricted_medicine_and_names_nobody(shop):
     assert await debts(shop) == [500]
     [told] = (await shop.cashier.sell(lines=[f"{secret}:10"])).to_do
     assert ("Wang" in told, await debts(shop)) == (False, [])
+
+
+@pytest.mark.parametrize("payee", ["clinic", "pharmacy"])
+async def test_a_laptop_that_waits_for_admission_does_not_bill_twice(house, opened_at, meet, payee):
+    """The pharmacy tells its hand-overs only to the clinic's first laptop."""
+    waiting = await opened_at("waiting", "clinic", "shan/mu")
+    await meet(house.clinic, house.pharmacy, waiting)
+    await waiting.medicines.adopt()
+    house.clinic = waiting
+    await house.fill(OTHER)
+    assert await house.debts() == ([500], [500])
+    await take(getattr(house, payee))
+    assert await house.debts() == ([], [])
