@@ -117,6 +117,8 @@ class TakenMedicine(Discreet, kw_only=True):
     lasts: str
     rows: tuple[Row, ...]
     """From which *Change* starts."""
+    day: str = ""
+    """The day of its last record."""
     words: str = ""
     """Another program's dosage that no order of ours can say. There is no *Same* for it."""
     reasons: tuple[str, ...] = ()
@@ -323,6 +325,7 @@ async def _taken(
     taken = {each.name: each for each in chart.medicines.items}
     by_day = treatments_by_day(chart.medicines)
     last = {each.name: each.record for each in by_day}
+    days = {each.name: each.day for each in by_day}
     visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
     public, courses = person.opened.unrestricted, courses_of(chart)
 
@@ -349,6 +352,7 @@ async def _taken(
                 is_taken=name in taken,
                 ran_out=name in taken and is_refill_late(taken[name], chart.day),
                 lasts=before.lasts.get(name, ""),
+                day=days.get(name, ""),
                 reasons=reasons(visit_of.get(record, b""), record not in public),
                 rows=tuple(e for o in changed for e in rows_of(o, medicines.row_of)),
             )

@@ -59,7 +59,7 @@ def add_cashier(site: Site) -> None:
     buttons = [
         Button("cashier.pay", _pay),
         Button("cashier.take", _take),
-        Button("cashier.paid_before", _paid_before),
+        Button("cashier.paid-before", _paid_before),
         Button("cashier.sell", _sell),
         Button("cashier.verify", _verify),
         Button("cashier.cancel", fixed={"reason": "typing-error"}),

@@ -392,7 +392,14 @@ class Cashier:
         answer = await self._settle(bills, bill, sold, method, reference, amount, owed, over=over)
         return replace(answer, to_do=(*answer.to_do, *doubts))
 
-    @act(BILLING, example="3f2a", words=words.issued, reads_to="show", does="It was paid before")
+    @act(
+        BILLING,
+        name="paid-before",
+        example="3f2a",
+        words=words.issued,
+        reads_to="show",
+        does="It was paid before",
+    )
     async def paid_before(self, patient: Payer, *, visit: Charged | None = None) -> Issued:
         """End the debt for a bill's hand-overs whose money another receipt has taken.
 

@@ -196,6 +196,13 @@ def published(view: Readable, gtin: str, codes: Iterable[str]) -> list[Published
     return [PublishedPrice(each.hlc, each.id, each.price) for each in _loose_rows(view, codes)]
 
 
+def only_currency(view: Readable, place: str, day: int) -> str:
+    """The currency of the prices that hold at a place on a day; empty unless they have just one."""
+    prices = (row.price for table in (_LOOSE, _LISTED) for _, row in table.scan(view, b""))
+    found = {each.currency for each in prices if _holds(each, place, day)}
+    return found.pop() if len(found) == 1 else ""
+
+
 def in_force(rows: Iterable[PublishedPrice], place: str, day: int) -> list[PublishedPrice]:
     """List the prices that hold at a place on a day; the first one counts."""
     return sorted((e for e in rows if _holds(e.price, place, day)), key=_rank, reverse=True)

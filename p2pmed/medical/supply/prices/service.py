@@ -51,6 +51,7 @@ from p2pmed.medical.supply.prices.rules import (
     in_oldest_form,
     listed_price,
     loose_price,
+    only_currency,
     paid_at,
     paid_for,
     product_key,
@@ -509,7 +510,9 @@ class Prices:
 
     def _currency(self, listed: ListPrice | LoosePrice | None, typed: str) -> str:
         """As it was typed, or the price list's or country's. Raises ``ConfigError`` without any."""
-        found = typed.strip().upper() or (listed or country_of(self._desk)).currency
+        desk = self._desk
+        found = typed.strip().upper() or (listed or country_of(desk)).currency
+        found = found or only_currency(desk.state(), own_place(desk), desk.days.this_day())
         if not found:
             raise Invalid.of("currency", "which?", hint="such as --currency CNY")
         return found

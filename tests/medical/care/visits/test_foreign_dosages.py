@@ -1,8 +1,11 @@
 """*Same* repeats another program's dosage only if an order of ours says all that it codes."""
 
 import json
+from datetime import timedelta
 
 import pytest
+from homes import PASSPHRASE
+from served_pages import pages_of
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import ClinicVisit, DoseStep, MedicationOrder
@@ -293,3 +296,38 @@ async def test_the_chart_shows_every_step_of_the_longest_taper(opened_at):
     told = describe((await node.charts.read(who)).medicines.items[0].resource)
     assert told.sentence() == line.text
     assert told.line().startswith(f"{name}: 10 tablets")  # a line that is cut keeps the strength
+
+
+async def ordered(node, name, timing, days_ago=0):
+    who = (await node.patients.receive(family="Ko", gender="male", birth_date="1970")).patient
+    request = {
+        "resourceType": "MedicationRequest",
+        "status": "active",
+        "intent": "order",
+        "subject": {"reference": f"Patient/{who.hex()}"},
+        "authoredOn": str(today(node) - timedelta(days_ago)),
+        "medicationCodeableConcept": {"text": name},
+        "dosageInstruction": [dosage(timing=timing)],
+    }
+    await node.patients.add(json.dumps(request).encode(), patient=who)
+    return who
+
+
+@pytest.mark.parametrize(("code", "outcome"), [("MO", "unknown"), ("QD", "clear")])
+async def test_an_order_whose_doses_cannot_be_counted_is_no_refill(opened_at, code, outcome):
+    node, name = await opened_at("Mu"), "Paracetamol 500 mg tablet"
+    await node.medicines.adopt()
+    who = await ordered(node, name, {"code": {"coding": [{"code": code}]}})
+    found = await node.medicines.check(who, name, "1", times=1, days=5)
+    [dose] = (each for each in found.checks if each.name == "dose")
+    assert (dose.outcome, name in dose.fact) == (outcome, outcome == "unknown")
+
+
+@pytest.mark.parametrize("days_ago", [1, 12])
+async def test_the_form_tells_a_finished_course_from_a_running_one(opened_at, days_ago):
+    node, week = await opened_at("Mu"), DAILY | {"boundsDuration": days(7), "when": ["HS"]}
+    await ordered(node, "Erythromycin 250 mg tablet", {"repeat": week}, days_ago)
+    async with pages_of(node, PASSPHRASE) as pages:
+        page = await pages.get(f"/p/{(await pages.find('Ko')).split('/')[2]}/visit")
+    assert "cannot be copied" in page
+    assert ("An earlier medicine" in page) is (days_ago > 7)

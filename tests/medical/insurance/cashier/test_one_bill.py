@@ -187,8 +187,8 @@ async def test_a_sale_names_several_that_fit_and_a_page_ends_the_right_one(shop)
         payer = (await pages.find("Li")).split("/")[2]
         page = await pages.get(at := f"/cashier?payer={payer}")
         bill = page.partition('name="bill" value="')[2].partition('"')[0]
-        assert 'value="paid_before"' in page
-        await pages.post(at, act="paid_before", patient=payer, bill=bill)
+        assert 'value="paid-before"' in page
+        await pages.post(at, act="paid-before", patient=payer, bill=bill)
     assert [each.patient_name for each in (await shop.cashier.unpaid()).bills] == ["Wang"]
 
 

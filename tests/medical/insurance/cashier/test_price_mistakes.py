@@ -4,6 +4,7 @@ import pytest
 from homes import PASSPHRASE
 from served_pages import pages_of
 
+from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.finding import day_text
 
 TABLETS = "Amlodipine 5 mg tablet"
@@ -103,3 +104,21 @@ async def test_a_bill_that_a_mistake_made_free_is_listed(shop):
     await shop.cashier.take(wang := await visit(shop, "Wang"))
     await shop.prices.set(TABLETS, "0.30", mistake=True)
     assert "0.00 CNY in place of 9.00 CNY" in (await shop.cashier.bill_of(wang)).to_do[0]
+
+
+async def test_older_rules_refuse_a_mistake_and_set_no_price(shop, monkeypatch):
+    await shop.prices.set(TABLETS, "3.00")
+    knows = type(shop.desk).knows
+    monkeypatch.setattr(type(shop.desk), "knows", lambda *e: e[1] != "price.mistake" and knows(*e))
+    with pytest.raises(Conflict, match="older rules"):
+        await shop.prices.set(TABLETS, "0.30", mistake=True)
+    assert shop.prices.check(TABLETS, "0.30").listed == 300
+
+
+async def test_a_first_price_takes_the_only_currency_of_the_list(shop):
+    zinc = "Zinc 20 mg tablet"
+    await shop.prices.set(zinc, "0.50")
+    assert shop.prices.check(zinc, "0.50").currency == "CNY"
+    await shop.prices.set(zinc, "0.10", currency="USD")
+    with pytest.raises(Invalid, match="currency"):
+        await shop.prices.set("Consultation fee", "2.00")
