@@ -59,6 +59,7 @@ from p2pmed.medical.record.patients import (
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.standing import is_grantee, is_manager, is_reader
+from p2pmed.mesh.expulsions import is_put_out
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Discreet
@@ -411,10 +412,22 @@ def _check_revoke(act: Act[AccessRevoke], view: View) -> Rejection | None:
         return Rejection.REFERENCE_MISSING
     if act.body.epoch <= row.epoch:
         return Rejection.MALFORMED
+    return _may_end(act, view, row)
+
+
+def _may_end(act: Act[AccessRevoke], view: View, row: GrantRow) -> Rejection | None:
+    if _is_against_own_clinic(act, view, row):
+        return Rejection.NOT_THE_PARTY
     concerned = acts_as(view, act.entry.author, row.author) or is_grantee(view, act.member, row)
     if concerned and not act.body.wraps and not act.body.proof:
         return None  # one's own word, or one's own leave; it hands out no key
     return _may_turn(act, view, "revoke")
+
+
+def _is_against_own_clinic(act: Act[AccessRevoke], view: Readable, row: GrantRow) -> bool:
+    """Whether a laptop that was put out ends its clinic's grant. None is before edition 12."""
+    is_out = not act.body.proof and is_put_out(view, act.member)
+    return is_out and facility_of(view, row.grantee) == act.member.place
 
 
 @_transaction(

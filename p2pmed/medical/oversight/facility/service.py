@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.asked import DeviceKey, NamedFacility
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import act
@@ -42,6 +42,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.mesh.colleagues import ADMIT, REQUESTS, FacilityAsk, is_dropped
 from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import device_names, member
+from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -171,6 +172,11 @@ class Facilities:
         node, desk, clinic = self._node, self._desk, clinic_of(self._desk)
         if device == desk.key:
             raise Conflict("a computer cannot put itself out", hint="do it on another one")
+        if is_pharmacy_beside_clinic(node.state(), member(node.state(), desk.key)):
+            raise Denied(
+                "a pharmacy does not manage the keys of the clinic beside it",
+                hint="run this on one of the clinic's computers",
+            )
         if device in clinic.left:  # a second press, or one that was cut short
             await node.consent.turning.run()
             return await self.show()

@@ -41,9 +41,7 @@ def is_waiting(desk: NodeDesk, device: bytes) -> bool:
         return bool(answer.key) and _is_void(desk, device, answer.admitter)
     if request is not None:  # a successor joins without an answer
         return all(row.hlc < request.hlc for _, row in JOINED.scan(state, device))
-    clinic = clinic_of(desk, device)
-    # One that lost the key was left out on purpose.
-    return clinic.is_apart and not clinic.held_key()
+    return clinic_of(desk, device).needs_admission
 
 
 def is_last_dropped(desk: NodeDesk) -> bool:

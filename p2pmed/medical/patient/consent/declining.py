@@ -71,7 +71,8 @@ class Declining:
         node, state = self._node, self._node.state()
         for patient in dict.fromkeys(key[:16] for key, _ in DECLINES.scan(state)):
             left = [each for each in declined_grants(node.desk, patient) if not each.row.revoked]
-            if due := [each for each in left if self._is_concerned(each)]:
+            ours = self.clinics_grants(patient) if left else []
+            if due := [each for each in left if each in ours and self._is_concerned(each)]:
                 await node.submit_drafts(
                     [self._revocation(patient, e, e.row.epoch + 1) for e in due]
                 )

@@ -401,6 +401,7 @@ class Consent:
         found = next((g for g in grants(state, patient) if g.id == grant), None)
         if found is None or found.row.revoked or patient_row(state, patient) is None:
             raise LocalProtocolError("no such grant in force", hint="see `patient readers`")
+        self._must_not_be_put_out(patient, found)
         wraps: tuple[Wrapped, ...]
         try:
             epoch, wraps = self.new_epoch(patient, ended=frozenset({grant}), above=found.row.epoch)
@@ -413,6 +414,21 @@ class Consent:
         body = self.by_patient(body, "revoke", patient)
         refs = self.refs(patient, found.row.entry, *self.standing(patient))
         return (await self._node.submit_drafts([Draft(body=body, subject=patient, refs=refs)]))[-1]
+
+    def _must_not_be_put_out(self, patient: bytes, grant: Grant) -> None:
+        """A laptop still manages the patients whom it registered, but not against its clinic."""
+        clinic = clinic_of(self._node.desk)
+        is_clinics = facility_of(self._node.state(), grant.row.grantee) == clinic.place
+        if (
+            is_clinics
+            and clinic.is_apart
+            and clinic.held_key()
+            and not self._node.opener.hand(patient)
+        ):
+            raise Denied(
+                "this computer is not one of the clinic at its place",
+                hint="run this on one of the clinic's computers",
+            )
 
     async def rotate(self, patient: bytes, *, reason: str = "rotation") -> Receipt:
         """Give new keys to everybody who may read, such as after staff left or an emergency."""

@@ -77,6 +77,11 @@ class Clinic:
             return True
         return not is_only_pharmacy(self._who) and self._first != self._device
 
+    @property
+    def needs_admission(self) -> bool:
+        """Whether it is a further device of its place that never had the key; also a till."""
+        return not self.held_key() and (self.is_apart or self._first != self._device)
+
     @cached_property
     def key(self) -> bytes | None:
         """The X25519 key that its devices share and no former one holds, if there is such a key."""
@@ -249,10 +254,11 @@ class Clinic:
 
     @cached_property
     def _first(self) -> bytes:
+        is_pharmacy = bool(self._who and is_only_pharmacy(self._who))
         clinics = [
             key
             for key, row in self._working.items()
-            if CARERS.intersection(row.roles) and not is_only_pharmacy(row)
+            if CARERS.intersection(row.roles) and is_only_pharmacy(row) == is_pharmacy
         ]
         return first_laptop(self._state, self._logs, clinics)
 

@@ -5,7 +5,8 @@ from one_clinic import place_of
 from served_pages import pages_of
 
 from p2pmed.errors import Conflict, Denied
-from p2pmed.medical.record.consent import EPOCHS
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.consent import EPOCHS, AccessRevoke
 
 pytestmark = pytest.mark.parametrize("way", ["one place"])
 
@@ -89,6 +90,31 @@ async def test_two_that_put_each_other_out_work_apart_until_the_county_decides(
         assert {"Epilepsy", "Eczema", "Migraine", own[kept]} <= {*await reads(each, patient)}
         assert (await each.facility.show()).rivals == ()
         assert len(await names(each)) == 2
+
+
+async def test_a_laptop_that_is_put_out_cannot_end_the_clinics_access(laptops):
+    a, b = await clinic(laptops, "AB")
+    patient = await register(b)
+    await laptops.sync(a, b)
+    await a.facility.put_out(b.key)
+    await laptops.sync(a, b)
+    [grant] = a.opener.grants(patient)
+    with pytest.raises(Denied, match="not one of the clinic"):
+        await b.consent.withdraw(patient, grant.id)
+    body = AccessRevoke(grant=grant.id, epoch=9, wraps=(), proof=b"")
+    refs = b.consent.refs(patient, grant.row.entry)
+    [forced] = await b.submit_drafts([Draft(body=body, subject=patient, refs=refs)])
+    await b.consent.withdraw(patient, own=True)
+    await laptops.sync(a, b)
+    assert a.receipt(forced.id).verdict.code == "not_the_party"
+    assert [await reads(each, patient) for each in (a, b)] == [[], None]
+
+
+async def test_a_second_till_is_offered_for_admission_and_reads_meanwhile(laptops, opened_at):
+    first, second = [await opened_at(each, "pharmacy", "shan/shop") for each in "AB"]
+    await laptops.sync(first, second)
+    assert [each.name for each in (await first.facility.show()).waiting] == ["B"]
+    assert {*first.desk.readers_at("shan/shop")} == {first.box_key, second.box_key}
 
 
 async def test_a_refused_laptop_belongs_only_once_it_is_named(laptops):
