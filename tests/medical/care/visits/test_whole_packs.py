@@ -113,9 +113,8 @@ async def test_another_computer_undoes_a_pack_only_when_it_is_noted_or_booked(
         monkeypatch.setattr("p2pmed.medical.supply.stockbook.shelf_notes._copy", lambda *_: None)
     other = await opened_at("other")
     await meet(mu, other)
+    await mu.consent.renew()
     wrong, right = await register(mu), await register(mu)
-    for patient in (wrong, right):
-        await mu.patients.grant(patient, other.consent.own_key())
     record = await visit(mu, wrong)
     await meet(mu, other)
     if not has_note:

@@ -215,7 +215,7 @@ async def test_who_may_not_open_a_patient_hears_only_that_there_is_one() -> None
         await network.in_sight()
         shown = await register(one, "Wang", "Mei", "1985-03-12", other.keys.box_public)
         await register(one, "Wang", "Mei", "1991-07-30")
-        await one.search.keys.begin(IndexUse.SEARCH)
+        await one.search.keys.begin(IndexUse.SEARCH, readers=[other.keys.box_public])
         await one.search.index()
         await arrived(one, other)
         answer = await other.search.patients(name="王梅")
@@ -232,7 +232,7 @@ async def test_a_reader_who_was_put_out_finds_nothing_new_and_loses_the_old() ->
         one, other = network.nodes
         await network.in_sight()
         old = await register(one, "Wang", "Mei", "1985-03-12", other.keys.box_public)
-        await one.search.keys.begin(IndexUse.SEARCH)
+        await one.search.keys.begin(IndexUse.SEARCH, readers=[other.keys.box_public])
         await one.search.index()
         await arrived(one, other)
         assert await found(other, name="Wang Mei") == [old]
@@ -387,7 +387,7 @@ async def test_single_words_are_found_in_the_view_as_by_their_tokens(monkeypatch
         await network.in_sight()
         for name in (("Zhang", "Wei"), ("Zang", "Min"), ("Li", "Wei"), ("Smith-Jones", "Maria")):
             await register(one, *name, "1985-03-12")
-        await one.search.keys.begin(IndexUse.SEARCH)
+        await one.search.keys.begin(IndexUse.SEARCH, readers=[other.keys.box_public])
         asked = ("Zhang", "Wei Chen", "Smyth", "Jones", "Chen")
         fields, real = [], service.query_tokens
         monkeypatch.setattr(service, "query_tokens", lambda *e: fields.append(e[1]) or real(*e))

@@ -354,7 +354,7 @@ async def test_another_computer_says_that_there_may_be_less(
     assert not mu.stock.show().behind
     post, patient = await opened_at("Post"), await person(mu)
     await meet(mu, post)
-    await mu.consent.grant(patient, post.keys.box_public)
+    await mu.consent.renew()
     first = await mu.medicines.give(patient, ZINC, quantity=20)
     await meet(mu, post)
     answers = post.stock.show(), post.medicines.find("zinc"), post.drugs.order()
