@@ -231,8 +231,10 @@ async def test_a_reader_who_was_put_out_finds_nothing_new_and_loses_the_old() ->
     async with local_network("clinic", "clinic") as network:
         one, other = network.nodes
         await network.in_sight()
+        await arrived(other, one)
+        await one.consent.renew()
         old = await register(one, "Wang", "Mei", "1985-03-12", other.keys.box_public)
-        await one.search.keys.begin(IndexUse.SEARCH, readers=[other.keys.box_public])
+        await one.search.keys.begin(IndexUse.SEARCH)
         await one.search.index()
         await arrived(one, other)
         assert await found(other, name="Wang Mei") == [old]
