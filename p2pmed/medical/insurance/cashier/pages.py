@@ -189,7 +189,8 @@ async def _settle(site: Site, typed: Form) -> Told:
 
 async def _paid_before(site: Site, typed: Form) -> Told:
     patient, visit = (site.handles.patient(typed[each]) for each in ("patient", "bill"))
-    await site.node.cashier.paid_before(patient, visit=visit)
+    items = (typed["item"],) if typed["item"] else ()
+    await site.node.cashier.paid_before(patient, visit=visit, items=items)
     return Told(done=True)
 
 

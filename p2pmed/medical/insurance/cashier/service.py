@@ -80,6 +80,7 @@ from p2pmed.medical.insurance.cashier.rules import (
     PaidLine,
 )
 from p2pmed.medical.insurance.cashier.sale_matching import SaleMatch
+from p2pmed.medical.insurance.cashier.settlements import OpenHandOver
 from p2pmed.medical.insurance.cashier.typed_lines import must_be_new, sold_line, with_prices
 from p2pmed.medical.insurance.cashier.views import has_issued, issued
 from p2pmed.medical.insurance.cashier.visit_bill import sale_lines, spread
@@ -235,6 +236,21 @@ def _doubts(bills: Bills, bill: VisitBill, typed: VisitBill) -> list[str]:
     """The notes about a changed price, for the lines whose amount the cashier has left as it is."""
     kept = (each.record for each in bill.lines if each in typed.lines)
     return [bills.changed_prices[each] for each in kept if each in bills.changed_prices]
+
+
+def _named_hand_overs(unpaid: Sequence[OpenHandOver], items: Sequence[str]) -> list[OpenHandOver]:
+    """One hand-over for each item, by its name or record. Raises ``NotFound`` if none is left."""
+    left, found = list(unpaid), []
+    for item in items:
+        for each in left:
+            names = each.line.item, each.line.name, each.line.record.hex()
+            if item.strip().casefold() in map(str.casefold, filter(None, names)):
+                found.append(each)
+                left.remove(each)
+                break
+        else:
+            raise NotFound(say("this medicine is no unpaid hand-over of the bill"), hint=SEE)
+    return found
 
 
 def _nothing_to_sign(owed: int, currency: str) -> Conflict:
@@ -400,7 +416,15 @@ class Cashier:
         reads_to="show",
         does="It was paid before",
     )
-    async def paid_before(self, patient: Payer, *, visit: Charged | None = None) -> Issued:
+    async def paid_before(
+        self,
+        patient: Payer,
+        *,
+        visit: Charged | None = None,
+        items: Annotated[
+            OneOrMore[str], Says(help="a medicine that was paid, by its name on the bill; else all")
+        ] = (),
+    ) -> Issued:
         """End the debt for a bill's hand-overs whose money another receipt has taken.
 
         It signs a receipt of 0 for the medicines that were handed over without a visit; the rest of
@@ -411,6 +435,7 @@ class Cashier:
         hand_overs = bills.hand_overs[bill.visit]
         if not (found := [*hand_overs.open(bill)]) or not bill.currency:
             raise Conflict(say("this bill has no unpaid hand-over"), hint=SEE)
+        found = _named_hand_overs(found, items) or found
         lines = sale_lines(replace(each.line, due=each.line.paid) for each in found)
         day = self._desk.days.this_day()
         paid = Paid(day, bill.currency, Method.CASH, "", 0, True, (*lines, PAID_BEFORE))

@@ -7,7 +7,7 @@ from fractions import Fraction
 from functools import partial
 from typing import Annotated, Any, Final, TypeAlias, TypeVar
 
-from p2pmed.errors import Invalid, NotFound
+from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.columns import columns, moment, money, verdict_lines, who
@@ -384,7 +384,13 @@ class Prices:
         await desk.views.refresh(PRICES_SET)
         codes = [each.code for each in twins_of(self._rows(), row)] if row else []
         mistakes = mistakes_before(desk, "" if row else gtin, codes, price)
-        desk.must_know(mistakes)
+        if mistakes and not desk.knows("price.mistake", 1):
+            told = say(
+                "No price was set: the mesh goes by older rules, which cannot correct a mistake. "
+                "Set the price without calling it one, and type the amount on each unpaid bill."
+            )
+            hint = "or update first: `p2pmed mesh status` shows which computers lack the update"
+            raise Conflict(told, hint=hint, code="older-rules")
         receipts = await desk.submit_all([built(lambda: body), *mistakes])
         is_applied = receipts[-1].verdict.applied
         return PriceSet(receipt=receipts[-1], to_do=_mistake_lines(mistakes) if is_applied else ())

@@ -5,7 +5,7 @@ from homes import PASSPHRASE
 from served_pages import pages_of
 from toy_scheme import Village
 
-from p2pmed.errors import Conflict
+from p2pmed.errors import Conflict, NotFound
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 
 TABLETS, OTHER = "Paracetamol 500 mg tablet", "Amlodipine 5 mg tablet"
@@ -190,6 +190,23 @@ async def test_a_sale_names_several_that_fit_and_a_page_ends_the_right_one(shop)
         assert 'value="paid-before"' in page
         await pages.post(at, act="paid-before", patient=payer, bill=bill)
     assert [each.patient_name for each in (await shop.cashier.unpaid()).bills] == ["Wang"]
+
+
+async def test_paying_before_ends_only_the_named_medicine(shop):
+    wang = await give(shop, "Wang", TABLETS, OTHER, "Zinc 20 mg tablet")
+    await shop.prices.set("Zinc 20 mg tablet", "0.20")
+    with pytest.raises(NotFound, match="no unpaid hand-over"):
+        await shop.cashier.paid_before(wang, items=[OTHER, OTHER])
+    await shop.cashier.paid_before(wang, items=OTHER.lower())
+    assert await debts(shop) == [300]
+    async with pages_of(shop, PASSPHRASE) as pages:
+        payer = (await pages.find("Wang")).split("/")[2]
+        page = await pages.get(at := f"/cashier?payer={payer}")
+        bill, item = (page.rpartition(f'name="{e}" value="')[2] for e in ("bill", "item"))
+        assert "Zinc" in item
+        fields = {"bill": bill.partition('"')[0], "item": item.partition('"')[0]}
+        await pages.post(at, act="paid-before", patient=payer, **fields)
+    assert await debts(shop) == [100]
 
 
 async def test_paying_before_waives_no_fee_and_sets_no_price(shop):
