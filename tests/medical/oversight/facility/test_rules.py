@@ -130,3 +130,13 @@ async def test_only_a_holder_puts_out_a_device_of_its_place(opened_at, meet):
     await meet(*every)
     for body in (FacilityExpel(third.key, 1), FacilityAdmit(waiting.key, key_of(desk))):
         assert await verdict(desk, body) == "not_the_party"
+
+
+async def test_a_device_that_was_left_out_answers_only_the_one_that_did_it(opened_at, meet):
+    every = host, left, third = [await opened_at(each) for each in "HLT"]
+    await meet(*every)
+    await host.consent.facility.publish()
+    await host.consent.facility.publish([host.key, third.key])
+    await meet(*every)
+    assert await verdict(left, FacilityExpel(third.key, 1)) == "not_the_party"
+    assert await verdict(left, FacilityExpel(host.key, 1)) == "applied"
