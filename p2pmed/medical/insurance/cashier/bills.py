@@ -122,7 +122,7 @@ class Bills:
         first = told.names or (secret,)  # a sale takes the first name, or after a claim the last
         told = replace(told, names=(*first, *operations))
         former = None if is_withdrawn else self._former(opened, visit, _secrets(secret, told))
-        bill = self._bill(patient, visit, told, secret, former)
+        bill = self._bill(patient, visit, told, secret, former, _taken_back(opened, visit))
         return replace(bill, patient_name=describe_person(opened.registration)["name"])
 
     def named(self, patient: bytes, opened: Opened, record: bytes) -> VisitBill | None:
@@ -175,6 +175,7 @@ class Bills:
         told: VisitClaim,
         secret: bytes,
         former: set[str] | None,
+        taken_back: Sequence[HandOver] = (),
     ) -> VisitBill:
         """``secret`` names the visit for receipts; ``former`` is ``None`` if it was withdrawn."""
         is_withdrawn = former is None
@@ -182,7 +183,7 @@ class Bills:
         rows = self._receipts.of_visit(names)
         receipts = self._receipts.all_of(rows)
         handed, by_id = _hand_overs_in(visit), dict(zip(dict(rows), receipts, strict=True))
-        paid_for = HandOverPayments(self._node, self._receipts, handed, by_id)
+        paid_for = HandOverPayments(self._node, self._receipts, [*handed, *taken_back], by_id)
         self.hand_overs[visit.record] = paid_for
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
         shares = sum(total_of(paid) for row, paid in receipts if row.body.claim)
@@ -307,6 +308,15 @@ def is_hand_over(visit: ChargedVisit, claim: object = None) -> bool:
 
 def _hand_overs_in(visit: ChargedVisit) -> list[HandOver]:
     return [HandOver(at, name.encode()) for at, each in visit.parts if (name := bill_name(each))]
+
+
+def _taken_back(opened: Opened, visit: ChargedVisit) -> list[HandOver]:
+    """The day's withdrawn hand-overs, for which a sale may have taken money."""
+    withdrawn = _withdrawn(opened).items() if visit.at_counter else ()
+    found = {name: at for at, (name, day) in withdrawn if day == visit.first_day}
+    # A correction keeps the name, and may have moved the hand-over to another bill.
+    standing = {bill_name(each).encode() for _, each in opened.records} if found else set()
+    return [HandOver(at, name) for name, at in found.items() if name not in standing]
 
 
 def _was_charged(former: set[str] | None, paid_for: HandOverPayments, item: str) -> bool:

@@ -209,6 +209,17 @@ async def test_paying_before_ends_only_the_named_medicine(shop):
     assert await debts(shop) == [100]
 
 
+@pytest.mark.parametrize("others", [(), (OTHER,)])
+async def test_a_sold_hand_over_that_is_undone_is_given_back(shop, others):
+    wang = await give(shop, "Wang", *others)
+    given = await shop.medicines.give(wang, TABLETS, "1", times=1, days=10)
+    await shop.cashier.sell(lines=[f"{TABLETS}:10"])
+    await shop.medicines.undo(given.receipt.id)
+    assert await debts(shop) == [500 * len(others) - 100]
+    await take(shop)
+    assert await debts(shop) == []
+
+
 async def test_paying_before_waives_no_fee_and_sets_no_price(shop):
     zinc = "Zinc 20 mg tablet"
     await shop.prices.set("Consultation fee", "2.00", currency="CNY")
