@@ -35,7 +35,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import Chart, Ended, Item, Listed, could_bear
-from p2pmed.medical.patient.chart.medicines import medicine_of
+from p2pmed.medical.patient.chart.medicines import may_still_be_taken, medicine_of
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.noting import note_drafts
@@ -265,10 +265,13 @@ class Episodes:
         return text[:10] if is_day else text
 
     async def _taken(self, opened: Opened, words: str) -> list[Item]:
-        """What the patient takes, or may still take although an allergy bars it."""
+        """What the patient takes, or may take despite an allergy or a guessed end."""
         medicines = (await self._node.charts.build(opened)).medicines
         barred = (each for each in medicines.past if each.ended is Ended.ALLERGY)
-        return _named([*medicines.items, *barred], words, medicine_of)
+        try:
+            return _named([*medicines.items, *barred], words, medicine_of)
+        except NotFound:  # only now, so that an old order makes no word ambiguous
+            return _named(may_still_be_taken(medicines), words, medicine_of)
 
     async def _stopping(
         self, patient: bytes, opened: Opened, found: Sequence[Item], moment: str, why: str

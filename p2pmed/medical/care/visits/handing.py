@@ -14,7 +14,7 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.patient.chart import Chart, Ended, Item
-from p2pmed.medical.patient.chart.medicines import treatments_by_day
+from p2pmed.medical.patient.chart.medicines import may_still_be_taken, treatments_by_day
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.origins import Origin, first_record
@@ -92,9 +92,9 @@ class Handed(Discreet, kw_only=True):
 
 
 def stoppable(chart: Chart) -> list[Item]:
-    """The medicines that a visit can stop: current ones, and those that an allergy has barred."""
+    """The medicines that a visit can stop: current, barred by an allergy, or with a guessed end."""
     barred = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
-    return [*chart.medicines.items, *barred]
+    return [*chart.medicines.items, *barred, *may_still_be_taken(chart.medicines)]
 
 
 def stops_of(node: Records, about: About, chart: Chart, names: Container[str]) -> tuple[bytes, ...]:

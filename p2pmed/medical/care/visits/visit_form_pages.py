@@ -66,7 +66,11 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import staff_of
 from p2pmed.medical.pages.today import clock, picked_day
 from p2pmed.medical.patient.chart import Chart, Item, State, could_bear, moment_of, origins_of
-from p2pmed.medical.patient.chart.medicines import is_refill_late, treatments_by_day
+from p2pmed.medical.patient.chart.medicines import (
+    is_refill_late,
+    may_still_be_taken,
+    treatments_by_day,
+)
 from p2pmed.medical.supply.medicines.bottles import in_whole_bottles
 from p2pmed.medical.supply.medicines.checks.conditions import ADULT_GRAMS
 from p2pmed.medical.supply.medicines.gate import Judged
@@ -119,6 +123,8 @@ class TakenMedicine(Discreet, kw_only=True):
     """From which *Change* starts."""
     day: str = ""
     """The day of its last record."""
+    has_guessed_end: bool = False
+    """It has left the chart, and checks name it until somebody stops it."""
     words: str = ""
     """Another program's dosage that no order of ours can say. There is no *Same* for it."""
     reasons: tuple[str, ...] = ()
@@ -326,6 +332,7 @@ async def _taken(
     by_day = treatments_by_day(chart.medicines)
     last = {each.name: each.record for each in by_day}
     days = {each.name: each.day for each in by_day}
+    guessed = {each.name for each in may_still_be_taken(chart.medicines)}
     visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
     public, courses = person.opened.unrestricted, courses_of(chart)
 
@@ -353,6 +360,7 @@ async def _taken(
                 ran_out=name in taken and is_refill_late(taken[name], chart.day),
                 lasts=before.lasts.get(name, ""),
                 day=days.get(name, ""),
+                has_guessed_end=name in guessed,
                 reasons=reasons(visit_of.get(record, b""), record not in public),
                 rows=tuple(e for o in changed for e in rows_of(o, medicines.row_of)),
             )

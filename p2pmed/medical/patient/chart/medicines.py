@@ -463,6 +463,11 @@ def assumed_over(medicines: Listed, since: str) -> list[Item]:
     return [*_guessed_orders(medicines, since), *_unsaid_supplies(medicines, since)]
 
 
+def may_still_be_taken(medicines: Listed) -> list[Item]:
+    """The orders that left the chart at a guessed end; a stop tells that they are over."""
+    return _guessed_orders(medicines, str(date.min))
+
+
 def _guessed_orders(medicines: Listed, since: str) -> list[Item]:
     """Each medicine's last order whose end is a guess, unless a dispensing has filled it."""
     given = filter(_is_given, (*medicines.past, *medicines.replaced))

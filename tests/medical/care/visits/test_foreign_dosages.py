@@ -331,3 +331,22 @@ async def test_the_form_tells_a_finished_course_from_a_running_one(opened_at, da
         page = await pages.get(f"/p/{(await pages.find('Ko')).split('/')[2]}/visit")
     assert "cannot be copied" in page
     assert ("An earlier medicine" in page) is (days_ago > 7)
+    assert 'name="stop"' in page
+
+
+@pytest.mark.parametrize("is_in_visit", [False, True])
+async def test_a_stop_answers_the_question_about_a_guessed_end(opened_at, is_in_visit):
+    node, name = await opened_at("Mu"), "Erythromycin 250 mg tablet"
+    await node.medicines.adopt()
+    who = await ordered(node, name, {"repeat": DAILY | {"boundsDuration": days(7)}}, 12)
+
+    async def is_named():
+        found = await node.medicines.check(who, "Simvastatin 20 mg tablet", "1", times=1, days=5)
+        return any(name in each.fact for each in found.checks)
+
+    assert await is_named()
+    if is_in_visit:
+        await node.visits.save(who, ClinicVisit(stopped=(name,)))
+    else:
+        await node.episodes.stop(who, "erythromycin")
+    assert not await is_named()
