@@ -331,8 +331,6 @@ async def _taken(
     taken = {each.name: each for each in chart.medicines.items}
     by_day = treatments_by_day(chart.medicines)
     last = {each.name: each.record for each in by_day}
-    days = {each.name: each.day for each in by_day}
-    guessed = {each.name for each in may_still_be_taken(chart.medicines)}
     visit_of = origins_of(person.opened).visit if before.medicines and before.problems else {}
     public, courses = person.opened.unrestricted, courses_of(chart)
 
@@ -359,13 +357,18 @@ async def _taken(
                 is_taken=name in taken,
                 ran_out=name in taken and is_refill_late(taken[name], chart.day),
                 lasts=before.lasts.get(name, ""),
-                day=days.get(name, ""),
-                has_guessed_end=name in guessed,
                 reasons=reasons(visit_of.get(record, b""), record not in public),
                 rows=tuple(e for o in changed for e in rows_of(o, medicines.row_of)),
             )
             found[name] = await _with_course(site, person, found[name], courses)
-    return [*found.values()]
+    return _with_dates([*found.values()], chart)
+
+
+def _with_dates(cards: Sequence[TakenMedicine], chart: Chart) -> list[TakenMedicine]:
+    """Add each medicine's last day of record, and whether its end is a guess."""
+    days = {each.name: each.day for each in treatments_by_day(chart.medicines)}
+    guessed = {each.name for each in may_still_be_taken(chart.medicines)}
+    return [replace(e, day=days.get(e.name, ""), has_guessed_end=e.name in guessed) for e in cards]
 
 
 def _with_doses_left(courses: Sequence[Progress]) -> list[str]:
