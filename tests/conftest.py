@@ -220,3 +220,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if played:
         told = ", ".join(f"{number} {name}" for name, number in sorted(played.items()))
         terminalreporter.write_line(f"simulated without a broken promise: {told}")
+
+
+@pytest.fixture
+def whole_logs(monkeypatch):
+    """Counties list no copies, so villages fetch whole logs, as they do before edition 12."""
+    monkeypatch.setattr("p2pmed.node.core.partial.copy_server.CopyServer.can_serve", False)

@@ -827,6 +827,7 @@ SLEEPING_LOOPS = {
     """,
     "a job by the clock, for which nobody waits": """
         medical/care/messages/service:keep medical/care/prescriptions/service:keep
+        medical/care/referrals/ahead:keep_answers_ahead
         medical/exchange/province/service:keep medical/patient/linking/service:keep
         medical/public_health/feedback/service:keep medical/public_health/outbreaks/service:keep
         medical/public_health/reactions/upkeep:keep medical/runtime/arrivals:keep

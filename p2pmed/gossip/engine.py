@@ -86,6 +86,7 @@ from p2pmed.gossip.overlay_messages import (
     ShuffleReply,
 )
 from p2pmed.gossip.probes import QUESTION, Probes, answer
+from p2pmed.gossip.scopes import NO_END
 from p2pmed.gossip.serving import Serving
 from p2pmed.gossip.tree import graft_ms
 from p2pmed.ledger.transaction import LaneKey
@@ -112,6 +113,7 @@ class GossipEngine:
         rng: Rng,
         now: Instant,
         arriving: Callable[[LaneKey], int] = lambda lane: 0,
+        ceiling: Callable[[LaneKey], int] = lambda lane: NO_END,
     ) -> None:
         self._me = me
         self._members = Membership(rng)
@@ -119,6 +121,7 @@ class GossipEngine:
         self._repair = AntiEntropy(store, arriving)
         self._repair.wants.is_far = self.is_far
         self._arriving = arriving
+        self._repair.wants.ceiling = ceiling
         self.scopes, self.owed = self._repair.scopes, self._repair.owed
         self._probes = Probes(rng)
         self.payloads = 0
@@ -188,6 +191,10 @@ class GossipEngine:
     def holders(self, lane: LaneKey, seq: int) -> int:
         """How many connected peers said that entry ``seq`` is on their disk."""
         return sum(mirror.get(lane) > seq for mirror in self._repair.mirrors.values())
+
+    def missing(self) -> int:
+        """How many wanted entries peers say that they hold, and that are not here."""
+        return self._repair.wants.missing()
 
     def peer_next_seq(self, peer: bytes, lane: LaneKey) -> int:
         """How far ``peer`` said that it holds ``lane``; 0 if it is not connected."""

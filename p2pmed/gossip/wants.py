@@ -31,6 +31,7 @@ from p2pmed.gossip.messages import (
     Slice,
     Want,
 )
+from p2pmed.gossip.scopes import NO_END
 from p2pmed.gossip.slices import Slices
 from p2pmed.gossip.sources import ASK_FIRST, ASK_NOTHING, SCOPE_MS, Request, Source
 from p2pmed.ledger.transaction import LaneKey
@@ -82,6 +83,8 @@ class Wants:
     ) -> None:
         self._table = table
         self._arriving = arriving
+        self.ceiling: Callable[[LaneKey], int] = lambda lane: NO_END
+        """The seq below which a log is fetched; may be set."""
         self._mirrors = mirrors
         self.is_far: Callable[[bytes], bool] = lambda _: False
         self._sources: dict[bytes, Source] = {}
@@ -301,7 +304,7 @@ class Wants:
             # Whoever failed least, then whoever has least to do: several sources share a backlog.
             peer = min(able, key=lambda p: (self._sources[p].failures, len(free[p])))
             most = 1 if self._arriving(lane) == ASK_FIRST else WANT_ENTRIES_MAX
-            end = min(self._claimed(peer, lane), start + most)
+            end = min(self._claimed(peer, lane), start + most, max(start + 1, self.ceiling(lane)))
             free[peer].append(LaneRange(lane.author, lane.incarnation, start, end))
             self._lacks[lane].asked = True
             self._lacks[lane].answered_by = None

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
+    from p2pmed.kinds.concerns import Concerns, Reach
     from p2pmed.kinds.declaring import Family, KindOptions, transaction
     from p2pmed.kinds.reasons import RefusalReason, Rejection
     from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
@@ -28,9 +29,11 @@ if TYPE_CHECKING:
 __all__ = [
     "Act",
     "Checked",
+    "Concerns",
     "Family",
     "Kind",
     "KindOptions",
+    "Reach",
     "Readable",
     "Refusal",
     "RefusalReason",

@@ -8,8 +8,9 @@ from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from typing import Any, Generic, TypedDict, Unpack
 
 from p2pmed.identity.roles import Role
+from p2pmed.kinds.concerns import Concerns, Opens, PlacePairs
 from p2pmed.kinds.reasons import RefusalReason, Rejection
-from p2pmed.kinds.registry import Act, BodyT, Checked, Kind, Opens, PlacePairs
+from p2pmed.kinds.registry import Act, BodyT, Checked, Kind
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 
@@ -39,6 +40,7 @@ class KindOptions(TypedDict, Generic[BodyT], total=False):
     local: bool
     urgent: Callable[[BodyT], bool] | None
     roles: Collection[str]
+    concerns: Concerns
     opens: Opens | None
     ends: bool
     calls: Callable[[BodyT], str | bytes] | None

@@ -19,8 +19,11 @@ from functools import cached_property
 from itertools import islice
 from typing import Any, Final, Generic, TypeVar
 
+from msgspec.structs import force_setattr
+
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.kinds.class_names import warn_of_class_names
+from p2pmed.kinds.concerns import Concerns, Opening, Opens, PlacePairs
 from p2pmed.kinds.editions import editions_of, own_edition
 from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -68,30 +71,6 @@ class Refusal(Value, kw_only=True):
     other: bytes
 
 
-class Opening(Value):
-    """That a patient's record was opened by somebody to somebody, at another place perhaps.
-
-    Each is a place, or a key: a device's, or the ``box_id`` of one that reads. A request to
-    open it has the asker as ``by``, and an empty ``to``.
-    """
-
-    patient: bytes
-    by: str | bytes
-    to: str | bytes
-    holds: bool
-    """Whether it may be read by that now."""
-    may_answer: bool = False
-    """Whether that reader may write about the patient. Some entries, such as a prescription, do not
-    name her, so whoever reads the record needs that reader's logs."""
-
-
-Opens = Callable[[Readable, bytes, int | None], Iterable[Opening]]
-"""From the state: what stands there of patients that begin with these bytes, and whether it holds
-at a moment (``None``: nobody asks)."""
-PlacePairs = Callable[[Readable, int], Iterable[tuple[str, str]]]
-"""From the state: pairs of places that an entry concerns which was written after a moment."""
-
-
 def always(_: Wire) -> bool:
     """For ``Kind.urgent``: each of them is."""
     return True
@@ -103,6 +82,11 @@ def nothing(_: Wire, state: Readable) -> Iterable[bytes]:
 
 
 Checked = RefusalReason | Refusal | None
+
+_EARLIER: Final = {"calls": "to"} | {
+    name: name for name in ("opens", "ends", "one_way", "joint", "links", "extract")
+}
+"""Options of ``Kind`` up to version 0.8.0, and their names in ``Concerns``."""
 
 
 class Kind(Value, Generic[BodyT], kw_only=True):
@@ -125,26 +109,8 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """Who may author it; empty: any member."""
     by_colleagues: bool = False
     """Whether a clinic that has one of ``roles`` lends it to the laptops that it admits."""
-    opens: Opens | None = None
-    """Where it opens a patient's record to others: how the state shows that. A node then tells
-    devices that hold their own place's logs only which others they need."""
-    ends: bool = False
-    """It ends what was opened, or erases: whoever could read must receive it."""
-    calls: Callable[[BodyT], str | bytes] | None = None
-    """The place or device that it is addressed to, or the id of the entry that it answers: that
-    place then fetches the logs that it rests on."""
-    one_way: bool = False
-    """Its author's place needs no logs back from the place whose entry it answers."""
-    joint: bool = False
-    """It is a step of a matter between several places, such as a dispute. Each place that wrote, or
-    is addressed by, an entry that it refers to gets the logs that it rests on. From edition 10 a
-    village's ledger lets it wait for them, as a county's does (``mesh/postponing.py``)."""
-    links: PlacePairs | None = None
-    """Where only the state shows which two places it concerns, such as a pack that is seen at one
-    and held at another. They get each other's logs for a year."""
-    extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
-    """If set, it goes into its author's accounts log; this is the body in which a village without
-    that log copies it (``mesh/extracts.py``)."""
+    concerns: Concerns = field(default_factory=Concerns)
+    """Which other facilities get it."""
     alarm: str = ""
     """The alarm that a node raises when one comes in and counts."""
     contradicts: bool = False
@@ -181,8 +147,20 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     title: str = ""
     """What pages call such a transaction, such as "hand-over of a pack". One version's title names
     all versions; without any, pages say "other entry"."""
+    opens: Opens | None = None
+    """The earlier spelling of ``Concerns.opens``; the next six likewise."""
+    ends: bool = False
+    calls: Callable[[BodyT], str | bytes] | None = None
+    """``Concerns.to``."""
+    one_way: bool = False
+    joint: bool = False
+    links: PlacePairs | None = None
+    extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
 
     def __post_init__(self) -> None:
+        given = {new: each for old, new in _EARLIER.items() if (each := getattr(self, old))}
+        if given:
+            force_setattr(self, "concerns", replace(self.concerns, **given))
         if not self.body.__module__.startswith("p2pmed."):
             warn_of_class_names(self.body)
 
@@ -328,17 +306,22 @@ class Registry:
     @cached_property
     def has_extracts(self) -> bool:
         """Whether any transaction type goes into an accounts log."""
-        return any(kind.extract for kind in self)
+        return any(kind.concerns.extract for kind in self)
 
     @cached_property
     def opening(self) -> frozenset[str]:
         """Transaction types that give others access to a patient's record."""
-        return frozenset(kind.name for kind in self if kind.opens)
+        return frozenset(kind.name for kind in self if kind.concerns.opens)
+
+    @cached_property
+    def counted(self) -> frozenset[str]:
+        """Transaction types that a village must not miss unnoticed (``ledger/numbering.py``)."""
+        return frozenset(kind.name for kind in self if kind.concerns.is_counted)
 
     @cached_property
     def ending(self) -> frozenset[str]:
         """Transaction types that end somebody's access to a patient's record."""
-        return frozenset(kind.name for kind in self if kind.ends)
+        return frozenset(kind.name for kind in self if kind.concerns.ends)
 
     def openings(self, state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
         """Iterate over all access ever given to patients with the pseudonym prefix ``first``."""
@@ -347,7 +330,7 @@ class Registry:
 
     @cached_property
     def _opens(self) -> tuple[Callable[[Readable, bytes, int | None], Iterable[Opening]], ...]:
-        return tuple(dict.fromkeys(kind.opens for kind in self if kind.opens))
+        return tuple(dict.fromkeys(filter(None, (kind.concerns.opens for kind in self))))
 
     def linked_places(self, state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
         """The pairs of all types' ``links``."""
@@ -356,7 +339,7 @@ class Registry:
 
     @cached_property
     def _links(self) -> tuple[PlacePairs, ...]:
-        return tuple(dict.fromkeys(kind.links for kind in self if kind.links))
+        return tuple(dict.fromkeys(filter(None, (kind.concerns.links for kind in self))))
 
     @cached_property
     def prunable(self) -> frozenset[str]:
@@ -371,14 +354,13 @@ class Registry:
     @cached_property
     def calling(self) -> frozenset[str]:
         """Transaction types that are addressed to places, and open no record to them."""
-        return frozenset(
-            kind.name for kind in self if (kind.calls or kind.joint) and not kind.opens
-        )
+        every = ((kind.name, kind.concerns) for kind in self)
+        return frozenset(name for name, e in every if (e.to or e.joint) and not e.opens)
 
     @cached_property
     def joint(self) -> frozenset[str]:
         """Transaction types that are steps of a matter between several places."""
-        return frozenset(kind.name for kind in self if kind.joint)
+        return frozenset(kind.name for kind in self if kind.concerns.joint)
 
     def called(self, entry: Entry) -> str:
         """The facility that ``entry`` is addressed to, or empty."""
@@ -387,8 +369,9 @@ class Registry:
     def addressee(self, entry: Entry) -> str | bytes:
         """The facility, device key or entry id that ``entry`` is addressed to; or empty."""
         kind = self.find(entry.envelope.kind, entry.envelope.kind_version)
-        body = self.body(entry) if kind is not None and kind.calls is not None else None
-        return kind.calls(body) if kind and kind.calls and body is not None else ""
+        to = kind.concerns.to if kind else None
+        body = self.body(entry) if to else None
+        return to(body) if to and body is not None else ""
 
     def is_urgent(self, entry: Entry) -> bool:
         """Whether ``entry`` is sent ahead of any backlog."""

@@ -16,7 +16,10 @@ from p2pmed.ledger.transaction import LaneKey
 class Backlog:
     """The backlog of one reader. ``reached(lane)`` is the first seq that it still has to read."""
 
-    def __init__(self, logs: Logs, reached: Callable[[LaneKey], int]) -> None:
+    def __init__(
+        self, logs: Logs, reached: Callable[[LaneKey], int], *, with_copies: bool = False
+    ) -> None:
+        self._copies = [logs.copies.lane] if with_copies else []
         self._logs = logs
         self._reached = reached
         self._open: list[Lane] = list(logs)
@@ -29,4 +32,5 @@ class Backlog:
             merged = {lane.key: lane for lane in (*found, *self._logs.grown_since(self._mark))}
             found, self._mark = [merged[key] for key in sorted(merged)], self._logs.grown
         self._open = [lane for lane in found if self._reached(lane.key) < lane.next_seq]
-        return self._open
+        unread = (each for each in self._copies if self._reached(each.key) < each.next_seq)
+        return [*self._open, *unread] if self._copies else self._open

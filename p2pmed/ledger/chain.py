@@ -39,7 +39,7 @@ from p2pmed.ledger.epochs import Epochs, epoch_of, next_epoch_of, next_rules_of,
 from p2pmed.ledger.executing import TIP_ROWS, Below, Executed, Executor, tip_in
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.logs import Lane, Logs
-from p2pmed.ledger.ordering import leads_to
+from p2pmed.ledger.ordering import is_ordered
 from p2pmed.ledger.overlay import Waits
 from p2pmed.ledger.picking import Picker
 from p2pmed.ledger.replaying import EXECUTIONS_MAX, FAILURES_KEPT_SINCE, Replay
@@ -642,15 +642,4 @@ class Chain:
 
     def _is_ordered(self, entry_id: bytes, state: Readable) -> bool:
         """Whether ``state`` orders this very entry, not only one in its place."""
-        place = self._logs.place(entry_id)
-        if place is None:
-            return False
-        lane, seq = place
-        next_seq, last = tip_in(state, lane)
-        if seq >= next_seq:
-            return False
-        log = self._logs.lane(lane)
-        if log is None or not log.frozen:
-            return True
-        tip = next_seq - 1, last
-        return leads_to(self._disk, self._logs, self.genesis.network, lane, seq, entry_id, tip)
+        return is_ordered(self._disk, self._logs, entry_id, state)

@@ -38,6 +38,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from p2pmed.engine import Instant, earliest
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.executing import is_vouched, tip_in
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
@@ -133,7 +134,9 @@ class Patience:
 
     def _reached(self, ref: bytes, below: Readable) -> int | None:
         """How far the log of ``ref`` is ordered; ``None`` if there is nothing to wait for."""
-        place = self._logs.place(ref)
+        place = self._logs.position(ref)
+        if place is not None and place[0] == COPIES:
+            place = None if is_vouched(below, ref) else self._logs.copies.taken_at(ref)
         if place is None:
             return None if ref in self._given_up or is_vouched(below, ref) else _ABSENT
         key, seq = place
@@ -225,4 +228,5 @@ class Patience:
         return max(0, charged - (now - at) // VAIN_SHARE)
 
     def _is_more_coming(self) -> bool:
-        return any(not lane.frozen and self._heard(lane.key) > lane.next_seq for lane in self._logs)
+        behind = (not e.frozen and self._heard(e.key) > e.next_seq for e in self._logs)
+        return self._logs.copies.are_coming or any(behind)

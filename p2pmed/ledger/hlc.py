@@ -31,6 +31,12 @@ class HybridClock:
         self.last = max(self.last + 1, max(wall_ms, 0) << _COUNTER_BITS)
         return self.last
 
+    def tick_to(self, wall_ms: int, remainder: int, modulus: int) -> int:
+        """The next reading that leaves this remainder (``numbering.py``)."""
+        least = self.tick(wall_ms)
+        self.last = least + (remainder - least) % modulus
+        return self.last
+
     def observe(self, reading: int, wall_ms: int) -> bool:
         """Follow a reading heard from another node; ``False`` if it is too far ahead."""
         if hlc_ms(reading) > max(wall_ms, self._start_ms) + HLC_AHEAD_MS_MAX:

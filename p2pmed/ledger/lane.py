@@ -20,6 +20,8 @@ _ANCHORS: Final = b"anchors:"
 """The first half of an anchor log's incarnation; that of a device's main log is random."""
 _ACCOUNTS: Final = b"account:"
 """Likewise of an accounts log."""
+_COPIES: Final = b"copying:"
+"""Likewise of a copy log."""
 
 
 class LaneRow(Wire):
@@ -64,14 +66,24 @@ def accounts_log_of(lane: LaneKey) -> LaneKey:
     return LaneKey(lane.author, _ACCOUNTS + digest("accounts log", lane.incarnation)[:8])
 
 
+def is_copy_log(lane: LaneKey) -> bool:
+    """Whether a log is one in which a village's device names the copies that it takes."""
+    return lane.incarnation.startswith(_COPIES)
+
+
+def copy_log_of(lane: LaneKey) -> LaneKey:
+    """The copy log beside a device's log: a restored home begins both again."""
+    return LaneKey(lane.author, _COPIES + digest("copy log", lane.incarnation)[:8])
+
+
 def is_side_log(lane: LaneKey) -> bool:
     """Whether a log stands beside its device's main log; not every village holds those."""
-    return lane.incarnation.startswith((_ANCHORS, _ACCOUNTS))
+    return lane.incarnation.startswith((_ANCHORS, _ACCOUNTS, _COPIES))
 
 
 def logs_beside(lane: LaneKey) -> tuple[LaneKey, ...]:
     """A main log, and the side logs that its device may write at the same time."""
-    return lane, anchor_log_of(lane), accounts_log_of(lane)
+    return lane, anchor_log_of(lane), accounts_log_of(lane), copy_log_of(lane)
 
 
 def fork_key(key: LaneKey, seq: int, entry_id: bytes) -> bytes:

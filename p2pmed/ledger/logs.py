@@ -22,13 +22,14 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections import OrderedDict
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager
-from itertools import islice, takewhile
+from contextlib import contextmanager, suppress
+from itertools import chain, islice, takewhile
 from typing import Final
 
 from p2pmed.errors import LocalProtocolError, OutOfReach, RottenRow
+from p2pmed.ledger.copies import COPIES, Copies
 from p2pmed.ledger.history import holding
-from p2pmed.ledger.lane import Lane, LaneRow, cut_back, fork_key, place_of, rows_of
+from p2pmed.ledger.lane import Lane, LaneRow, cut_back, fork_key, is_copy_log, place_of, rows_of
 from p2pmed.ledger.partly import pass_over
 from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.spans import places_in
@@ -60,7 +61,7 @@ class Logs:
 
     def __init__(self, disk: Disk, network: bytes) -> None:
         self._disk = disk
-        self._network = network
+        self.network = network
         self._lanes: dict[LaneKey, Lane] = {}
         self._order: list[Lane] = []
         """In the order of the keys; logs come seldom and are looked through all the time."""
@@ -75,7 +76,9 @@ class Logs:
         """How many logs an author has here."""
         self.wanted: dict[tuple[LaneKey, int, bytes], None] = {}
         """Log, seq and id of entries that a block orders and that another branch hides."""
-        self.ordered: dict[LaneKey, None] = {}  # of which a block orders more than is here
+        self.ordered: dict[LaneKey, int] = {}  # how far a block orders a log that ends earlier here
+        self.copies = Copies(disk, network)
+        """Single entries of logs that are not held. ``find`` and ``about`` include them."""
         self.ahead: dict[bytes, Entry] = {}  # recalls and revocations before their logs, by id
         self.grown = 0
         """How often a log grew since they were opened."""
@@ -93,7 +96,7 @@ class Logs:
             lane = Lane(key, row.number, end, end, row.head, row.frozen)
             self._add(lane)
             if lane.frozen:
-                if cut_back(self._disk, lane, self._network):
+                if cut_back(self._disk, lane, self.network):
                     self._stage_lane(lane)
                 self._dispute(lane)
 
@@ -119,6 +122,41 @@ class Logs:
         """Every log with the seq after its last durable entry, in the order of the keys."""
         return [(lane.key, lane.durable_next) for lane in self]
 
+    def readable(self) -> list[Lane]:
+        """What a reader of all entries goes through: the logs, and the copies as one more."""
+        logs = [lane for lane in self._order if not is_copy_log(lane.key)]
+        return [*logs, self.copies.lane] if self.copies.lane.next_seq else logs
+
+    def readable_ends(self) -> list[tuple[LaneKey, int]]:
+        """As ``frontier``, with the copies."""
+        return [(lane.key, lane.durable_next) for lane in self.readable()]
+
+    def position(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+        """Where such a reader meets an entry: among the copies if it came first as one."""
+        position = self.copies.position(entry_id)
+        return self.place(entry_id) if position is None else (COPIES, position)
+
+    def seq_in(self, key: LaneKey, entry: Entry) -> int:
+        """The position of an entry that was read from the log ``key``, or from the copies."""
+        return self.copies.position(entry.id) or 0 if key == COPIES else entry.seq
+
+    def executed_at(self, entry: Entry) -> tuple[LaneKey, int]:
+        """Where a ledger meets an entry: at its own place, or at the take that named the copy."""
+        return self.copies.taken_at(entry.id) or (entry.lane, entry.seq)
+
+    def has(self, entry_id: bytes) -> bool:
+        """Whether an entry has come, with its log or as a copy."""
+        return self.place(entry_id) is not None or entry_id in self.copies
+
+    def opening(self, key: LaneKey) -> Entry | None:
+        """The first entry of a log, which says whose it is; also where only copies of it came."""
+        return self.entry(key, 0) or self.copies.opening(key)
+
+    def before(self, entry: Entry) -> Iterator[Entry]:
+        """The entries that precede ``entry`` in its log, the newest first, while they are here."""
+        while entry.seq and (earlier := self.find(entry.envelope.prev)):
+            yield (entry := earlier)
+
     def grown_since(self, mark: int) -> list[Lane]:
         """The logs that grew since ``grown`` was ``mark``, the latest first."""
         later = takewhile(lambda item: item[1] > mark, reversed(self._grown_at.items()))
@@ -132,7 +170,9 @@ class Logs:
     def next_seq(self, key: LaneKey) -> int:
         """The seq after the last durable entry; 0 for an unknown log."""
         lane = self._lanes.get(key)
-        return lane.durable_next if lane else 0
+        if lane is None:
+            return self.copies.lane.durable_next if key == COPIES else 0
+        return lane.durable_next
 
     def read(self, key: LaneKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
         """Signed bytes of entries ``start <= seq < end``, durable ones, up to ``bytes_max``.
@@ -161,7 +201,7 @@ class Logs:
         """The entry at ``seq``, or ``None`` if it is not here."""
         lane = self._lanes.get(key)
         if lane is None or not 0 <= seq < lane.next_seq:
-            return None
+            return next(self.copies.between(seq, seq + 1), None) if key == COPIES else None
         return self._decoded(lane, seq)
 
     def tombstone(self, key: LaneKey, seq: int) -> Entry | None:
@@ -171,7 +211,7 @@ class Logs:
     def _beside(self, key: LaneKey, seq: int | None = None) -> Iterator[Entry]:
         prefix = key.to_bytes() if seq is None else fork_key(key, seq, b"")
         for _, raw in rows_under(self._disk, Space.FORK, prefix):
-            yield open_entry(raw, network=self._network)
+            yield open_entry(raw, network=self.network)
 
     def entries(self, key: LaneKey, start: int, end: int) -> Iterator[Entry]:
         """Entries ``start <= seq < end`` that are here."""
@@ -180,6 +220,8 @@ class Logs:
             for seq in range(start, min(end, lane.next_seq)):
                 if (entry := self._decoded(lane, seq)) is not None:
                     yield entry
+        elif key == COPIES:
+            yield from self.copies.between(start, end)
 
     def undropped(self, key: LaneKey, start: int, end: int) -> Iterator[Entry]:
         """As ``entries``, without those that a seat has dropped (``history.py``): needs no copy."""
@@ -187,12 +229,15 @@ class Logs:
             for seq in range(start, min(end, lane.next_seq)):
                 if not holding(self._disk, _ENTRY, place_of(lane.number, seq)):
                     yield from self.entries(key, seq, seq + 1)
+        else:
+            yield from self.entries(key, start, end)
 
     def of_kinds(
         self, key: LaneKey, start: int, end: int, kinds: Collection[str]
     ) -> Iterator[Entry]:
         """As ``entries``, of some types only; most others are passed over without decoding."""
         if (lane := self._lanes.get(key)) is None:
+            yield from (each for each in self.entries(key, start, end) if each.kind in kinds)
             return
         names, end = [kind.encode() for kind in kinds], min(end, lane.next_seq)
         for seq, row in enumerate(rows_of(self._disk, lane, start, end), start):
@@ -205,7 +250,7 @@ class Logs:
         """The id of the entry at ``seq``, also where only a stub stands."""
         lane = self._lanes.get(key)
         if lane is None or not 0 <= seq < lane.next_seq:
-            return None
+            return self.copies.id_at(seq) if key == COPIES else None
         return self._id(lane, seq)
 
     def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
@@ -224,7 +269,7 @@ class Logs:
             return self._cache[entry_id]
         place = self.place(entry_id)
         entry = self.entry(*place) if place else None
-        return entry if entry is not None and entry.id == entry_id else None
+        return entry if entry is not None and entry.id == entry_id else self.copies.find(entry_id)
 
     def branch(self, key: LaneKey, start: int, seq: int, entry_id: bytes) -> list[Entry] | None:
         """Entries ``start <= seq`` of the branch in which ``entry_id`` stands at ``seq``.
@@ -238,7 +283,7 @@ class Logs:
         found, lacks = self._walk(lane, start, seq, entry_id)
         if lacks is None:
             return found if len(found) == seq + 1 - start else None  # stubs do not count
-        self.ordered[key] = None
+        self.ordered[key] = max(seq + 1, self.ordered.get(key, 0))
         if (lane.frozen or lacks[0] < lane.durable_next) and len(self.wanted) < BRANCHES_WANTED_MAX:
             self.wanted[key, lacks[0], lacks[1]] = None
         return None
@@ -274,7 +319,7 @@ class Logs:
             raw = self._disk.get(Space.FORK, fork_key(lane.key, seq, entry_id))
             if raw is None:
                 return other[::-1], (seq, entry_id)
-            other.append(open_entry(raw, network=self._network))
+            other.append(open_entry(raw, network=self.network))
             seq, entry_id = seq - 1, other[-1].envelope.prev
         return [*self.entries(lane.key, start, seq + 1), *reversed(other)], None
 
@@ -290,7 +335,27 @@ class Logs:
 
     def about(self, subject: bytes) -> Iterator[Entry]:
         """Entries about one patient, log by log; damaged ones are passed over (``intact``)."""
-        return filter(None, map(self.intact, self.places_about(subject)))
+        return self.with_copies(filter(None, map(self.intact, self.places_about(subject))), subject)
+
+    def with_copies(
+        self, in_logs: Iterator[Entry], subject: bytes, *, parts: bool | None = None
+    ) -> Iterator[Entry]:
+        """Entries about a subject, and then its other copies; ``parts`` as in ``Copies.about``."""
+        if not self.copies.lane.next_seq:
+            return in_logs
+        return _each_once(chain(in_logs, self.copies.about(subject, parts=parts)))
+
+    def newest_about(self, key: LaneKey, subject: bytes) -> Iterator[Entry]:
+        """One log's entries about a subject, the newest first; damaged ones are passed over."""
+        if (lane := self._lanes.get(key)) is None:
+            return
+        start, end = (subject + place_of(lane.number, seq) for seq in (0, lane.next_seq))
+        with suppress(RottenRow, OutOfReach):
+            while rows := self._disk.scan(_SUBJECT, start, end, limit=1, reverse=True):
+                end = rows[0][0]
+                for place in reversed(list(places_in(end))):
+                    if entry := self._decoded(lane, int.from_bytes(place[4:], "big")):
+                        yield entry
 
     def places_about(self, subject: bytes, *, strict: bool = False) -> Iterator[bytes]:
         """Where a patient's entries stand. A damaged row of the index is noted as missing, or
@@ -324,7 +389,7 @@ class Logs:
         for place, raw in zip(new, get_all(self._disk, _ENTRY, new), strict=True):
             lane = self._numbers[int.from_bytes(place[:4], "big")]
             if raw and stub_id(raw) is None and int.from_bytes(place[4:], "big") < lane.next_seq:
-                self._remember(open_entry(raw, network=self._network, stored=True), place)
+                self._remember(open_entry(raw, network=self.network, stored=True), place)
 
     def intact(self, place: bytes) -> Entry | None:
         """The entry at a ``place_of``; ``None`` if it was pruned, is damaged or is awaited.
@@ -394,7 +459,7 @@ class Logs:
     def beside(self, subject: bytes) -> Iterator[Entry]:
         """Entries about one patient that stand in no log: of forks."""
         for _, raw in rows_under(self._disk, Space.FORK, b""):
-            entry = open_entry(raw, network=self._network)
+            entry = open_entry(raw, network=self.network)
             if entry.envelope.subject == subject and not entry.is_tombstone:
                 yield entry
 
@@ -496,11 +561,12 @@ class Logs:
 
     def _replace(self, entry: Entry) -> None:
         """The same entry with or without its loose key, wherever it stands."""
-        fork, lane = fork_key(entry.lane, entry.seq, entry.id), self._lanes[entry.lane]
+        self.copies.replace(entry)
+        fork, lane = fork_key(entry.lane, entry.seq, entry.id), self._lanes.get(entry.lane)
         if self._disk.get(Space.FORK, fork) is not None:
             self._disk.stage(Space.FORK, fork, entry.raw)
-        here = self._decoded(lane, entry.seq) if entry.seq < lane.next_seq else None
-        if here is not None and here.id == entry.id:
+        here = self.entry(entry.lane, entry.seq)
+        if lane is not None and here is not None and here.id == entry.id:
             self._disk.stage(Space.ENTRY, place_of(lane.number, entry.seq), entry.raw)
         if entry.id in self._cache:
             self._cache[entry.id] = entry
@@ -569,7 +635,7 @@ class Logs:
         raw = self._raw(lane, seq)
         if stub_id(raw) is not None:
             return None
-        return self._remember(open_entry(raw, network=self._network), place)
+        return self._remember(open_entry(raw, network=self.network), place)
 
     def _id(self, lane: Lane, seq: int) -> bytes:
         entry = self._decoded(lane, seq)
@@ -585,3 +651,11 @@ class Logs:
             self._cached_bytes -= len(oldest.raw)
             del self._cached_at[place_of(self._lanes[oldest.lane].number, oldest.seq)]
         return entry
+
+
+def _each_once(entries: Iterable[Entry]) -> Iterator[Entry]:
+    seen: set[bytes] = set()
+    for entry in entries:
+        if entry.id not in seen:
+            seen.add(entry.id)
+            yield entry

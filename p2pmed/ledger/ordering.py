@@ -16,10 +16,11 @@ import msgspec
 
 from p2pmed.errors import CredentialError
 from p2pmed.ledger.block import Body, Tip, order_entries, verdict_leaf
+from p2pmed.ledger.executing import tip_in
 from p2pmed.ledger.lane import fork_key
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.merkle import merkle_root
-from p2pmed.ledger.state import APPLIED, Verdict
+from p2pmed.ledger.state import APPLIED, Readable, Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
 from p2pmed.limits import BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
 from p2pmed.values import replace
@@ -87,6 +88,21 @@ def leads_to(
             return False
         at, name = at - 1, open_entry(raw, network=network).envelope.prev
     return (name if at == seq else logs.id_at(lane, seq)) == entry_id
+
+
+def is_ordered(disk: Disk, logs: Logs, entry_id: bytes, state: Readable) -> bool:
+    """Whether ``state`` orders this very entry with its log, not only one in its place."""
+    place = logs.place(entry_id)
+    if place is None:
+        return False
+    lane, seq = place
+    next_seq, last = tip_in(state, lane)
+    if seq >= next_seq:
+        return False
+    log = logs.lane(lane)
+    if log is None or not log.frozen:
+        return True
+    return leads_to(disk, logs, logs.network, lane, seq, entry_id, (next_seq - 1, last))
 
 
 def bodies_of(

@@ -22,20 +22,21 @@ costs nothing here.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Final, Protocol
 
 from p2pmed.engine import Instant
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.executing import is_vouched
+from p2pmed.ledger.lane import Lane
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import (
     BlockContext,
     Layer,
     Readable,
-    StateMachine,
     Verdict,
+    View,
     Weight,
     ordinary,
 )
@@ -69,6 +70,13 @@ class Waits(Protocol):
         """
 
 
+class Rules(Protocol):
+    """What the overlay needs of a state machine."""
+
+    def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        """Execute ``entry``, and return its verdict."""
+
+
 class Kept(Value):
     """What an overlay without a ledger came to, to go on from there."""
 
@@ -86,7 +94,7 @@ class Overlay:
     """Provisional state over ``base``. ``ordered_next(lane)`` is the first seq not final.
 
     ``now`` is the monotonic clock. It goes on from what is ``kept``, until something has come that
-    changes that.
+    changes that. A log stops before an entry that is not ready: one that names missing copies.
     """
 
     def __init__(
@@ -94,7 +102,7 @@ class Overlay:
         *,
         base: Readable,
         logs: Logs,
-        machine: StateMachine,
+        machine: Rules,
         ordered_next: Callable[[LaneKey], int],
         context: Callable[[], BlockContext],
         now: Callable[[], Instant],
@@ -102,13 +110,16 @@ class Overlay:
         waits: Waits | None = None,
         kept: Kept | None = None,
         weight: Weight = ordinary,
+        is_ready: Callable[[Entry], bool] = lambda entry: True,
+        copy_verdict: Callable[[Readable, bytes], Verdict | None] = lambda state, name: None,
     ) -> None:
+        self._is_ready, self.copy_verdict = is_ready, copy_verdict
         self._weight = weight
         self._afresh = base, ordered_next
         self.base = kept.state if kept else base
         """The final state, or what is kept of one that was provisional."""
         self._logs = logs
-        self._machine = machine
+        self.machine = machine
         self.ordered_next = partial(_kept_next, kept.reached) if kept else ordered_next
         """The first seq of a log that is not in ``base``."""
         self._above_base = Backlog(logs, self.ordered_next)
@@ -148,6 +159,10 @@ class Overlay:
     def reconsider(self) -> None:
         """More is known of which entries came first."""
         self._came = True
+
+    def copied(self, entries: Iterable[Entry]) -> None:
+        """Copies have come: what was refused for want of one is judged again."""
+        self._came = self._came or any(each.id in self._lacking for each in entries)
 
     def state(self) -> Layer:
         """The provisional state, up to date."""
@@ -226,6 +241,8 @@ class Overlay:
         """What the entry's verdict would be if it were ordered now."""
         self.state()
         if entry.seq >= self._reached(entry.lane):
+            if (copied := self.copy_verdict(self._layer, entry.id)) is not None:
+                return copied
             return _UNCONNECTED
         return self._refused.get(entry.id, Verdict(code="applied"))
 
@@ -237,7 +254,7 @@ class Overlay:
         """As of when it was written, at the latest now: the last block may be days old."""
         if (written := min(entry.envelope.wall, self._present_ms())) > context.time_ms:
             context = replace(context, time_ms=written)
-        return self._machine.apply(entry, layer, context)
+        return self.machine.apply(entry, layer, context)
 
     def refused(self) -> dict[bytes, Verdict]:
         """Provisional refusals by id."""
@@ -255,9 +272,7 @@ class Overlay:
         moved = 0
         for lane in self._above_base.lanes():
             start = self._cursors[lane.key] = self._reached(lane.key)
-            limit = None
-            if self._waits and self._waits.some and limited:
-                limit = self._waits.limit(lane.key, self._reached, self._here)
+            end = self._limit(lane) if limited else lane.next_seq
             for entry in self._logs.entries(lane.key, start, lane.next_seq):
                 if entry.seq != self._cursors[lane.key]:
                     break  # the one before it was damaged, and is being fetched
@@ -265,13 +280,20 @@ class Overlay:
                 lacks = [ref for ref in entry.envelope.refs if not self._is_taken(ref)]
                 if moved >= room or (lacks and (patient or any(map(self._logs.find, lacks)))):
                     break
-                if limit is not None and entry.seq >= limit:
+                if entry.seq >= end or not self._is_ready(entry):
                     break
                 moved += 1 if room == _ALL else self._weight(entry, self._layer)
                 self._take(entry, lacks, context)
                 self._cursors[lane.key] = entry.seq + 1  # the next may refer to it
                 self._count += 1
         return moved
+
+    def _limit(self, lane: Lane) -> int:
+        """The seq at which a log waits for others; its end if it does not."""
+        limit = None
+        if self._waits and self._waits.some:
+            limit = self._waits.limit(lane.key, self._reached, self._here)
+        return lane.next_seq if limit is None else limit
 
     def _take(self, entry: Entry, lacks: Sequence[bytes], context: BlockContext) -> None:
         """Execute ``entry`` unless it was ahead of its log, or refuse it for what it ``lacks``."""
@@ -298,7 +320,7 @@ class Overlay:
         place = self._logs.place(ref)
         if place is None:
             return is_vouched(self._layer, ref)
-        return place[1] < self._reached(place[0])
+        return place[1] < self._reached(place[0]) or is_vouched(self._layer, ref)
 
     def _reached(self, lane: LaneKey) -> int:
         """The first seq of a log that is neither final nor in this overlay."""

@@ -80,7 +80,7 @@ class Envelope(Wire):
     wall: TimeMs
     """The author's wall clock."""
     clock: Annotated[int, msgspec.Meta(ge=0, le=2)]
-    """Confidence in ``wall``: 0 unknown, 1 plausible against peers, 2 set from the county."""
+    """1: ``hlc`` also numbers the entry (``numbering.py``). Otherwise 0."""
     kind: Kind
     kind_version: Annotated[int, msgspec.Meta(ge=1, le=65_535)]
     actor: Annotated[bytes, msgspec.Meta(max_length=32)]

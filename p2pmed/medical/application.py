@@ -142,6 +142,8 @@ class Medicine(Application["Node"]):
             node.arrivals.keep,
             node.views.keep,
             node.desk.asking.keep,
+            partial(_keep_wanting, node),
+            partial(_keep_answers_ahead, node),
             partial(keep_index, node),
             partial(keep_reporting, node),
             partial(keep_gaps_written, node),
@@ -259,3 +261,19 @@ def _forget_keys(node: Node) -> None:
         node.search.forget_keys()
     if "visits" in vars(node):
         node.visits.forget()
+
+
+async def _keep_wanting(node: Node) -> None:
+    """Background task; most nodes never sync by need, and need not load it."""
+    await node.desk.changes.until(lambda: node.desk.syncs_by_need)
+    from p2pmed.medical.record.access.wanted_names import WantedNames
+
+    await WantedNames(node).keep()
+
+
+async def _keep_answers_ahead(node: Node) -> None:
+    """Background task; only a village with a county needs to load it."""
+    await node.desk.changes.until(lambda: node.desk.scope.held)
+    from p2pmed.medical.care.referrals.ahead import keep_answers_ahead
+
+    await keep_answers_ahead(node.desk)

@@ -14,6 +14,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
@@ -134,7 +135,7 @@ def _check(act: Act[CountyAsk], view: View) -> Checked:
     return None if len(act.entry.envelope.subject) == 16 else Rejection.MALFORMED
 
 
-@transaction(ASK, CountyAsk, _check, opens=_asked, ordered=False, since=7)
+@transaction(ASK, CountyAsk, _check, concerns=Concerns(opens=_asked), ordered=False, since=7)
 def _ask(act: Act[CountyAsk], view: View) -> None:
     """Refused unless it has a subject, which need not be known yet."""
     entry, said, place = act.entry, act.entry.envelope, act.member.place

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 import msgspec
 
+from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -248,7 +249,7 @@ def _check(act: Act[Anchor], view: View) -> Rejection | None:
     return None if 0 < blocks <= BLOCKS_PER_ANCHOR_MAX else Rejection.ANCHOR_STALE
 
 
-@transaction(ANCHOR, Anchor, _check, roles=frozenset({"county", "hospital"}))
+@transaction(ANCHOR, Anchor, _check, roles=frozenset({"county", "hospital"}), concerns=LOCAL)
 def _anchor(act: Act[Anchor], view: View) -> None:
     """Refused if it does not start where the last one of that ledger ended, if it covers more than
     256 blocks, or if executing the blocks gives other verdicts than it states.

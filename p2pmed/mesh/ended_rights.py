@@ -8,6 +8,7 @@ from __future__ import annotations
 import hmac
 from typing import Any, Final
 
+from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -35,7 +36,7 @@ def _check(act: Act[AuditEnding], view: View) -> Rejection | None:
     return None if act.entry.envelope.subject == ENDINGS else Rejection.MALFORMED
 
 
-@transaction(ENDING, AuditEnding, _check, ordered=False, since=6)
+@transaction(ENDING, AuditEnding, _check, ordered=False, since=6, concerns=LOCAL)
 def _ending(act: Act[AuditEnding], view: View) -> None:
     """Refused unless its subject is that of all endings.
 

@@ -1,9 +1,9 @@
 """Extracts: single entries of an insurer's accounts log, for the places that they concern.
 
 A village with ``mesh.own_part`` does not hold that log. A ledger that does numbers, for each place,
-the entries that concern it (``address``). A device of the village fetches them from its county
-(``node/core/partial/extracts.py``) and copies each, with the insurer's signature, into its own log.
-From there it is replicated, ordered and backed up like any other transaction.
+the entries that concern it (``address``). A village that syncs by need takes them as any other copy
+(``copies.py``). One that gets whole logs fetches them (``node/core/partial/extracts.py``), and
+writes each, with the insurer's signature, into its own log.
 
 Rule: an extract counts only with the insurer's signature, and changes nothing in a ledger that has
 the log itself. Implements ``spec/anchors.md``, section 6.
@@ -18,6 +18,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
@@ -145,11 +146,13 @@ def extracted(state: Readable, place: str) -> dict[LaneKey, int]:
     return found
 
 
-def extract_kind(
-    name: str, body: type[Extract], of: Iterable[tuple[Kind[Any], Applies]]
-) -> Kind[Any]:
+def _by_name(kinds: Iterable[Kind[Any]]) -> dict[tuple[str, int], tuple[Kind[Any], Applies]]:
+    return {(e.name, e.version): (e, alone) for e in kinds if (alone := e.concerns.apply_alone)}
+
+
+def extract_kind(name: str, body: type[Extract], of: Iterable[Kind[Any]]) -> Kind[Any]:
     """The transaction type for extracts of these types."""
-    kinds = {(kind.name, kind.version): (kind, applies) for kind, applies in of}
+    kinds = _by_name(of)
 
     def opened(act: Act[Extract], view: View) -> tuple[Act[Any], Applies] | Rejection:
         try:
@@ -194,6 +197,7 @@ def extract_kind(
         apply=apply,
         ordered=False,
         everywhere=True,
+        concerns=LOCAL,
         since=6,
         rules="A village's copy of an insurer's entry; its node writes it. Refused `malformed` "
         "without the insurer's signature, `not_the_party` for another place.",

@@ -12,14 +12,16 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import View
 from p2pmed.mesh.colleagues import is_at
-from p2pmed.wire.chunks import FILE_BYTES_MAX
+from p2pmed.wire.chunks import FILE_BYTES_MAX, PAD_BYTES
 from p2pmed.wire.codec import Bytes32, Text, Wire
+from p2pmed.wire.fragments import is_fragment
 
 COPIES_MAX: Final = 16
 
@@ -63,7 +65,23 @@ def _check_add(act: Act[AttachmentAdd], view: View) -> Rejection | None:
     return None
 
 
-@_transaction("attachment.add", AttachmentAdd, _check_add, title="attached file")
+def may_be_encrypted(size: int) -> bool:
+    """Whether a file of this size may be a record's. Those of ``node.files`` are not padded."""
+    return size % PAD_BYTES == 0 or is_fragment(size)
+
+
+@_transaction(
+    "attachment.add",
+    AttachmentAdd,
+    _check_add,
+    # Only the sealed record names a patient's file, so a village asks for it when it opens that.
+    concerns=Concerns(
+        reach=Reach.INVOLVED,
+        is_public=lambda body: not may_be_encrypted(body.size),
+        topics=lambda body: [body.file],
+    ),
+    title="attached file",
+)
 def _add(act: Act[AttachmentAdd], view: View) -> None:
     """Never refused to a member; how much a node stores for others is its own setting."""
     body, author = act.body, act.entry.author
@@ -80,7 +98,12 @@ def _check_drop(act: Act[AttachmentDrop], view: View) -> Rejection | None:
     return None if ours else Rejection.NOT_THE_AUTHOR
 
 
-@_transaction("attachment.drop", AttachmentDrop, _check_drop)
+@_transaction(
+    "attachment.drop",
+    AttachmentDrop,
+    _check_drop,
+    concerns=Concerns(topics=lambda body: [body.file]),
+)
 def _drop(act: Act[AttachmentDrop], view: View) -> None:
     """Refused `record_unknown` unless that device added the file, `not_the_author` unless written
     by it or at its facility.

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction, well_formed
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
@@ -79,7 +80,9 @@ def last_report(state: Readable, device: bytes) -> Reported | None:
     return max(rows, key=lambda e: min(e.written_ms, e.arrived_ms or e.written_ms), default=None)
 
 
-@transaction(HEALTH, DeviceHealth, well_formed, ordered=False, prunable=True, since=8)
+@transaction(
+    HEALTH, DeviceHealth, well_formed, ordered=False, prunable=True, since=8, concerns=INVOLVED
+)
 def _report(act: Act[DeviceHealth], view: View) -> None:
     """Refused `malformed` if it names a patient, or a finding is not given by codes. It replaces
     the last report of its log, and says which version its author runs.

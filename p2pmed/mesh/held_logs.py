@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import check_optional_id
 from p2pmed.kinds.registry import Act, Kind
@@ -34,7 +35,14 @@ def _check(act: Act[LogHeld], view: View) -> None:
     return None
 
 
-@transaction("log.held", LogHeld, _check, everywhere=True, since=5)
+@transaction(
+    "log.held",
+    LogHeld,
+    _check,
+    everywhere=True,
+    since=5,
+    concerns=Concerns(reach=Reach.INVOLVED, is_awaited=True),
+)
 def _held(act: Act[LogHeld], view: View) -> None:
     """Refused by the general reasons only."""
 

@@ -36,6 +36,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.kit_list",
     "p2pmed.mesh.places",
     "p2pmed.mesh.asks",
+    "p2pmed.mesh.copies",
 )
 
 

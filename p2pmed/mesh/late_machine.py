@@ -28,7 +28,7 @@ from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import was_lost
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh import nested_imports, outcomes, postponing
+from p2pmed.mesh import copies, nested_imports, outcomes, postponing
 from p2pmed.mesh.county import (
     ANCHOR,
     Anchor,
@@ -85,6 +85,9 @@ class History(Villages, Protocol):
     def height(self, ledger: bytes) -> int:
         """The height of the last block of ``ledger`` that is here."""
 
+    def is_ordered(self, entry_id: bytes, state: Readable) -> bool:
+        """Whether the home ledger, in this state, has ordered an entry with its log."""
+
 
 def _lacked_something(state: Readable, entry: Entry, kind: Kind[Any], first: str | None) -> bool:
     """Whether an entry got its first verdict without its type, its bytes, or a laptop's join."""
@@ -105,6 +108,12 @@ class LateMachine:
         self._is_late = outcomes.keeps_outcomes(medical.registry)
         self._postpones = county and postponing.postpones(medical.registry)
         self._awaits_joint = not county and postponing.postpones_joint(medical.registry)
+        self._takes = not county and copies.has_copies(medical.registry)
+
+    @property
+    def is_countys(self) -> bool:
+        """Whether it executes a county's ledger."""
+        return self._county
 
     @property
     def rules_hash(self) -> bytes:
@@ -134,6 +143,8 @@ class LateMachine:
             return self._inner.apply(entry, view, context)
         if self._postpones or (self._awaits_joint and entry.kind not in self._registry.skippable):
             outcomes.forget_awaited(view, entry)  # it was absent
+        if self._takes and copies.applied_before(view, entry, context):
+            return Verdict(code=APPLIED)
         if entry.kind == _REVOKE:
             return self._revoke(entry, view, context)
         in_turn = self._apply_in_turn if self._may_wait(entry) else self._apply_in_turn_6
@@ -146,7 +157,26 @@ class LateMachine:
             self._reclaim(entry, view, context)
         elif entry.kind == IMPORT:
             return self._import(entry, view, context)
+        else:
+            self._take(entry, view, context)
         return verdict
+
+    def _take(self, entry: Entry, view: View, context: BlockContext) -> None:
+        """Execute the copies that an applied entry names, if it is an ``entry.take``."""
+        if self._takes and entry.kind == copies.TAKE:
+            find, is_ordered = self._history.find, self._history.is_ordered
+            taker = copies.Taker(
+                rules=self._registry, execute=self._execute_copy, find=find, is_ordered=is_ordered
+            )
+            taker.take(entry, view, context)
+
+    def _execute_copy(
+        self, entry: Entry, view: View, context: BlockContext, *, before_revocation: bool = False
+    ) -> Verdict:
+        outcomes.forget_awaited(view, entry)
+        if entry.kind == _REVOKE:
+            return self._revoke(entry, view, context, before_revocation=before_revocation)
+        return self._medical.apply(entry, view, context, before_revocation=before_revocation)
 
     # --- steps that come before their predecessors ------------------------------------------
 
@@ -157,6 +187,8 @@ class LateMachine:
         if self._postpones or self._awaits_joint:
             outcomes.forget_awaited(view, entry)
         if not self._may_wait(entry) or (kind := self._foreign_step(entry, context)) is None:
+            if self._takes:
+                copies.note_unconnected(view, entry, context)
             return
         for ref in absent:
             outcomes.note_awaited(view, ref)
@@ -213,11 +245,13 @@ class LateMachine:
 
     # --- the ends of revoked logs -----------------------------------------------------------
 
-    def _revoke(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+    def _revoke(
+        self, entry: Entry, view: View, context: BlockContext, *, before_revocation: bool = False
+    ) -> Verdict:
         body = self._registry.body(entry)
         device = body.subject if isinstance(body, Revocation) else b""
         before = is_revoked(view, device)
-        verdict = self._inner.apply(entry, view, context)
+        verdict = self._medical.apply(entry, view, context, before_revocation=before_revocation)
         if not before and is_revoked(view, device):
             outcomes.end_logs(view, device)
         return verdict

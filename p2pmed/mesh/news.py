@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
@@ -94,6 +95,7 @@ def news_of(
     ordered=False,
     prunable=True,
     since=9,
+    concerns=LOCAL,
 )
 def _news(act: Act[CountyNews], view: View) -> None:
     """It names no patient. A member's time moves forward, but not beyond the block's; only the

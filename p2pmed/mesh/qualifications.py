@@ -21,6 +21,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, FieldFault
 from p2pmed.kinds.reasons import Rejection
@@ -342,6 +343,7 @@ _ISSUERS: Final = OVERSEERS | roles(Role.HOSPITAL)
     roles=_ISSUERS,
     rules=f"Refused `qualification_full` when the person holds {HELD_MAX} live ones.",
     since=11,
+    concerns=Concerns(topics=lambda body: [body.holder]),
 )
 def _issue(act: Act[QualificationIssue], view: View) -> None:
     _add(act, view, registers=not is_for_arbiter(act.body.scope))

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.revocation import may_revoke
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
@@ -93,7 +94,14 @@ def _check(act: Act[Renewal], view: View) -> Checked:
     return Rejection.ISSUER_NOT_ABOVE
 
 
-@transaction(RENEW, Renewal, _check, ordered=False, since=7)
+@transaction(
+    RENEW,
+    Renewal,
+    _check,
+    ordered=False,
+    since=7,
+    concerns=Concerns(topics=lambda body: [body.device]),
+)
 def _renew(act: Act[Renewal], view: View) -> None:
     """Refused `issuer_not_above` unless the author issued the credential, or is a county or
     authority that supervises the device. It ends with the author's own credential at the latest,

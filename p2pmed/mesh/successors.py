@@ -15,6 +15,7 @@ from typing import Any, Final
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.revocation import may_revoke
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
@@ -175,7 +176,14 @@ def _check(act: Act[DeviceSucceed], view: View) -> Checked:
     return None if may else Rejection.ISSUER_NOT_ABOVE
 
 
-@transaction(SUCCEED, DeviceSucceed, _check, ordered=False, since=10)
+@transaction(
+    SUCCEED,
+    DeviceSucceed,
+    _check,
+    ordered=False,
+    since=10,
+    concerns=Concerns(topics=lambda body: [body.device, body.successor]),
+)
 def _succeed(act: Act[DeviceSucceed], view: View) -> None:
     """Refused `issuer_not_above` unless its author may revoke the old device, and is neither that
     device nor an invitation. It counts once the old device is revoked; of two, the newer counts.

@@ -11,7 +11,7 @@ from collections import ChainMap
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
 from functools import cached_property
-from itertools import chain
+from itertools import chain, product
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -27,16 +27,19 @@ from p2pmed.functions.roles import CARE, STOCK
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
+from p2pmed.kinds.concerns import topic_of
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind
 from p2pmed.kinds.tables import RowT, Table
+from p2pmed.ledger.copies import COPIES, PART
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Layer, Readable, Verdict, VerdictStatus, layers_of
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.colleagues import sponsors
+from p2pmed.mesh.copies import CITE, TAKEN_MAX, WANTED_MAX, EntryCite, copy_verdict
 from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.invited import is_invited
 from p2pmed.mesh.machine import MedicalMachine, kind_under
@@ -57,14 +60,17 @@ from p2pmed.node.admin.restored import RESTORED, TAKEN_IN, accounts_logs, has_ca
 from p2pmed.node.asking import Asking
 from p2pmed.node.core.anchors.proofs import AnchorProofServer
 from p2pmed.node.core.anchors.rounds import Anchoring
-from p2pmed.node.core.events import AboutFiles
+from p2pmed.node.core.events import AboutFiles, FromDrive
+from p2pmed.node.core.logs.admission import Admission
 from p2pmed.node.core.logs.erasure_hooks import Erasures
 from p2pmed.node.core.logs.key_backfill import KeyBackfill
-from p2pmed.node.core.logs.subject_index import PART
 from p2pmed.node.core.maintenance.findings import Finding, Level
 from p2pmed.node.core.network.attachments import AttachmentDriver
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.core.ordering.block_time import REST_MS
+from p2pmed.node.core.partial.copy_client import CopyClient
+from p2pmed.node.core.partial.copy_keeper import CopyKeeper
+from p2pmed.node.core.partial.left_out import count_left_out
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.hosting.bundled import (
     FACILITY_KEYS,
@@ -90,6 +96,8 @@ if TYPE_CHECKING:
     from p2pmed.identity.roots import RetirementSigned
     from p2pmed.node.core.anchors.tracking import AnchorWatch, VillageBlocks
     from p2pmed.node.core.partial.scope import Scope
+    from p2pmed.node.core.partial.wants import Wants
+    from p2pmed.node.core.step import Turn
     from p2pmed.node.home.config import Config
     from p2pmed.node.life.news import Unread
     from p2pmed.node.node import Node
@@ -170,8 +178,15 @@ class NodeDesk:
         """A transaction's current verdict, which may be provisional."""
         core = self._node.inner.core
         told = core.answers.verdict(entry.id)
-        if told and not core.logs.place(entry.id):
+        if told and not core.logs.has(entry.id):
             return told[2]
+        if core.logs.copies.lane.next_seq and entry.envelope.ledger != self._node.ledger:
+            copied = copy_verdict(core.overlay.state(), entry.id)
+            return copied.verdict if copied else self._verdict_in_log(entry)
+        return self._verdict_in_log(entry)
+
+    def _verdict_in_log(self, entry: Entry) -> Verdict:
+        core = self._node.inner.core
         if core.home and (ordered := core.home.chain.verdict_of(entry)):
             ordered = outcome_of(core.home.chain.state, entry.id) or ordered
             if ordered.code != Rejection.CARRIED:
@@ -217,6 +232,8 @@ class NodeDesk:
     def final_next(self, lane: LaneKey) -> int:
         """The sequence number of the first transaction in a log that is not final here."""
         core = self._node.inner.core
+        if lane == COPIES:
+            return core.component(CopyClient).final_count
         seq = core.home.chain.ordered_next(lane) if core.home else 0
         with suppress(OutOfReach):  # what a county has moved away is long final
             # The newest blocks count only once they are on the disk.
@@ -408,6 +425,42 @@ class NodeDesk:
         """Which logs this device holds."""
         return self._node.inner.core.scope
 
+    @property
+    def syncs_by_need(self) -> bool:
+        """Whether a county sends this village single entries of other places, and no whole logs."""
+        return self._node.inner.core.by_need.is_on
+
+    @property
+    def entries_to_come(self) -> int:
+        """How many entries peers hold of the logs that this node fetches, beyond what is here."""
+        return self._node.inner.core.gossip.missing()
+
+    @property
+    def wants(self) -> Wants:
+        """The subjects that this place has asked its county for."""
+        return self._node.inner.core.component(CopyKeeper).wants
+
+    async def write_by_itself(self, drafts: Sequence[Draft]) -> None:
+        """Write entries of the node's own, on no person's word; durable on return."""
+        inner = self._node.inner
+
+        def write(turn: Turn) -> None:
+            inner.core.component(Admission).write(turn, tuple(drafts))
+
+        await inner.ask(lambda request: FromDrive(request, write))
+
+    async def cite(self, topics: Sequence[bytes], entries: Sequence[bytes]) -> None:
+        """Have the county send entries, and their later changes, to these topics' followers."""
+        ids = list(dict.fromkeys(entries)) if self.knows(CITE, 1) else []
+        for at, first in product(range(0, len(ids), TAKEN_MAX), range(0, len(topics), WANTED_MAX)):
+            some = tuple(map(topic_of, topics[first : first + WANTED_MAX]))
+            body = EntryCite(some, tuple(ids[at : at + TAKEN_MAX]))
+            await self.write_by_itself([Draft(body=body)])
+
+    def left_out(self, subject: bytes) -> int:
+        """In how many logs a subject's copies show that an entry about it is missing."""
+        return count_left_out(self._node.inner.core, subject)
+
     @cached_property
     def asking(self) -> Asking:
         """Asks the county about what comes from another place."""
@@ -446,6 +499,8 @@ class NodeDesk:
             for log in logs
             if log.key.author == device and log.next_seq
         ]
+        if not last:  # only copies came of it
+            return device != self.key and logs.copies.lane.next_seq > 0
         core = self._node.inner.core
         elders = dict(core.succession.elders(core.home.founding)) if core.home else {}
         here = b"", *self.chains.relatives(self._node.ledger or b""), *elders
@@ -459,8 +514,8 @@ class NodeDesk:
         return core.logs.find_intact(entry_id) or core.answers.find(entry_id)
 
     def is_in_logs(self, entry_id: bytes) -> bool:
-        """Whether a transaction came with its log, and not only as the county's answer."""
-        return self.logs.place(entry_id) is not None
+        """Whether a transaction is stored for good, and not only kept as the county's answer."""
+        return self.logs.has(entry_id)
 
     def body(self, entry: Entry) -> Wire | None:
         """The typed body of a transaction."""

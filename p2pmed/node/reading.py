@@ -15,8 +15,10 @@ from p2pmed.aio.turns import give_way
 from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.functions.program_arguments import id_in_hex
 from p2pmed.identity.keys import DeviceKeys
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable, Verdict
 from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.copies import copy_verdict
 from p2pmed.mesh.message_ids import carrying
 from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.posts import POSTS
@@ -152,7 +154,7 @@ class Reading(Protocol):
         core, last = self.inner.core, self._last_final
         if last and last[0] is entry and last[1] is core.home and last[2] == last[1].chain.height:
             return last[3]
-        if told := self._by_answer(entry):
+        if told := self._by_answer(entry) or self._as_copy(entry):
             return FinalPlace(*told) if told[1] else None
         found = core.component(Migration).final_place(entry, self._home_height(entry))
         if found is None or core.home is None:
@@ -164,13 +166,28 @@ class Reading(Protocol):
         """The county's ledger, height and verdict of a transaction that came only as its answer."""
         core = self.inner.core
         told = core.answers.verdict(entry.id)
-        return told if told and core.logs.place(entry.id) is None else None
+        return told if told and not core.logs.has(entry.id) else None
+
+    def _as_copy(self, entry: Entry) -> tuple[bytes, int, Verdict] | None:
+        """This ledger, the height (0: not durable yet) and the verdict of a taken copy."""
+        core, home = self.inner.core, self.inner.core.home
+        if home is None or not self._may_be_copy(entry):
+            return None
+        if (row := copy_verdict(home.chain.state, entry.id)) is None:
+            return None
+        if row.code == Rejection.REFERENCE_MISSING and core.logs.place(entry.id):
+            return None  # the verdict that it got with its log stands
+        return home.ledger, row.height if row.height <= home.durable_height else 0, row.verdict
+
+    def _may_be_copy(self, entry: Entry) -> bool:
+        core = self.inner.core
+        return core.logs.copies.lane.next_seq > 0 and entry.envelope.ledger != self.ledger
 
     def final_height(self, entry: Entry) -> int | None:
         """The block height at which a transaction became final, or ``None``; cheaper than
         ``final_place``.
         """
-        if told := self._by_answer(entry):
+        if told := self._by_answer(entry) or self._as_copy(entry):
             return told[1] or None
         home, height = self.inner.core.home, self._home_height(entry)
         if home and height == 0:
@@ -199,6 +216,8 @@ class Reading(Protocol):
         told = self._by_answer(entry)
         if told:
             return bool(told[1])
+        if entry.id in self.inner.core.logs.copies:  # only a county lists entries
+            return True
         return self.inner.core.is_anchored(entry) or self._is_anchored_by_reclaim(entry)
 
     def _is_anchored_by_reclaim(self, entry: Entry) -> bool:

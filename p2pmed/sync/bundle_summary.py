@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import LANES_MAX
 from p2pmed.quorum.certificate import Verify
@@ -93,6 +94,17 @@ def inspect_bundle(
     return summary
 
 
+def _count_entries(summary: BundleSummary, frame: LaneFrame) -> None:
+    summary.entries += len(frame.entries)
+    end = frame.start + len(frame.entries)
+    span = summary.lanes.get(frame.lane)
+    if span:
+        span.start, span.end = min(span.start, frame.start), max(span.end, end)
+        span.entries += len(frame.entries)
+    elif len(summary.lanes) < LANES_MAX:
+        summary.lanes[frame.lane] = LaneSpan(frame.start, end, len(frame.entries))
+
+
 def _count(summary: BundleSummary, frame: BundleFrame) -> None:
     if isinstance(frame, CredentialFrame):
         summary.credentials += 1
@@ -101,15 +113,8 @@ def _count(summary: BundleSummary, frame: BundleFrame) -> None:
     elif isinstance(frame, FileFrame):
         if frame.file in summary.files or len(summary.files) < FILES_SHOWN_MAX:
             summary.files[frame.file] = summary.files.get(frame.file, 0) + len(frame.data)
-    elif isinstance(frame, LaneFrame):
-        summary.entries += len(frame.entries)
-        end = frame.start + len(frame.entries)
-        span = summary.lanes.get(frame.lane)
-        if span:
-            span.start, span.end = min(span.start, frame.start), max(span.end, end)
-            span.entries += len(frame.entries)
-        elif len(summary.lanes) < LANES_MAX:
-            summary.lanes[frame.lane] = LaneSpan(frame.start, end, len(frame.entries))
+    elif isinstance(frame, LaneFrame) and frame.lane != COPIES:
+        _count_entries(summary, frame)
     elif isinstance(frame, StateFrame):
         if not frame.start and len(summary.states) < LEDGERS_SHOWN_MAX:
             summary.states[frame.ledger] = StateSpan(frame.height)

@@ -36,6 +36,7 @@ from p2pmed.gossip.tree import RELAYED_LANES_MAX
 from p2pmed.gossip.views import ASKED_MAX, LOST_MAX, NEIGHBOURS_MAX, WAYS_BACK_MAX
 from p2pmed.gossip.wants import LINES_MAX
 from p2pmed.identity.retired import RETIREMENTS_MAX
+from p2pmed.ledger import copies
 from p2pmed.ledger.deferring import GIVEN_UP_MAX
 from p2pmed.ledger.logs import BRANCHES_WANTED_MAX, ENTRIES_CACHED_MAX
 from p2pmed.ledger.overlay import LACKING_MAX, REFUSALS_KEPT_MAX
@@ -55,6 +56,7 @@ from p2pmed.limits import (
     VALIDATORS_MAX,
 )
 from p2pmed.medical.runtime.shredding import HEARD_MAX
+from p2pmed.mesh.copies import TAKEN_MAX
 from p2pmed.mesh.machine import MEMBERS_CACHED_MAX
 from p2pmed.mesh.membership import CHAINS_CACHED_MAX
 from p2pmed.mesh.outlines import COMMANDS_MAX
@@ -73,8 +75,11 @@ from p2pmed.node.core.ordering.catch_up import WAITING_BLOCKS_MAX
 from p2pmed.node.core.ordering.deferred_entries import NAMED_MAX, WAITING_MAX
 from p2pmed.node.core.ordering.rule_outlines import HALTED_PEERS_MAX
 from p2pmed.node.core.partial.answers import HAS_MAX
+from p2pmed.node.core.partial.copy_keeper import ARRIVED_MAX
+from p2pmed.node.core.partial.copy_server import LATE_MAX
 from p2pmed.node.core.partial.kept_answers import KEPT_MAX
 from p2pmed.node.core.partial.questions import FLYING_MAX
+from p2pmed.node.core.partial.recipients import UNSHARED_MAX
 from p2pmed.node.core.partial.shared_logs import PATIENTS_MAX
 from p2pmed.sync.attachments import neighbours as shelves
 from p2pmed.sync.attachments.engine import LOOK_MAX, ROOM_REQUESTS_MAX
@@ -134,7 +139,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.logs.forks.Forks _answered
         node.core.partial.extracts.ExtractServer _asks
         node.core.partial.filters.FilterServer _villages
-        node.core.partial.filters.FilterClient _asked _unheard neighbours
+        node.core.partial.filters.FilterClient _asked _is_listing _unheard neighbours
+        node.core.partial.copy_client.CopyClient _sources
+        node.core.partial.copy_keeper.CopyKeeper _passed_over
+        node.core.partial.copy_server.CopyServer _asks
         node.core.network.reconciliation.Reconciliation _asked
         node.core.logs.key_backfill.KeyBackfill _asked _answered
         node.core.partial.shared_logs.SharedLogs _told
@@ -187,7 +195,11 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         ledger.overlay.Overlay _cursors
         ledger.deferring.Patience _vain _waited_below _waits
         node.core.anchors.tracking.AnchorWatch _ordered
-        node.core.membership.revocation_cutoffs.RevocationCutoffs _found
+        node.core.membership.revocation_cutoffs.RevocationCutoffs _executed_in _found
+        node.core.partial.copy_client.CopyClient _positions
+        node.core.partial.copy_keeper.CopyKeeper _kept
+        node.core.partial.lists.Lists _read ends grown
+        ledger.backlog.Backlog _copies
         node.core.membership.log_sources.LogSources _runs
         node.core.membership.revocations.Revocations _waiting
         node.core.partial.scope.Scope _places
@@ -302,6 +314,13 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (LEDGERS_MAX, "node.core.anchors.tracking.VillageBlocks _editions"),
     (LEDGERS_MAX * CODE_MAX, "node.core.anchors.tracking.AnchorWatch _early"),
     (UNREADY_MAX, "node.core.anchors.rounds.Anchoring _wanted"),
+    # Sync by need.
+    (copies.CACHED_MAX, "ledger.copies.Copies _cache"),
+    (copies.MISSING_MAX, "ledger.copies.Copies missing"),
+    (ARRIVED_MAX, "node.core.partial.copy_keeper.CopyKeeper arrived"),
+    (LANES_MAX * TAKEN_MAX, "node.core.partial.copy_keeper.CopyKeeper _lacking"),
+    (LATE_MAX, "node.core.partial.copy_server.CopyServer _late"),
+    (UNSHARED_MAX, "node.core.partial.recipients.Recipients _unshared"),
     # Consensus.
     (RECENT_BLOCKS_MAX, "consensus.bft.news.News _recent"),
     (BFT_READS_MAX, "consensus.bft.reads.Reads _next _tokens"),
@@ -325,7 +344,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (RUNS_MAX, "node.core.membership.log_sources.LogSources _runs[]"),
     (
         LANES_MAX * ENTRIES_MAX,
-        "node.core.membership.revocation_cutoffs.RevocationCutoffs _revocations _revocations[]",
+        "node.core.membership.revocation_cutoffs.RevocationCutoffs _revocations _revocations[] "
+        "_places _executed_in[]",
     ),
     (BUCKETS, "gossip.frontier.Clipped _known _stale"),
     (BUCKETS, "gossip.frontier.LaneTable _buckets _known _stale"),

@@ -24,7 +24,7 @@ from p2pmed.values import Discreet, replace
 from p2pmed.wire import codec, cose
 
 PROOF_PREFIX: Final = b"p2pmed-noise-v1:"
-VERSIONS: Final = (1, 2, 3, 4, 5)
+VERSIONS: Final = (1, 2, 3, 4, 5, 6)
 """Channel versions this code speaks, ascending; from ``PACKS`` on messages may come packed."""
 PACKS: Final = 2
 SHOWS_REVOCATION: Final = 4

@@ -15,16 +15,21 @@ from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
-from p2pmed.ledger.lane import is_side_log
+from p2pmed.ledger.lane import copy_log_of, is_side_log
 from p2pmed.ledger.transaction import LaneKey
+from p2pmed.medical.record.access.wanted_names import WantedNames
+from p2pmed.mesh.copies import WANT
 from p2pmed.node.core.events import FromDrive
-from p2pmed.node.core.partial import extracts
+from p2pmed.node.core.partial.copy_keeper import CopyKeeper
+from p2pmed.node.core.partial.copy_messages import Listing
+from p2pmed.node.core.partial.copy_server import CopyServer
 from p2pmed.node.core.partial.kept_answers import Kept
 from p2pmed.node.core.partial.shared_logs import SharedLogs
 from p2pmed.node.core.step import Turn
 from p2pmed.node.node import Node
 from p2pmed.node.stick import notes, parts
 from p2pmed.node.stick.quota import Quota
+from p2pmed.values import replace
 from p2pmed.wire import codec
 
 Logs = dict[LaneKey, Sequence[bytes]]
@@ -47,6 +52,7 @@ class CountyPost:
         logs = _longest(
             [*map(_logs_of, nodes), *(self._offered.get(each.key, {}) for each in nodes)]
         )
+        everybody = nodes
         villages = [each for each in nodes if notes.part_wanted(each)]
         if villages and (self._county or len({each.desk.scope.own_place for each in nodes}) > 1):
             self._county = self._county or await self._open_county(villages[0])
@@ -55,6 +61,7 @@ class CountyPost:
             nodes = tuple(each for each in nodes if each not in villages)
         for node in nodes:
             await _take(node, logs)
+        await _share_copies(everybody)
 
     async def _at_county(self, county: Node, nodes: Sequence[Node], logs: Logs) -> Logs:
         """The county executes these logs, and lists its places. Returns its own log."""
@@ -73,20 +80,67 @@ class CountyPost:
         return {lane: _read(county, lane) for lane in own}
 
     async def _to_villages(self, county: Node, villages: Sequence[Node], logs: Logs) -> None:
-        listed = parts.PartList(county, [_visitor(each) for each in villages], Quota(2**30))
-        self._bundle.with_suffix(parts.SUFFIX).write_bytes(await listed.make())
         for village in villages:
             await _meet_county(village, county)
-            part = await parts.own_part(village, self._bundle, None)
-            due, is_needed = part.lanes, village.desk.scope.is_needed
             self._offered[village.key] = logs
-            await _take(village, {e: raws for e, raws in logs.items() if e in due or is_needed(e)})
-            # Most tests found no ledger, and only a ledger's rules say that extracts are known.
-            with patch.object(extracts, "knows_extracts", lambda node: True):
-                await part.finish()
+        await self._one_round(county, villages, logs)
+        # Keys that have just come give names, under which there may be prescriptions.
+        if wants := await _new_wants(county, villages):
+            await _take(county, wants)
+            await self._one_round(county, villages, logs | wants)
+        for village in villages:
             times = village.inner.core.sync_times
             await _in_turn(village, partial(times.note, time_ms=village.desk.now_ms()))
             await village.catch_up()
+
+    async def _one_round(self, county: Node, villages: Sequence[Node], logs: Logs) -> None:
+        await county.inner.changes.until(lambda: not county.status()["pending"], WAIT_S)
+        listed = parts.PartList(county, [_visitor(each) for each in villages], Quota(2**30))
+        with patch.object(CopyServer, "listings", _only_of(logs)):
+            self._bundle.with_suffix(parts.SUFFIX).write_bytes(await listed.make())
+        for village in villages:
+            part = await parts.own_part(village, self._bundle, None)
+            due, is_needed = part.lanes, village.desk.scope.is_needed
+            await _take(village, {e: raws for e, raws in logs.items() if e in due or is_needed(e)})
+            await part.finish()
+            await village.catch_up()
+
+
+async def _share_copies(nodes: Sequence[Node]) -> None:
+    """A node that has got a colleague's takes fetches what they name from that colleague."""
+    for node in (each for each in nodes if each.desk.logs.copies.are_coming):
+        keeper = node.inner.core.component(CopyKeeper)
+        for copies in (each.desk.logs.copies for each in nodes if each is not node):
+            raws = [entry.raw for entry in copies.between(0, copies.lane.next_seq)]
+            await _in_turn(node, partial(keeper.offer, raws=raws))
+        await node.catch_up()
+
+
+def _only_of(logs: Logs):
+    """The county's listings without what it has from other meetings; they move no position."""
+    listings = CopyServer.listings
+
+    def only_these(server, place, known):
+        for listing, entries in listings(server, place, {}):
+            pairs = zip(listing.entries, entries, strict=True)
+            if met := [e for e in pairs if e[1].seq < len(logs.get(e[1].lane, ()))]:
+                start = replace(listing.start, number=0)
+                yield Listing(start, 0, tuple(e for e, _ in met)), [e for _, e in met]
+
+    return only_these
+
+
+async def _new_wants(county: Node, villages: Sequence[Node]) -> Logs:
+    """The villages' copy logs that have an ``entry.want`` which the county lacks."""
+    found: Logs = {}
+    for village in villages:
+        if village.sessions.unlocked and village.desk.syncs_by_need:
+            await WantedNames(village).look_at_all()
+        lane, logs = copy_log_of(village.desk.own_log), village.desk.logs
+        new = logs.entries(lane, county.desk.logs.next_seq(lane), logs.next_seq(lane))
+        if any(entry.kind == WANT for entry in new):
+            found[lane] = _read(village, lane)
+    return found
 
 
 async def _meet_county(village: Node, county: Node) -> None:

@@ -53,7 +53,8 @@ async def publish(county: Any) -> None:
     await county.products.publish(f"gtin,name,unit,units\n{GTIN},Amoxicillin 250 mg,tablet,100\n")
     await county.prices.publish(f"gtin,amount,currency\n{GTIN},250.00,CNY\n")
     await county.medicines.adopt()
-    await county.prices.set("Zinc 20 mg tablet", "3.50", currency="CNY", per=100)
+    await county.prices.set("Zinc 20 mg tablet", "35.00", currency="CNY", per=100)
+    await county.prices.set("Zinc 20 mg tablet", "3.50", currency="CNY", per=100, mistake=True)
     await county.prescriptions.publish(example())
     await county.vaccines.publish(since=0)
     await county.cold.publish()
@@ -174,6 +175,7 @@ async def book(clinic: Any, patient: bytes) -> None:
 
 
 @pytest.mark.promise("threats.md", "joining packs and prescriptions")
+@pytest.mark.usefixtures("whole_logs")
 async def test_a_neighbours_disk_tells_of_nothing_whose_it_was(
     opened_at: Any, meet: Any, tmp_path: Path
 ) -> None:

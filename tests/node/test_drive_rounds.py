@@ -18,6 +18,7 @@ from p2pmed import open_node
 from p2pmed.bench.load import records, registration
 from p2pmed.errors import DiskFull
 from p2pmed.functions.columns import answer_lines
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.lane import is_side_log
 from p2pmed.node.core.anchors import rounds
 from p2pmed.node.home.backup import copy_home, restore_home
@@ -101,6 +102,12 @@ def has_all(node, of):
     return all(node.desk.logs.next_seq(log.key) == log.next_seq for log in logs)
 
 
+def has_all_facts(village, office):
+    """A village takes the entries of an office's log one by one."""
+    logs = office.desk.logs
+    return all(village.find(each.id) for each in logs.entries(office.desk.own_log, 0, 2**20))
+
+
 def entries(told):
     return inspect_file(Path(told["file"])).entries
 
@@ -108,7 +115,7 @@ def entries(told):
 def authors(told, node):
     """Whose entries the bundle has that ``node`` wrote."""
     frames = BundleReader(node.network).feed(Path(told["file"]).read_bytes())
-    return {each.author for each in frames if isinstance(each, LaneFrame)}
+    return {each.author for each in frames if isinstance(each, LaneFrame) and each.lane != COPIES}
 
 
 async def refer(county, sender, receiver):
@@ -156,7 +163,7 @@ async def play(county, seed, steps):
 
     def is_as_by_line(village):
         is_heard = has_all(office, village) and village.is_anchored(last[village])
-        return is_heard and village.find(recall.receipt.id) and has_all(village, office)
+        return is_heard and village.find(recall.receipt.id) and has_all_facts(village, office)
 
     for _ in range(40):
         await drives.visit(drive, *villages, office, *villages)
@@ -201,7 +208,7 @@ async def test_a_village_leaves_only_its_own_news(county, own_part):
     await go_round(drive, office, *villages, office)
     entry = await work(mu, 20)
     await go_round(drive, *villages)
-    assert li.find(entry.id)
+    assert bool(li.find(entry.id)) != own_part  # it is about another patient than the referred one
     await go_round(drives.new(), wang, li, mu, office, mu)
     assert mu.is_anchored(entry)
 

@@ -17,6 +17,7 @@ from p2pmed.medical.insurance.scheme.rules import SETTLED
 from p2pmed.medical.public_health.outbreaks.rules import steps
 from p2pmed.medical.record.shredding import ShredReason, is_erased
 from p2pmed.medical.supply.drugs.packs import Dispense
+from p2pmed.mesh.membership import member
 from p2pmed.node import asking
 from p2pmed.node.core.partial.answering import Answering
 from p2pmed.node.home.config import Config, read_config
@@ -106,7 +107,7 @@ def silence(monkeypatch):
 
 
 def knows(node, other):
-    return bool(node.desk.logs.of_author(other.key))
+    return bool(node.desk.logs.of_author(other.key) or member(node.state(), other.key))
 
 
 async def test_a_visitors_record_comes_whole_or_says_that_it_has_not(county):
@@ -197,6 +198,7 @@ async def test_anchors_and_the_countys_refusal_come_without_its_blocks(county):
     assert not any(is_anchor_log(log.key) for log in mu.desk.logs)
 
 
+@pytest.mark.usefixtures("whole_logs")
 async def test_an_erasure_and_a_lost_card_reach_a_village_that_holds_them_by_chance(
     county, monkeypatch
 ):

@@ -24,6 +24,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.engine import Entropy
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -136,6 +137,23 @@ def scope_id(use: IndexUse, place: str) -> bytes:
     return digest("index scope", cbor.encode([use.value, place]))[:16]
 
 
+def index_topic(scope: bytes, epoch: int) -> bytes:
+    """What a place follows while it has the keys of an index (``Concerns.topics``)."""
+    return scope + epoch.to_bytes(8)
+
+
+def _index_of(body: IndexEntry) -> list[bytes]:
+    return [index_topic(body.scope, body.epoch)]
+
+
+def _index_keyed(body: IndexKey) -> list[bytes]:
+    return [index_topic(scope_id(body.use, body.place), body.epoch)]
+
+
+def _index_readers(body: IndexKey, state: Readable) -> list[bytes]:
+    return [each.grantee for each in body.wraps]
+
+
 def scope_row(view: Readable, scope: bytes) -> ScopeRow | None:
     """The index whose id is ``scope``, or ``None``."""
     return SCOPES.get(view, scope)
@@ -206,7 +224,12 @@ def _check_key(act: Act[IndexKey], view: View) -> Rejection | None:
     return None if any(may_begin(at, act.body.place) for at in places) else Rejection.NOT_THE_PARTY
 
 
-@_transaction("index.key", IndexKey, _check_key)
+@_transaction(
+    "index.key",
+    IndexKey,
+    _check_key,
+    concerns=Concerns(reach=Reach.INVOLVED, topics=_index_keyed, readers=_index_readers),
+)
 def _key(act: Act[IndexKey], view: View) -> None:
     """Refused unless the author's credential is of that place or of one above it."""
     body = act.body
@@ -222,7 +245,9 @@ def _check_entry(act: Act[IndexEntry], view: View) -> Rejection | None:
     return about_patient(act, view)
 
 
-@_transaction("index.entry", IndexEntry, _check_entry, prunable=True)
+@_transaction(
+    "index.entry", IndexEntry, _check_entry, prunable=True, concerns=Concerns(topics=_index_of)
+)
 def _entry(act: Act[IndexEntry], view: View) -> None:
     """Refused unless the patient is registered and the number of tokens fits.
 

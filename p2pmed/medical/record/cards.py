@@ -22,6 +22,7 @@ import msgspec
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity import sealing
 from p2pmed.identity.stretching import Cost, stretch
+from p2pmed.kinds.concerns import ENDING
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Refusal, always
@@ -340,7 +341,7 @@ def _check_revoke(act: Act[CardRevoke], view: View) -> Rejection | None:
     "card.revoke",
     CardRevoke,
     _check_revoke,
-    ends=True,
+    concerns=ENDING,
     urgent=always,
     roles=CARERS | OVERSEERS,
     title="blocking of a card",

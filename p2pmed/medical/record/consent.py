@@ -23,6 +23,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.sealing import WRAP_BYTES, box_id
+from p2pmed.kinds.concerns import ENDING, Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
@@ -377,7 +378,11 @@ def _may_turn(act: Act[Any], view: View, purpose: str) -> Rejection | None:
 
 
 @_transaction(
-    "access.grant", AccessGrant, _check_grant, opens=granted, title="permission to read a record"
+    "access.grant",
+    AccessGrant,
+    _check_grant,
+    concerns=Concerns(opens=granted),
+    title="permission to read a record",
 )
 def _grant(act: Act[AccessGrant], view: View) -> None:
     """Refused unless the patient is registered, the grant ends after it begins, and the patient or
@@ -434,7 +439,7 @@ def _is_against_own_clinic(act: Act[AccessRevoke], view: Readable, row: GrantRow
     "access.revoke",
     AccessRevoke,
     _check_revoke,
-    ends=True,
+    concerns=ENDING,
     urgent=always,
     title="end of a permission to read",
 )

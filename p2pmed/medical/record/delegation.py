@@ -16,6 +16,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.sealing import WRAP_BYTES, box_id
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
@@ -213,7 +214,7 @@ def _check_delegate(act: Act[AccessDelegate], view: View) -> Rejection | None:
     return delegation_fault(act.entry, row, body.since, body.until)
 
 
-@_transaction("access.delegate", AccessDelegate, _check_delegate, opens=granted)
+@_transaction("access.delegate", AccessDelegate, _check_delegate, concerns=Concerns(opens=granted))
 def _delegate(act: Act[AccessDelegate], view: View) -> None:
     """Refused unless the patient, or the delegation it hangs on, signed it and reaches at least as
     long and one link deeper.
@@ -253,7 +254,7 @@ def _requesting(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Op
     return (Opening((first + rest)[:16], row.author, "", False) for rest, row in rows)
 
 
-@_transaction("access.request", AccessRequest, _check_request, opens=_requesting)
+@_transaction("access.request", AccessRequest, _check_request, concerns=Concerns(opens=_requesting))
 def _request(act: Act[AccessRequest], view: View) -> None:
     """Refused unless the patient is registered."""
     body, entry = act.body, act.entry

@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.kinds.concerns import COUNTED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -106,7 +107,9 @@ def _check_dispute(act: Act[RecordDispute], view: View) -> Rejection | None:
     return None if proven else Rejection.PROOF_INVALID
 
 
-@_transaction("record.dispute", RecordDispute, _check_dispute, title="objection to an entry")
+@_transaction(
+    "record.dispute", RecordDispute, _check_dispute, title="objection to an entry", concerns=COUNTED
+)
 def _dispute(act: Act[RecordDispute], view: View) -> None:
     """Refused unless the patient, or a delegate whose leave stands, signed it, and it names a
     record of the patient.

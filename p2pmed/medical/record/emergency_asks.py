@@ -17,6 +17,7 @@ import msgspec
 from p2pmed.errors import CredentialError
 from p2pmed.identity.persons import Countersignature, check_countersignature
 from p2pmed.identity.sealing import WRAP_BYTES
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening
@@ -129,7 +130,7 @@ def _asking(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Openin
     )
 
 
-@_transaction("emergency.ask", EmergencyAsk, _check_ask, opens=_asking)
+@_transaction("emergency.ask", EmergencyAsk, _check_ask, concerns=Concerns(opens=_asking))
 def _ask(act: Act[EmergencyAsk], view: View) -> None:
     """Refused unless a person signed it who is qualified for emergencies then, and it ends within
     four hours.

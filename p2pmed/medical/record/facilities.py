@@ -18,6 +18,7 @@ import msgspec
 from p2pmed.errors import DecodeError
 from p2pmed.identity import sealing
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -339,7 +340,7 @@ def _check_wraps(act: Act[FacilityWraps], view: View) -> Rejection | None:
     return _place_fault(act)
 
 
-@_transaction(WRAPS, FacilityWraps, _check_wraps, since=SINCE)
+@_transaction(WRAPS, FacilityWraps, _check_wraps, since=SINCE, concerns=INVOLVED)
 def _wraps(act: Act[FacilityWraps], view: View) -> None:
     """Refused unless the author has a place. It names no patient."""
     _WRAPS.add(view, _WrapsRow(), _name(act.member.place), act.entry.id)

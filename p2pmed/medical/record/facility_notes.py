@@ -15,6 +15,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError
 from p2pmed.identity.sealing import KEY_BYTES
+from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
@@ -103,7 +104,7 @@ def _check(act: Act[FacilityNote], view: View) -> Checked:
     return Rejection.MALFORMED if act.entry.envelope.subject else None
 
 
-@transaction(NOTE, FacilityNote, _check, ordered=False, prunable=True, since=11)
+@transaction(NOTE, FacilityNote, _check, ordered=False, prunable=True, since=11, concerns=LOCAL)
 def _note(act: Act[FacilityNote], view: View) -> None:
     """Refused `malformed` if it names a subject. It speaks to its author's place."""
     entry = act.entry

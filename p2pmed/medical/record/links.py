@@ -15,6 +15,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -124,7 +125,13 @@ def _check_link(act: Act[PatientLink], view: View) -> Rejection | None:
     return Rejection.MALFORMED if act.body.other == act.entry.envelope.subject else None
 
 
-@_transaction("patient.link", PatientLink, _check_link, title="linking of two records")
+@_transaction(
+    "patient.link",
+    PatientLink,
+    _check_link,
+    title="linking of two records",
+    concerns=Concerns(topics=lambda body: [body.other]),
+)
 def _link(act: Act[PatientLink], view: View) -> None:
     """Refused unless both patients are registered, before it in every order, and differ."""
     one, other, entry = act.entry.envelope.subject, act.body.other, act.entry

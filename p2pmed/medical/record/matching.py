@@ -24,10 +24,12 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError
 from p2pmed.identity import sealing
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.ledger.state import View
+from p2pmed.medical.record.blind_index import index_topic
 from p2pmed.medical.record.keyring import Category, CategoryKey
 from p2pmed.medical.record.names import (
     ALIKE_MIN,
@@ -378,7 +380,13 @@ def _check_match(act: Act[MatchEntry], view: View) -> Rejection | None:
     return about_patient(act, view)
 
 
-@transaction("match.entry", MatchEntry, _check_match, ordered=False)
+@transaction(
+    "match.entry",
+    MatchEntry,
+    _check_match,
+    ordered=False,
+    concerns=Concerns(topics=lambda body: [index_topic(body.scope, body.epoch)]),
+)
 def _match(act: Act[MatchEntry], view: View) -> None:
     """Refused unless the patient is registered.
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from p2pmed.kinds.concerns import ENDING
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -39,7 +40,7 @@ def _check(act: Act[NameShred], view: View) -> Rejection | None:
     return None if fits else Rejection.PROOF_INVALID
 
 
-@transaction("name.shred", NameShred, _check, ends=True, ordered=False, since=5)
+@transaction("name.shred", NameShred, _check, concerns=ENDING, ordered=False, since=5)
 def _shred(act: Act[NameShred], view: View) -> None:
     """Refused `proof_invalid` unless the name was made of the secret."""
     row = ShredRow(

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from p2pmed.engine import Entropy
 from p2pmed.identity import sealing
+from p2pmed.kinds.concerns import COUNTED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -63,7 +64,7 @@ def _check(act: Act[RecordNote], view: View) -> Rejection | None:
     return None if act.entry.envelope.subject else Rejection.MALFORMED
 
 
-@transaction(NOTE, RecordNote, _check, ordered=False, roles=CARERS, since=6)
+@transaction(NOTE, RecordNote, _check, ordered=False, roles=CARERS, since=6, concerns=COUNTED)
 def _note(act: Act[RecordNote], view: View) -> None:
     """Refused without a subject. It is shown to whoever finds that name and opens it.
 

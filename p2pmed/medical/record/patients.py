@@ -17,6 +17,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -232,7 +233,7 @@ def _drop_stand_in(view: View, patient: bytes) -> None:
     "patient.register",
     PatientRegister,
     _check_register,
-    opens=granted,
+    concerns=Concerns(opens=granted),
     ordered=False,
     title="registration of a patient",
 )

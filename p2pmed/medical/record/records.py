@@ -18,6 +18,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.engine import Entropy
+from p2pmed.kinds.concerns import COUNTED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -352,7 +353,12 @@ def _apply_amend_linked(act: Act[RecordAmend], view: View) -> None:
 
 
 @_transaction(
-    "record.retract", RecordRetract, _check_retract, scope="record", title="withdrawal of an entry"
+    "record.retract",
+    RecordRetract,
+    _check_retract,
+    scope="record",
+    title="withdrawal of an entry",
+    concerns=COUNTED,
 )
 def _retract(act: Act[RecordRetract], view: View) -> None:
     """Refused unless it names a record of the same patient, of its device or facility."""
@@ -403,6 +409,7 @@ _AMEND: Final = Kind(
     rules="Refused unless it names a record of the same patient, of its device or facility; or the "
     "patient's registration, or a correction of it, and its author has leave.",
     title="correction of an entry",
+    concerns=COUNTED,
 )
 """From edition 2 on the state tells the first version, so that one visit is claimed once, and who
 a patient is can be corrected."""
@@ -419,6 +426,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         ordered=False,
         rules="Refused unless the patient is registered, before it in every order.",
         title="entry in a patient's record",
+        concerns=COUNTED,
     ),
     _part,
     _AMEND,

@@ -15,6 +15,7 @@ import msgspec
 
 from p2pmed.engine import Entropy
 from p2pmed.identity import sealing
+from p2pmed.kinds.concerns import COUNTED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -84,7 +85,7 @@ def _check(act: Act[RecordRefile], view: View) -> Rejection | None:
     return None if act.entry.envelope.subject else Rejection.MALFORMED
 
 
-@transaction(REFILE, RecordRefile, _check, ordered=False, roles=CARERS, since=6)
+@transaction(REFILE, RecordRefile, _check, ordered=False, roles=CARERS, since=6, concerns=COUNTED)
 def _refile(act: Act[RecordRefile], view: View) -> None:
     """Refused without a subject. Readers heed the newest one of the place that wrote the entry to
     which it refers.

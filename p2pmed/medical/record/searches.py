@@ -17,6 +17,7 @@ from typing import Annotated, Any, Final, Protocol, TypeAlias
 import msgspec
 
 from p2pmed.engine import Entropy
+from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -156,7 +157,7 @@ def _check(act: Act[AuditSearch], view: View) -> Rejection | None:
     return None if whole else Rejection.MALFORMED
 
 
-@transaction("audit.search", AuditSearch, _check, ordered=False)
+@transaction("audit.search", AuditSearch, _check, ordered=False, concerns=LOCAL)
 def _search(act: Act[AuditSearch], view: View) -> None:
     """Refused unless its subject is that of all searches.
 

@@ -22,6 +22,7 @@ import msgspec
 
 from p2pmed.errors import CredentialError
 from p2pmed.identity.persons import Countersignature, check_countersignature
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
@@ -274,7 +275,7 @@ def _receipt(act: Act[ShredReceipt], view: View) -> None:
 KINDS: Final[tuple[Kind[Any], ...]] = (
     Kind(
         name="record.shred",
-        ends=True,
+        concerns=Concerns(is_counted=True, ends=True),
         body=RecordShred,
         check=lambda act, view: (
             _check_shred(act, view, guardians=False) or _check_people(act, view, SHRED_SCOPE_BEFORE)
@@ -288,7 +289,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
     ),
     Kind(
         name="record.shred",
-        ends=True,
+        concerns=Concerns(is_counted=True, ends=True),
         body=RecordShred,
         check=lambda act, view: (
             _check_shred(act, view, guardians=True) or _check_people(act, view, SHRED_SCOPE)

@@ -50,7 +50,7 @@ class Arrivals:
         first = disk.get(Space.LOCAL, SINCE) is None
         grown = [
             (lane, following)
-            for lane, following in self._node.desk.logs.frontier()
+            for lane, following in self._node.desk.logs.readable_ends()
             if lane.author != self._node.key and self._last(lane) < following
         ]
         if first:
@@ -84,15 +84,17 @@ class Arrivals:
         """
         if entry.author == self._node.key:
             return entry.envelope.hlc >> 16
-        own = CAME + entry.lane.to_bytes()
-        start = own + (entry.seq + 1).to_bytes(8, "big")
+        lane, seq = self._node.desk.logs.position(entry.id) or (entry.lane, entry.seq)
+        own = CAME + lane.to_bytes()
+        start = own + (seq + 1).to_bytes(8, "big")
         rows = self._node.desk.disk.scan(Space.LOCAL, start, own + LAST, limit=1)
         return int.from_bytes(rows[0][1], "big") if rows else self._now()
 
     def heard_before_ms(self, entry: Entry) -> int:
         """When its log last grew here before ``entry`` came; 0 if that is not known."""
-        own = CAME + entry.lane.to_bytes()
-        end = own + (entry.seq + 1).to_bytes(8, "big")
+        lane, seq = self._node.desk.logs.position(entry.id) or (entry.lane, entry.seq)
+        own = CAME + lane.to_bytes()
+        end = own + (seq + 1).to_bytes(8, "big")
         rows = self._node.desk.disk.scan(Space.LOCAL, own, end, limit=1, reverse=True)
         return int.from_bytes(rows[0][1], "big") if rows else 0
 

@@ -102,7 +102,7 @@ class MedicalDesk(NodeDesk):
     async def before_writing(self, drafts: Sequence[Draft]) -> None:
         """Let ``patient.visitor`` stand in for each registration that came only as an answer."""
         answers = self._node.inner.core.answers
-        absent = (ref for each in drafts for ref in each.refs if not self.logs.place(ref))
+        absent = (ref for each in drafts for ref in each.refs if not self.logs.has(ref))
         named = dict.fromkeys(e.envelope.subject for e in map(answers.find, absent) if e)
         for patient in named if named and self.knows(VISITOR, 1) else ():
             if body := visitor_body(self.state(), patient, self.key):

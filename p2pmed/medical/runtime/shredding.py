@@ -36,6 +36,7 @@ from p2pmed.engine import Instant
 from p2pmed.errors import LocalProtocolError, OutOfReach, RottenRow
 from p2pmed.functions.hooks import Erased
 from p2pmed.kinds.erasable import has_erasable
+from p2pmed.ledger.copies import PART
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
@@ -68,7 +69,7 @@ from p2pmed.node.core.logs.erasure_hooks import (
     RecordRules,
     erasure_mark,
 )
-from p2pmed.node.core.logs.subject_index import AT_ONCE, PART
+from p2pmed.node.core.logs.subject_index import AT_ONCE
 from p2pmed.node.core.maintenance.damage import open_notes
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Mutable
@@ -105,6 +106,7 @@ def medical_rules(
     return RecordRules(
         erasures=partial(Shredding, forget=forget, views=views, remind=remind),
         must_keep=leads_on,
+        is_patient=lambda state, subject: patient_row(state, subject) is not None,
         facility_of=facility_of,
         facility_key=current_facility_key,
         withdrawn=_withdrawn,
@@ -296,7 +298,9 @@ class Shredding(Erasures):
     def resume(self, turn: Turn) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
         if any(space is Space.LOCAL for space, _, _ in open_notes(self._disk)):
-            for log in self._logs:  # damage may have taken the row that remembers an erasure
+            for (
+                log
+            ) in self._logs.readable():  # damage may have taken the row that remembers an erasure
                 with suppress(RottenRow):
                     for shred in self._logs.of_kinds(log.key, 0, log.next_seq, SHREDDING):
                         if shred.id not in self._heard.get(shred.envelope.subject, ()):

@@ -59,6 +59,13 @@ class Holdings(Value, kw_only=True):
     """Whether it was in use, and has been silent for over a day."""
 
 
+def _can_compare(node: Machine, device: bytes) -> bool:
+    """Whether a device is connected, and this node fetches its whole log."""
+    core = node.inner.core
+    is_whole = not core.by_need.is_on or node.desk.describe(device).place == core.scope.own_place
+    return device == node.key or (device in core.links and is_whole)
+
+
 async def holdings_of(node: Machine, device: bytes) -> Holdings:
     """By the ledger and the logs here; nobody is asked, and nothing is decrypted."""
     core, counts = node.inner.core, dict[str, int]()
@@ -73,12 +80,11 @@ async def holdings_of(node: Machine, device: bytes) -> Holdings:
     logs = [log for log in core.logs if log.key.author == device and log.next_seq]
     last = [entry for log in logs if (entry := core.logs.entry(log.key, log.next_seq - 1))]
     ahead = (core.gossip.peer_next_seq(device, log.key) - log.next_seq for log in logs)
-    is_near = device in core.links or device == node.key
     return Holdings(
         holder=node.desk.describe(device),
         seats=tuple(seats),
         last_entry=Moment(max(entry.envelope.wall for entry in last)) if last else None,
-        not_here=sum(max(0, each) for each in ahead) if is_near else None,
+        not_here=sum(max(0, each) for each in ahead) if _can_compare(node, device) else None,
         admitted=tuple(map(node.desk.describe, admitted_by(node.state(), device))),
         may_hold_work=may_hold_work(node, device),
         **counts,

@@ -8,15 +8,16 @@ the statements in its home, too. Implements ``spec/identity.md``, section 11.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.roots import RetirementSigned
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding
-from p2pmed.ledger.lane import rows_of
+from p2pmed.ledger.lane import Lane, rows_of
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.retirements import RootsRetire
 from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired
@@ -48,8 +49,8 @@ async def known_retirements(node: Writing) -> tuple[RetirementSigned, ...]:
     if now is None:
         return ()
     logs = node.desk.logs
-    for lane in logs:
-        for seq, raw in enumerate(rows_of(node.desk.disk, lane, 0, lane.durable_next)):
+    for lane in logs.readable():
+        for seq, raw in enumerate(_signed_bytes(node, lane)):
             if seq % ENTRIES_A_SLICE == 0:
                 await give_way()
             entry = logs.entry(lane.key, seq) if raw and _NAME in raw else None
@@ -79,6 +80,13 @@ async def keep_retirements(node: _WithRootNews, home: Path, *, pause_s: float = 
             node.root_news.stir()  # a snapshot came before the statement itself
             continue
         remember_retirements(home, node.desk.manifest, told)
+
+
+def _signed_bytes(node: Ledger, lane: Lane) -> Iterable[bytes | None]:
+    if lane.key != COPIES:
+        return rows_of(node.desk.disk, lane, 0, lane.durable_next)
+    copies = (node.desk.logs.entry(COPIES, at) for at in range(lane.durable_next))
+    return (each.raw if each else None for each in copies)
 
 
 def standing_chain(node: Ledger, device: bytes, chain: Sequence[bytes]) -> tuple[bytes, ...]:

@@ -42,7 +42,8 @@ def find_entry_id(node: Writing, text: str, *, also: Iterable[bytes] = ()) -> by
         )
     start, end = (bytes.fromhex(wanted[:64].ljust(64, fill)) for fill in "0f")
     stored = node.desk.disk.scan(Space.ENTRY_ID, start, end + b"\x00", limit=2)
-    rows = list(dict.fromkeys((*(name for name, _ in stored), *also)))
+    copies = node.desk.logs.copies.ids_between(start, end, limit=2)
+    rows = list(dict.fromkeys((*(name for name, _ in stored), *copies, *also)))
     if not rows and node.desk.scope.limited and node.desk.settings.mesh.own_part:
         raise NotFound(
             "no such transaction is here",

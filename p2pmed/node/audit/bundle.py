@@ -23,6 +23,7 @@ from p2pmed.identity.credentials import check_chain, open_credential
 from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger import lthash
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
 from p2pmed.ledger.parts import PartRef, open_part
 from p2pmed.ledger.stored import Proof
@@ -126,7 +127,7 @@ class _BundleAudit:
             )
 
     def _take(self, frame: BundleFrame, checks: SignatureChecks) -> None:
-        if isinstance(frame, LaneFrame):
+        if isinstance(frame, LaneFrame) and frame.lane != COPIES:
             self._lane(frame, checks)
         elif isinstance(frame, LedgerFrame):
             self._founding(frame)

@@ -36,6 +36,9 @@ from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.reach import ValidatorReach
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
 from p2pmed.node.core.ordering.rule_upgrades import RuleUpgrades
+from p2pmed.node.core.partial.copy_client import CopyClient
+from p2pmed.node.core.partial.copy_keeper import CopyKeeper
+from p2pmed.node.core.partial.copy_server import CopyServer
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer
@@ -80,6 +83,9 @@ COMPONENTS: Final[ComponentTable] = {
     AnchorProofClient: lambda node: node.fetching,
     ExtractServer: lambda node: node.giving,
     ExtractClient: lambda node: node.extract_client,
+    CopyServer: lambda node: node.copy_server,  # before the times that wait for it
+    CopyKeeper: lambda node: node.copy_keeper,
+    CopyClient: lambda node: node.copy_client,
     Questions: lambda node: node.questions,
     SyncTimes: lambda node: node.sync_times,
     VisitorRights: VisitorRights,

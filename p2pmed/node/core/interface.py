@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from p2pmed.node.core.network.authentication import Trust
     from p2pmed.node.core.ordering.block_time import TrustedTime
     from p2pmed.node.core.ordering.local_ledger import LocalLedger
+    from p2pmed.node.core.partial.by_need import ByNeed
     from p2pmed.node.core.partial.kept_answers import KeptAnswers
     from p2pmed.node.core.partial.moves import MovedDevices
     from p2pmed.node.core.partial.scope import Scope
@@ -50,6 +51,7 @@ class Core(Protocol):
     gaps: Gaps
     subjects: Subjects
     scope: Scope
+    by_need: ByNeed
     moves: MovedDevices
     answers: KeptAnswers
     verdicts: CountyVerdicts

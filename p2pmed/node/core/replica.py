@@ -28,7 +28,7 @@ its link; the disk's fault stops the node; a rule's "no" is a verdict.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Final, cast
 
 from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest
@@ -37,6 +37,7 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.hlc import HybridClock
 from p2pmed.ledger.intake import Intake
+from p2pmed.ledger.lane import is_copy_log
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.overlay import Overlay
 from p2pmed.ledger.state import Readable
@@ -67,6 +68,10 @@ from p2pmed.node.core.network.sites import MemberSites
 from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.local_ledger import LocalLedger
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
+from p2pmed.node.core.partial.by_need import ByNeed
+from p2pmed.node.core.partial.copy_client import CopyClient
+from p2pmed.node.core.partial.copy_keeper import CopyKeeper
+from p2pmed.node.core.partial.copy_server import UNORDERED_MS, CopyServer
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer, county_seats
@@ -120,6 +125,9 @@ class Replica:
     bootstrap: Bootstrap
     giving: ExtractServer
     extract_client: ExtractClient
+    copy_server: CopyServer
+    copy_keeper: CopyKeeper
+    copy_client: CopyClient
     news: DeviceNews
     questions: Questions
     sync_times: SyncTimes
@@ -172,6 +180,7 @@ class Replica:
         self.intake = Intake(self.logs, identity.network, self.trust.valid_opening, self._kept)
         self.moves: MovedDevices = MovedDevices(self, world.disk)
         scope = self.scope = Scope(self, identity, world.disk)
+        self.by_need = ByNeed(self, world.disk)
         self.filter_client, self.filter_server = FilterClient(self), FilterServer(self, world.disk)
         self.proving = AnchorProofServer(self, world.disk)
         self.fetching = AnchorProofClient(self, world.disk, verify)
@@ -181,6 +190,7 @@ class Replica:
             rng=world.rng,
             now=world.clock.now(),
             arriving=scope.reaches,
+            ceiling=scope.ceiling,
         )
         self.gossip.scopes.scoped = scope.limited
         self.gossip.heads_for = self.filter_server.heads
@@ -218,9 +228,12 @@ class Replica:
             self.attachment_driver.engine.copies.told_of = self.gossip.scopes.shown_authors
             self.attachment_driver.engine.copies.is_behind_line = scope.is_served
         self._make_gates(identity, verify)
-        self.ledgers.contradicted = self.gossip_driver.openings.contradicted
+        self.ledgers.contradicted = self._contradicted
         self.giving = ExtractServer(self)
         self.extract_client = ExtractClient(self, world.disk, verify)
+        self.copy_server = CopyServer(self, world)
+        self.copy_keeper = CopyKeeper(self, world.disk, verify)
+        self.copy_client = CopyClient(self, world.disk)
         self.news = DeviceNews(self, world)
         self.questions = Questions(self, world)
         self.sync_times = SyncTimes(self, world)
@@ -354,6 +367,10 @@ class Replica:
 
     def _write_anchors(self, turn: Turn, drafts: tuple[Draft, ...]) -> list[Entry]:
         return self.admission.write_anchors(turn, drafts)
+
+    def _contradicted(self, turn: Turn, pairs: Sequence[tuple[bytes, ...]]) -> None:
+        self.gossip_driver.openings.contradicted(turn, pairs)
+        self.copy_server.contradicted(pairs)
 
     def _kept(self, entry: Entry) -> Entry:
         return self.shredding.kept(entry)
@@ -503,6 +520,9 @@ class Replica:
         """Let consensus act on what changed, then ask for one flush of all that was staged."""
         if turn.grown:
             self.gossip_driver.tell_grown(turn)
+            self.copy_server.soon(Instant(turn.now + UNORDERED_MS))
+            if any(is_copy_log(lane) for grew in turn.grown for lane, _ in grew.lanes):
+                self.copy_keeper.advance(turn)
             self.sync_times.note_arrived(turn)
         if turn.work or self._work:
             self._look_for_work(turn)

@@ -160,7 +160,7 @@ class Topic:
             return
         if node.receipt(entry.id).verdict.code == Rejection.AUTHOR_REVOKED:
             return
-        opening = node.desk.logs.entry(entry.lane, 0)
+        opening = node.desk.logs.opening(entry.lane)
         known = node.inner.core.trust.opened_by(opening) if opening else None
         name, data = (
             known.name if known else "",

@@ -15,6 +15,7 @@ from p2pmed.aio.receipts import Waiters
 from p2pmed.errors import ConfigError, DecodeError, LocalProtocolError
 from p2pmed.gossip.progress import CatchingUp
 from p2pmed.ledger.backlog import Backlog
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.node.admin.progress import progress_text
 from p2pmed.node.core import events as node_events
@@ -256,8 +257,8 @@ class Unread:
 
     def __init__(self, core: Core, cursor: bytes | None) -> None:
         self._core = core
-        self._next = dict(core.logs.frontier())
-        self._backlog = Backlog(core.logs, self._reached)
+        self._next = dict(core.logs.readable_ends())
+        self._backlog = Backlog(core.logs, self._reached, with_copies=True)
         self._owed: dict[LaneKey, list[tuple[int, int]]] = {}
         """By log, stretches ``start <= seq < end``."""
         self._came: deque[tuple[LaneKey, int]] = deque()
@@ -279,7 +280,7 @@ class Unread:
     def renew(self, core: Core) -> None:
         """The node may have taken in what is owed while nobody told of it."""
         self._core = core
-        self._backlog = Backlog(core.logs, self._reached)
+        self._backlog = Backlog(core.logs, self._reached, with_copies=True)
         for lane, stretches in self._owed.items():
             self._came += ((lane, seq) for start, end in stretches for seq in range(start, end))
 
@@ -304,8 +305,8 @@ class Unread:
         logs = self._core.logs
         for lane, next_seq in [(log.key, log.durable_next) for log in self._backlog.lanes()]:
             for entry in logs.entries(lane, self._reached(lane), next_seq):
-                self._pass(lane, entry.seq)
-                yield entry
+                if self._pass_entry(lane, entry):
+                    yield entry
         yield from self._late()
 
     def in_order(self) -> Iterator[Entry]:
@@ -318,23 +319,35 @@ class Unread:
         }
         heads = {lane: head for lane, entries in rest.items() if (head := next(entries, None))}
         while heads:
-            entry = self._first_of(heads)
-            self._pass(entry.lane, entry.seq)
-            yield entry
-            del heads[entry.lane]
-            if head := next(rest[entry.lane], None):
-                heads[entry.lane] = head
+            lane = self._first_of(heads)
+            entry = heads.pop(lane)
+            if self._pass_entry(lane, entry):
+                yield entry
+            if head := next(rest[lane], None):
+                heads[lane] = head
 
-    def _first_of(self, heads: dict[LaneKey, Entry]) -> Entry:
-        """The oldest, unless it refers to an unread entry: a clock may have been far ahead."""
-        entry = min(heads.values(), key=lambda each: each.envelope.hlc)
+    def _first_of(self, heads: dict[LaneKey, Entry]) -> LaneKey:
+        """The oldest's log, unless it refers to an unread entry: a clock may have been ahead."""
+        logs = self._core.logs
+        lane = min(heads, key=lambda each: heads[each].envelope.hlc)
         for _ in range(len(heads) - 1):
-            places = filter(None, map(self._core.logs.place, entry.envelope.refs))
-            causes = (heads[log] for log, seq in places if log in heads and seq >= heads[log].seq)
+            places = filter(None, map(logs.position, heads[lane].envelope.refs))
+            causes = (e for e, seq in places if e in heads and seq >= logs.seq_in(e, heads[e]))
             if (cause := next(causes, None)) is None:
                 break
-            entry = cause
-        return entry
+            lane = cause
+        return lane
+
+    def _pass_entry(self, lane: LaneKey, entry: Entry) -> bool:
+        """Move past an entry; ``False`` if it is not told here, because it came first as a copy."""
+        logs = self._core.logs
+        self._pass(lane, logs.seq_in(lane, entry))
+        return lane == COPIES or entry.id not in logs.copies
+
+    @property
+    def has_more(self) -> bool:
+        """Whether a durable entry has not been told."""
+        return any(log.durable_next > self._reached(log.key) for log in self._backlog.lanes())
 
     def lanes(self) -> list[LaneKey]:
         """The logs that have unread entries."""
@@ -342,7 +355,7 @@ class Unread:
 
     def has_told(self, entry_id: bytes) -> bool:
         """Whether an entry is behind this reader; one that is in no log counts as such."""
-        if (place := self._core.logs.place(entry_id)) is None:
+        if (place := self._core.logs.position(entry_id)) is None:
             return True
         lane, seq = place
         is_owed = any(start <= seq < end for start, end in self._owed.get(lane, ()))
@@ -360,7 +373,7 @@ class Unread:
     def _pass(self, lane: LaneKey, seq: int) -> None:
         """The entry at ``seq`` is told next; what is awaited before it is owed from now on."""
         before = self._next.get(lane, 0)
-        for each in range(before, seq):
+        for each in range(before, seq) if lane != COPIES else ():
             if self._core.logs.entry(lane, each) is not None:  # it came between two looks
                 self._came.append((lane, each))
                 self._owed.setdefault(lane, []).append((each, each + 1))

@@ -248,7 +248,7 @@ class Prover:
 
     def chain_of(self, entry: Entry) -> tuple[bytes, ...]:
         """The credentials of the device that signed ``entry``. Raises ``LocalProtocolError``."""
-        opening = self._logs.entry(entry.lane, 0)
+        opening = self._logs.opening(entry.lane)
         body = None if opening is None else self._node.body(opening)
         if not isinstance(body, LogOpen):
             raise LocalProtocolError("the author's credentials are not here")

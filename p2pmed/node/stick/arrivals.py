@@ -139,8 +139,12 @@ class Arrival:
         marks = [mark(lane, end) for lane, end in lanes.items() if lane in wanted and end]
         times = node.inner.core.component(SyncTimes)
         time_ms = min(visitor.note.time, node.inner.core.verdicts.answered_ms)
-        if self.is_whole and self.has_bundle and times.has_reached(marks):
+        if self._has_all and times.has_reached(marks):
             await node.inner.ask(partial(FromDrive, take=partial(times.note, time_ms=time_ms)))
+
+    @property
+    def _has_all(self) -> bool:
+        return self.is_whole and self.has_bundle and (not self._part or self._part.is_whole)
 
     def _wants(self, frame: BundleFrame, part: parts.OwnPart | None) -> bool:
         """Whether to import a frame. What was written for readers that are further on is not."""

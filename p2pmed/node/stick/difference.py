@@ -13,8 +13,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.ledger.lane import is_copy_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
+from p2pmed.node.stick.copies import copies_behind
 from p2pmed.node.stick.holdings import Holdings, Spans, end_of, is_held, is_ledger
 from p2pmed.values import Mutable, Value, field
 from p2pmed.wire import codec
@@ -37,7 +39,7 @@ class Want(Value):
     series: Sequence[bytes]
     """The most important first."""
     up_to: Mapping[bytes, int] = field(default_factory=dict)
-    """The ledgers of which it gets only so many blocks."""
+    """The ledgers and logs of which it gets only so many blocks or entries."""
     is_absent: bool = False
 
 
@@ -120,8 +122,11 @@ def _measure(node: Operator, series: bytes, start: int, end: int, page: int) -> 
     core = node.inner.core
     if not is_ledger(series):
         stop = min(end, start + BATCH_ENTRIES_MAX)
-        raws = core.logs.read(LaneKey.from_bytes(series), start, stop, bytes_max=page)
-        return len(raws) or 1, sum(map(len, raws))
+        lane = LaneKey.from_bytes(series)
+        # Each take is a page, since the copies that it names go with it.
+        raws = core.logs.read(lane, start, stop, bytes_max=1 if is_copy_log(lane) else page)
+        copies = copies_behind(core.logs, lane, start, start + len(raws))
+        return len(raws) or 1, sum(map(len, (*raws, *copies)))
     height, size = start, 0
     while stored := core.chains.block_at(series, height + 1):
         height, size = height + 1, size + len(codec.encode(stored)) + FRAME_BYTES

@@ -20,10 +20,12 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.anchors.proofs import AnchorAsk, AnchorProofClient
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
+from p2pmed.node.core.partial.copy_client import CopyClient
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractsFrom
 from p2pmed.node.core.partial.filters import NAMED_MAX, FilterClient
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.stick import signed_file
+from p2pmed.node.stick.copies import BY_NEED
 from p2pmed.node.stick.holdings import Holdings, Spans, all_held, end_of, is_held
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
@@ -84,6 +86,11 @@ class Visitor(Value):
     is_absent: bool = False
     """Whether it missed the drive's last round, so that its note may be out of date."""
 
+    @property
+    def takes_listings(self) -> bool:
+        """Whether it can sync by need."""
+        return BY_NEED in self.note.extracts
+
     def marked(self, *, is_absent: bool) -> Visitor:
         """The same, known to be absent or not."""
         return replace(self, is_absent=is_absent)
@@ -114,10 +121,18 @@ def own_note(node: Operator, series: Iterable[bytes] | None) -> Note:
         place=place,
         ledgers=core.component(FilterClient).ledgers(),
         anchors=tuple(core.component(AnchorProofClient).lacking()) if place else (),
-        extracts=core.component(ExtractClient).lacking(core.scope.own_place) if place else (),
+        extracts=_positions(node) if place else (),
         is_county=is_county(node),
         wants=series is None,
     )
+
+
+def _positions(node: Operator) -> tuple[ExtractsFrom, ...]:
+    """From where ``node`` lacks a county's lists, or only the insurers' entries."""
+    core = node.inner.core
+    if core.by_need.is_possible:
+        return BY_NEED, *core.component(CopyClient).positions()
+    return core.component(ExtractClient).lacking(core.scope.own_place)
 
 
 async def read_note(node: Operator, bundle: Path) -> Visitor | None:

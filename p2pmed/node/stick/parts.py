@@ -1,8 +1,8 @@
 """What a village that holds its own part takes from a drive: all that a line would have brought.
 
 Beside its bundle a device leaves a signed list of *parts*. For each place on the drive it names the
-logs and ledgers that concern it, and has the anchors' proofs and the insurers' entries that it
-lacks. So one bundle serves all these villages, in any order of visits.
+logs and ledgers that concern it, and has the anchors' proofs and the single entries that it
+lacks (``copies.py``). So one bundle serves all these villages, in any order of visits.
 
 Rule: a bundle without such a list is taken whole. Byte-exact: ``spec/drives.md``.
 """
@@ -30,11 +30,12 @@ from p2pmed.node.core.anchors.proofs import (
 )
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.network.urgent import Urgent, UrgentEntry
+from p2pmed.node.core.partial.copy_server import CopyServer
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer
 from p2pmed.node.core.partial.shared_logs import Concerns, SharedLogs
 from p2pmed.node.core.step import Turn
-from p2pmed.node.stick import signed_file
+from p2pmed.node.stick import copies, signed_file
 from p2pmed.node.stick.notes import Note, Visitor, part_wanted
 from p2pmed.node.stick.quota import Quota
 from p2pmed.sync.bundle import BlockFrame, BundleFrame, LaneFrame, LedgerFrame
@@ -73,6 +74,10 @@ class PartList:
         self._filters = self._core.component(FilterServer)
         self._for_all = list(dict.fromkeys(self._filters.of_counties()))
         self._parts: list[_Part] = []
+        can_list = self._core.component(CopyServer).can_serve
+        self._listed = {each.part for each in readers if can_list and each.takes_listings}
+        """The parts that get single entries in place of other places' logs."""
+        self._are_lists_whole = False
         self.anchors_from: dict[tuple[bytes, bytes], AnchorAsk] = {}
         """By county and village: where the list's anchors begin."""
 
@@ -80,10 +85,12 @@ class PartList:
         """The bytes of the file. Make it before the bundle, so that this has all that it names."""
         node, openings = self._node, self._core.component(SharedLogs)
         wanted = {each.part for each in self._readers if each.part}
-        async for _ in node.desk.paced(openings.look_for(wanted), 1):
+        if self._listed:
+            self._are_lists_whole = await copies.update_lists(node)
+        async for _ in node.desk.paced(openings.look_for(wanted - self._listed), 1):
             pass
         urgent = tuple(self._quota.take(self._urgent()))
-        concerns = openings.concerns(wanted)
+        concerns = openings.concerns(wanted - self._listed)
         absent = wanted - {each.part for each in self._readers if not each.is_absent}
         places = {*self._filters.places(), *concerns.written_at, *wanted}
         for place in sorted(places, key=lambda each: (each in absent, each)):
@@ -98,9 +105,15 @@ class PartList:
         """The logs and ledgers of a reader's own part; those that go everywhere come first."""
         parts = [e for e in self._parts if reader.part and covers(reader.part, e.place)]
         own = (log.key for log in self._core.logs.of_author(reader.device))
-        lanes = (*self._for_all, *own, *(each.lane for part in parts for each in part.marks))
+        for_all = () if reader.part in self._listed else self._for_all
+        lanes = (*for_all, *own, *(each.lane for part in parts for each in part.marks))
         ledgers = (*self._core.watches, *(ledger for part in parts for ledger in part.ledgers))
         return list(dict.fromkeys((*(lane.to_bytes() for lane in lanes), *ledgers)))
+
+    def ends_for(self, reader: Visitor) -> dict[bytes, int]:
+        """Of other places' logs a reader that syncs by need gets only what its ledgers order."""
+        parts = (e for e in self._parts if reader.part in self._listed and e.place == reader.part)
+        return {each.lane.to_bytes(): each.next_seq for part in parts for each in part.marks}
 
     def _urgent(self) -> Iterator[UrgentEntry]:
         """The newest first; but for those that every reader has in its logs."""
@@ -110,16 +123,26 @@ class PartList:
                 yield message
 
     def _part(self, concerns: Concerns, place: str, readers: Sequence[Visitor]) -> _Part:
-        core, ledgers = self._core, self._ledgers(place, readers)
+        ledgers = self._ledgers(place, readers)
         marks: dict[LaneKey, int] = {}
         for reader in readers:
             marks |= self._marks(concerns, place, ledgers, reader)
         named = tuple(mark(*each) for each in marks.items())
+        anchors = tuple(self._quota.take(self._anchors(ledgers)))
+        return _Part(place, named, ledgers, anchors, tuple(self._extracts(place, readers)))
+
+    def _extracts(self, place: str, readers: Sequence[Visitor]) -> Iterator[Extract]:
+        """From where the reader that lacks most of them left off."""
+        # A colleague's note from before the update must not hold a village back.
+        readers = [e for e in readers if e.takes_listings and e.part in self._listed] or readers
         known = [{(e.author, e.incarnation): e.number for e in r.note.extracts} for r in readers]
         least = {LaneKey(*log): min(each.get(log, 0) for each in known) for log in known[0]}
-        anchors = tuple(self._quota.take(self._anchors(ledgers)))
-        extracts = tuple(self._quota.take(core.component(ExtractServer).since(place, least)))
-        return _Part(place, named, ledgers, anchors, extracts)
+        if readers[0].part not in self._listed:
+            return self._quota.take(self._core.component(ExtractServer).since(place, least))
+        if place not in self._listed:  # the listings of a wider part have this place's too
+            return iter(())
+        is_whole = self._are_lists_whole
+        return copies.listed_for(self._node, place, least, self._quota, is_whole=is_whole)
 
     def _ledgers(self, place: str, readers: Sequence[Visitor]) -> tuple[bytes, ...]:
         """Those that the place's devices founded or name, and what follows these."""
@@ -139,13 +162,19 @@ class PartList:
         def has(lane: LaneKey) -> int:
             return reader.held.get(lane.to_bytes(), 0)
 
-        ordered = {
-            lane: 1
-            for ledger in ledgers
-            for lane in self._filters.ordered_by(ledger)
-            if has(lane) < self._core.villages.ordered_next(ledger, lane)
-        }
-        return ordered | self._core.component(SharedLogs).marks(concerns, place, has, place)
+        core, ordered = self._core, dict[LaneKey, int]()
+        for ledger in ledgers:
+            for lane in self._filters.ordered_by(ledger):
+                if has(lane) < (end := core.villages.ordered_next(ledger, lane)):
+                    ordered[lane] = max(end, ordered.get(lane, 0))
+        if reader.part in self._listed:
+            own = self._filters.logs_at([place])
+            return ordered | {lane: core.logs.next_seq(lane) for lane in own}
+        is_new = reader.takes_listings and not core.scope.is_county
+        shared = core.component(SharedLogs).marks(
+            concerns, place, has, place, with_copy_logs=is_new
+        )
+        return dict.fromkeys(ordered, 1) | shared
 
     def _anchors(self, ledgers: Iterable[bytes]) -> Iterator[AnchorProofs]:
         """From where the reader that lacks most of them left off."""
@@ -177,9 +206,22 @@ class OwnPart:
         self._anchors_from = note.anchors_from if note else ()
         self._parts = [e for e in listed.parts if covers(node.desk.scope.place, e.place)]
         self._marks = {each.lane: each.next_seq for part in self._parts for each in part.marks}
-        self._for_all = {each.lane for each in listed.for_all}
+        self._listings = [e.extracts for e in self._parts if copies.is_listed(e.extracts)]
+        self._for_all = set() if self._is_by_need else {each.lane for each in listed.for_all}
+        self.is_whole = True
+        """Whether all has come that the county has listed for this place."""
         own = node.inner.core.component(FilterClient).ledgers()
         self._ledgers = {*own, *(ledger for part in self._parts for ledger in part.ledgers)}
+
+    @property
+    def _is_by_need(self) -> bool:
+        """Whether this village takes listings, and not the logs that are for all."""
+        has_whole_logs = self._parts and not self._listings and self._is_countys
+        return bool(self._listings) or (self._node.desk.syncs_by_need and not has_whole_logs)
+
+    @property
+    def _is_countys(self) -> bool:
+        return not COUNTY_ROLES.isdisjoint(self._by.roles)
 
     @property
     def lanes(self) -> set[LaneKey]:
@@ -190,6 +232,8 @@ class OwnPart:
         """Whether ``frame`` is to be imported."""
         if isinstance(frame, LaneFrame):
             is_named = frame.lane in self._marks or frame.lane in self._for_all
+            if self._listings:  # the bundle may have more of a log, for other villages
+                is_named = frame.start < self._marks.get(frame.lane, 0)
             return is_named or self._node.desk.scope.is_needed(frame.lane)
         if isinstance(frame, LedgerFrame):
             ledger = ledger_id(codec.decode(frame.genesis, Founding).genesis)
@@ -199,9 +243,11 @@ class OwnPart:
     async def finish(self) -> None:
         """The bundle is imported: take what stands beside it. Raises what a false proof raises."""
         await self._node.inner.ask(lambda request: events.FromDrive(request, self._take))
+        for extracts in self._listings if self._is_countys else ():
+            self.is_whole &= await copies.take_listed(self._node, extracts)
 
     def _take(self, turn: Turn) -> None:
-        core, is_county = self._node.inner.core, not COUNTY_ROLES.isdisjoint(self._by.roles)
+        core, is_county = self._node.inner.core, self._is_countys
         for each in self._listed.urgent:
             core.component(Urgent).take(turn, each)
         proofs = core.component(AnchorProofClient)
@@ -212,9 +258,10 @@ class OwnPart:
                 here = _ask_in(lacking, answer.county, answer.village)
                 if begin.after <= here.after and begin.epoch <= here.epoch:  # else some are missing
                     proofs.take(turn, answer, is_county=is_county)
-            if is_county:
+            if is_county and not self._listings:
                 core.component(ExtractClient).take_all(turn, part.place, part.extracts)
-        core.scope.settle(turn, self._by, self._marks)
+        if not self._listings:
+            core.scope.settle(turn, self._by, self._marks)
 
 
 async def own_part(node: Operator, bundle: Path, note: Note | None) -> OwnPart | None:

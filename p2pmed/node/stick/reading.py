@@ -26,16 +26,20 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any, BinaryIO, Final, Protocol
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.consensus.interface import Block
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.stored import STORED_BYTES_MAX, Proof, StoredBlock
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
+from p2pmed.node.core.events import FromDrive
+from p2pmed.node.core.partial.copy_keeper import CopyKeeper
 from p2pmed.node.ports import FilesOperator
 from p2pmed.node.stick.contents import READ_BYTES, describe_fault
 from p2pmed.node.stick.early import Early, release
@@ -208,7 +212,10 @@ class _Importer:
                 await self._flush_states()
             return
         await self._flush_states()
-        if isinstance(frame, LaneFrame):
+        if isinstance(frame, LaneFrame) and frame.lane == COPIES:
+            await self._flush_entries()  # the takes that name them
+            await self._add_copies(frame)
+        elif isinstance(frame, LaneFrame):
             await self._flush_blocks()
             await self._add(frame)
         elif isinstance(frame, LedgerFrame):
@@ -234,6 +241,16 @@ class _Importer:
         self._count += len(frame.entries)
         self._size += size
         self.seen.entries += len(frame.entries)
+
+    async def _add_copies(self, frame: LaneFrame) -> None:
+        inner = self._node.inner
+        copies, keeper = inner.core.logs.copies.lane, inner.core.component(CopyKeeper)
+        before, offer = copies.next_seq, partial(keeper.offer, raws=frame.entries)
+        try:
+            await inner.ask(partial(FromDrive, take=offer))
+        except DecodeError as error:
+            self._refuse({"log": "", "incarnation": "", "seq": 0, "reason": str(error)})
+        self.new_entries += copies.next_seq - before
 
     async def _flush_entries(self) -> None:
         frames, self._frames = self._frames, []

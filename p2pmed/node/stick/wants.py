@@ -58,7 +58,7 @@ def _due(node: Operator, reader: Visitor, listed: PartList) -> Want:
         every = list(dict.fromkeys((*series, *all_held(node))))
         return Want(reader.held, every, is_absent=reader.is_absent)
     # One that left no note shows by taking a county's first block that it holds everything.
-    up_to = dict.fromkeys(core.watches, int(reader.is_assumed))
+    up_to = dict.fromkeys(core.watches, int(reader.is_assumed)) | listed.ends_for(reader)
     return Want(reader.held, series, up_to, reader.is_absent)
 
 

@@ -25,11 +25,13 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.stored import Proof, StoredBlock
 from p2pmed.ledger.transaction import LaneKey, open_entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import FilesOperator, Machine
 from p2pmed.node.stick.contents import NOTHING, Known
+from p2pmed.node.stick.copies import copies_behind
 from p2pmed.node.stick.holdings import Spans, is_ledger
 from p2pmed.node.stick.state import line_of, order_pieces, state_height, state_pieces, wants_bodies
 from p2pmed.storage.new_file import NewFile
@@ -220,6 +222,7 @@ def _lane_pieces(
         raws = logs.read(lane, start, stop, bytes_max=BATCH_BYTES_MAX)
         if raws:
             yield from writer.lane(lane, start, raws)
+            yield from writer.lane(COPIES, 0, copies_behind(logs, lane, start, start + len(raws)))
         plan.left_out += not raws
         start += len(raws) or 1
     for raw in logs.carried_beside(lane):  # each as a frame of its own

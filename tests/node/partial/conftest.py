@@ -7,7 +7,8 @@ from tests.node.partial.simulated_county import County
 
 
 @pytest.fixture
-def county():
+def county(whole_logs):
+    """It sends whole logs, as a county before edition 12 does."""
     # A message's limits are read when it is first decoded: not while a test has made them small.
     decode_message(codec.encode(AnswerPiece(bytes(16), 0, 0, b"")))
     return County()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from p2pmed.gossip.messages import Ping
 from p2pmed.ledger.lane import is_anchor_log
 from p2pmed.node.core.events import LinkUp
-from p2pmed.node.core.partial.filters import OWN_PART, OnlyPlace, OnlyPlaceHeard
+from p2pmed.node.core.partial.filters import OWN_PART, OnlyNeeded, OnlyPlace, OnlyPlaceHeard
 from p2pmed.node.core.partial.scope import is_for_all
 from p2pmed.node.core.step import Turn
 from p2pmed.sync.chains import ChainAsk, ChainBlocks
@@ -28,7 +28,7 @@ def is_told(county, village, lane):
 def test_a_village_asks_counties_and_far_places_to_filter_but_not_its_neighbours(county):
     mu, tam, laptop = county.mu, county.tam, county.add("clinic", "shan/mu")
     own = OnlyPlace("shan/mu", (mu.home.ledger,))
-    assert asked_of(county, mu, county.office) == [own]
+    assert asked_of(county, mu, county.office) == [OnlyNeeded(own.place, own.ledgers)]
     assert asked_of(county, mu, tam, near=False) == [own]
     assert mu.core.filter_client.counties() == [county.office.key]
     assert asked_of(county, mu, tam, near=True) == []

@@ -16,6 +16,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import DAY_MS, Code
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -302,7 +303,7 @@ def refused(
     SlotOffer,
     everywhere=True,
     prunable=True,
-    calls=lambda body: body.to_place,
+    concerns=Concerns(reach=Reach.INVOLVED, to=lambda body: body.to_place),
     roles=roles(Role.CLINIC, Role.HOSPITAL),
     refusals=SlotRefusal,
     since=5,
@@ -379,6 +380,10 @@ def _write(act: Act[Any], view: View, what: Note, about: bytes) -> None:
     NOTES.put(view, row, act.body.slot, act.entry.id)
 
 
+def _passed_to(body: SlotNote, state: Readable) -> list[bytes]:
+    return [body.about] if body.what is Note.PASSED else []
+
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _offer,
     replace(
@@ -388,7 +393,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=SlotBook,
         check=_check_book,
         apply=_apply_book,
-        calls=None,
+        concerns=INVOLVED,
         follows=_follows,
         roles=CARERS,
         rules="Refused by what its author knew: `slot_not_yours`, `slot_booked`, `slot_withdrawn`, "
@@ -402,7 +407,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=SlotNote,
         check=_check_note,
         apply=_apply_note,
-        calls=None,
+        concerns=Concerns(reach=Reach.INVOLVED, readers=_passed_to),
         follows=_follows,
         roles=CARERS,
         rules="The owner passes a free time on or gives it back; the owner's place or the hospital "

@@ -18,6 +18,7 @@ from typing import Annotated, Any, ClassVar, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import ENDING, Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening
@@ -202,7 +203,7 @@ def _asked(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening
     "consult.request",
     ConsultRequest,
     _check_request,
-    opens=_asked,
+    concerns=Concerns(is_awaited=True, opens=_asked),
     scope="refer",
     roles=CARERS,
     title="question to a specialist",
@@ -274,7 +275,7 @@ _ABOUT: Final = "Refused `consult_unknown` or `reference_missing`"
     "consult.invite",
     ConsultInvite,
     _check_asker,
-    opens=_asked,
+    concerns=Concerns(opens=_asked),
     scope="refer",
     roles=CARERS,
     since=6,
@@ -288,7 +289,7 @@ def _invite(act: Act[ConsultInvite], view: View) -> None:
     "consult.close",
     ConsultClose,
     _check_asker,
-    ends=True,
+    concerns=ENDING,
     scope="refer",
     roles=CARERS,
     rules=_ABOUT + ", `not_the_party` unless written where it was asked.",
@@ -305,7 +306,7 @@ def _close(act: Act[ConsultClose], view: View) -> None:
     "consult.teach",
     ConsultTeach,
     _check_teach,
-    ends=True,
+    concerns=ENDING,
     rules=_ABOUT + ", `proof_invalid` without the patient's own signature.",
 )
 def _teach(act: Act[ConsultTeach], view: View) -> None:
@@ -332,6 +333,7 @@ _SPECIALISTS: Final = CARERS | roles(Role.PRACTITIONER, Role.COUNTY)
     roles=_SPECIALISTS,
     rules=_ABOUT + ". An answer that is not sealed under the case's key opens nowhere.",
     title="reply in a consultation",
+    concerns=Concerns(is_counted=True, is_awaited=True),
 )
 def _reply(act: Act[ConsultReply], view: View) -> None:
     REPLIES.put(view, ReplyRow(author=act.entry.author), act.body.consult, act.entry.id)

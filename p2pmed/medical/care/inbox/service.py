@@ -301,7 +301,7 @@ class Inbox:
         async for name, patient, author in node.desk.paced(notices):
             if name.hex() not in seen and not is_own(author) and is_ours(patient):
                 found.setdefault(patient, []).append(name)
-        logs = [each for each in node.desk.logs.frontier() if each[0] != node.desk.own_log]
+        logs = [each for each in node.desk.logs.readable_ends() if each[0] != node.desk.own_log]
         corrected: dict[bytes, int] = dict(
             node.views.query(INBOX, "SELECT patient, corrected_ms FROM inbox_corrected")
         )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.aio.turns import give_way
@@ -324,7 +325,7 @@ def _own_key(node: Records, entry: Entry, key: CategoryKey) -> bytes:
 def _changed_by(node: Records, entry: Entry) -> list[bytes]:
     """Each step of a prescription names it. A note aside is written right after it."""
     if entry.kind == NOTE:
-        before = node.desk.logs.entries(entry.lane, max(0, entry.seq - 1), entry.seq)
+        before = islice(node.desk.logs.before(entry), 1)
         return [each.id for each in before if each.kind == PRESCRIBED]
     body = node.body(entry) if entry.kind.startswith("prescription.") else None
     return [name] if (name := getattr(body, "prescription", b"")) else []

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
@@ -170,7 +171,7 @@ def _addressee(body: PrescriptionIssue) -> str:
     _check_issue,
     scope="prescribe",
     contradicts=True,
-    calls=_addressee,
+    concerns=Concerns(to=_addressee),
     urgent=_is_addressed,
     prunable=True,
     roles=roles(Role.CLINIC, Role.HOSPITAL),
@@ -309,8 +310,7 @@ def _kind(name: str, title: str, body: type[Wire], check: Any, apply: Any, rules
     """A type that is about a prescription, and written where medicines are handed out."""
     return replace(
         _issue,
-        calls=lambda body: body.prescription,
-        one_way=name in ("hold", "release"),
+        concerns=Concerns(to=lambda body: body.prescription, one_way=name in ("hold", "release")),
         urgent=None,
         name=f"prescription.{name}",
         title=title,

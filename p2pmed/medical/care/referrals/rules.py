@@ -18,6 +18,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.concerns import AWAITED, Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Opening, always
@@ -121,8 +122,7 @@ def _referred(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Open
     "referral.send",
     ReferralSend,
     _check_send,
-    opens=_referred,
-    calls=_addressee,
+    concerns=Concerns(opens=_referred, to=_addressee),
     scope="refer",
     urgent=always,
     title="referral of a patient",
@@ -199,6 +199,7 @@ _PARTY: Final = (
     scope="refer",
     rules=_PARTY + "the receiving facility.",
     title="acceptance of a referral",
+    concerns=AWAITED,
 )
 def _accept(act: Act[ReferralAccept], view: View) -> None:
     _note(act, view, "accepted")
@@ -208,7 +209,7 @@ def _accept(act: Act[ReferralAccept], view: View) -> None:
     "referral.close",
     ReferralClose,
     _check_close,
-    ends=True,
+    concerns=Concerns(is_awaited=True, ends=True),
     scope="refer",
     rules=_PARTY + "the sending or the receiving facility.",
     title="end of a referral",
@@ -224,6 +225,7 @@ def _close(act: Act[ReferralClose], view: View) -> None:
     scope="record",
     rules=_PARTY + "the receiving facility. A closed referral still takes results.",
     title="answer to a referral",
+    concerns=Concerns(is_counted=True, is_awaited=True),
 )
 def _result(act: Act[ResultReturn], view: View) -> None:
     row = ResultRow(patient=act.entry.envelope.subject)

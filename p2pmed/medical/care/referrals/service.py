@@ -13,6 +13,7 @@ import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
@@ -674,10 +675,11 @@ class Referrals:
                 return []
         except Denied:  # not addressed to this device, or closed
             return []
-        patient, end = entry.envelope.subject, entry.seq - len(body.sealed.parts)
+        patient, parts = entry.envelope.subject, len(body.sealed.parts)
+        earlier = list(islice(self._node.desk.logs.before(entry), parts, parts + len(body.wraps)))
         given = {grant.row.entry: grant for grant in grants(self._node.state(), patient)}
         for count in range(1, len(body.wraps)):  # the receivers are named first
-            before = self._node.desk.logs.entries(entry.lane, end - count, end)
+            before = reversed(earlier[:count])
             found = [given.get(each.id) for each in before]
             named = [wrapped.grantee for wrapped in body.wraps[:count]]
             if [grant and grant.row.grantee for grant in found] == named:

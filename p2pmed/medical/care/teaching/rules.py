@@ -11,6 +11,7 @@ from typing import Annotated, Any, ClassVar, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import ENDING, Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening
@@ -201,7 +202,7 @@ def _consent(act: Act[TeachingConsent], view: View) -> None:
     "teaching.case",
     TeachingCase,
     _check_case,
-    opens=_readers,
+    concerns=Concerns(opens=_readers),
     rules=_ABOUT + ". It is read only while the consent that it names is in force.",
 )
 def _case(act: Act[TeachingCase], view: View) -> None:
@@ -220,7 +221,7 @@ def _case(act: Act[TeachingCase], view: View) -> None:
     "teaching.end",
     TeachingEnd,
     lambda act, view: _about(act, view, act.body.consult),
-    ends=True,
+    concerns=ENDING,
     rules=_ABOUT + ". Any place that treats may write it, and nothing undoes it.",
 )
 def _end(act: Act[TeachingEnd], view: View) -> None:

@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import Family, no_patient
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -183,7 +184,7 @@ def _is_serious(body: VaccineEvent) -> bool:
     VaccineEvent,
     no_patient,
     urgent=_is_serious,
-    calls=_county,
+    concerns=Concerns(reach=Reach.INVOLVED, to=_county),
     roles=STAFF | OVERSEERS,
     since=5,
     title="report of a reaction to a vaccine",

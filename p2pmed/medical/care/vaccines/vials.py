@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -120,7 +121,7 @@ def _check_open(act: Act[VialOpen], view: View) -> Checked:
     return None if ours else Rejection.NOT_THE_PARTY
 
 
-@_transaction("vaccine.open", VialOpen, _check_open, title="opening of a vial")
+@_transaction("vaccine.open", VialOpen, _check_open, title="opening of a vial", concerns=INVOLVED)
 def _open(act: Act[VialOpen], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the place."""
     row = VialRow(
@@ -150,7 +151,14 @@ def _check_count(act: Act[VialCount], view: View) -> Checked:
     return None if VIALS.get(view, place, body.vial) else Rejection.REFERENCE_MISSING
 
 
-@_transaction("vaccine.count", VialCount, _check_count, follows=_counted, refusals=VialRefusal)
+@_transaction(
+    "vaccine.count",
+    VialCount,
+    _check_count,
+    follows=_counted,
+    refusals=VialRefusal,
+    concerns=INVOLVED,
+)
 def _count(act: Act[VialCount], view: View) -> None:
     """Refused `not_the_party` as a movement of stock, `reference_missing` without its vial. More
     doses than it can have open a discrepancy, `vial_overdrawn`, and count.

@@ -252,7 +252,8 @@ class Index:
         found = []
         for number in numbers:
             entry = self._entry(number)
-            if entry is not None and entry.seq >= frontier.get(entry.lane, 0):
+            at = self._node.desk.logs.position(entry.id) if entry else None
+            if at is not None and at[1] >= frontier.get(at[0], 0):
                 found.append(number)
         return found
 

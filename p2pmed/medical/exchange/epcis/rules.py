@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import FieldFault, gtin_check_digit
 from p2pmed.kinds.reasons import Rejection
@@ -101,7 +102,7 @@ def _fine(act: Act[Captured], view: View) -> None:
     return None
 
 
-@_transaction("epcis.capture", Captured, _fine, ordered=False, prunable=True)
+@_transaction("epcis.capture", Captured, _fine, ordered=False, prunable=True, concerns=INVOLVED)
 def _keep(act: Act[Captured], view: View) -> None:
     """Any member may say what it saw."""
     CAPTURED.put(view, _Captured(written=act.entry.envelope.wall), act.entry.id)

@@ -178,7 +178,7 @@ class Subscriptions:
             reader=asked.reader,
             created=written(self._node.desk.clock.wall_ms()),
             after=index.last if wanted.since_ms is None else 0,
-            frontier=dict(self._node.desk.logs.frontier()) if wanted.since_ms is None else {},
+            frontier=dict(self._node.desk.logs.readable_ends()) if wanted.since_ms is None else {},
         )
         await self._kept.keep(name, subscription.kept())
         await self._start(name)
@@ -231,7 +231,7 @@ class Subscriptions:
                 heard = self._node.heard
                 if wanted.schedule and not await self._sleep_until_due(subscription):
                     return
-                ends = dict(self._node.desk.logs.frontier())
+                ends = dict(self._node.desk.logs.readable_ends())
                 found = await self._new(query, subscription.after)
                 if again:  # numbers are others now
                     found, again = index.since(found, subscription.frontier), False

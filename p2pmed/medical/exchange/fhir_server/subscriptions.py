@@ -285,7 +285,7 @@ class Subscriptions:
         logs, searched = self._node.inner.core.logs, dict(kept.frontier)
         moments = [
             entry.envelope.hlc >> 16
-            for lane, end in dict(logs.frontier()).items()
+            for lane, end in dict(logs.readable_ends()).items()
             if (start := searched.get(lane.to_bytes(), 0)) < end
             for entry in logs.entries(lane, start, start + 1)
         ]

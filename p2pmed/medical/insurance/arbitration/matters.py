@@ -119,6 +119,14 @@ async def record_copies(
     return [Copy(name, each.salt, each.resource) for name, each in opened.items() if each]
 
 
+def sources(node: ArbitrationContext, text: object) -> list[bytes]:
+    """The ledger's entries with which an arbiter's device compares what a text hands in."""
+    if isinstance(text, Complaint):
+        steps = node.surgery.entries(text.operation) if text.operation else ()
+        return [*(entry.id for entry, _ in steps), *sources(node, text.statement)]
+    return [copy.record for copy in text.copies] if isinstance(text, Statement) else []
+
+
 def checked(node: Records, copy: Copy) -> CopiedRecord:
     """A copy in words, held against the ledger's commitment."""
     entry, row = node.find(copy.record), record_row(node.state(), copy.record)

@@ -17,6 +17,7 @@ import msgspec
 
 from p2pmed.errors import CredentialError
 from p2pmed.identity.persons import Countersignature, check_countersignature
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import DAY_MS, Pseudonym, twice_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -313,13 +314,29 @@ def _check_open(act: Act[DisputeOpen], view: View) -> Checked:
     return Refused.PARTIAL if is_partial(view, matter, matter.office) else None
 
 
+def _takers(
+    body: DisputeOpen | Submission | PanelSeat | Vote | DisputeClose, state: Readable
+) -> Iterator[str | bytes]:
+    """Who takes part: the parties, the office, and the devices of arbiters who are seated."""
+    row = body if isinstance(body, DisputeOpen) else DISPUTES.get(state, body.dispute)
+    if row is not None:
+        yield from (row.matter.provider, row.matter.insurer, row.matter.office)
+    for person in body.arbiters if isinstance(body, PanelSeat) else ():
+        if offer := ARBITERS.get(state, person):
+            yield offer.device
+
+
+_STEP: Final = Concerns(
+    reach=Reach.INVOLVED, topics=lambda body: [body.dispute], readers=_takers, joint=True
+)
+
+
 @_transaction(
     "arbitration.open",
     DisputeOpen,
     _check_open,
     follows=lambda body, state: (body.matter.claim,),
-    calls=lambda body: body.matter.provider,
-    joint=True,
+    concerns=Concerns(to=lambda body: body.matter.provider, readers=_takers, joint=True),
 )
 def _open(act: Act[DisputeOpen], view: View) -> None:
     """Refused `claim_unknown`, `reference_mismatch` unless the parties are the claim's,
@@ -370,7 +387,7 @@ def _before(body: Submission | PanelSeat | Vote | DisputeClose, state: Readable)
             yield offer.id
 
 
-@_transaction("arbitration.submit", Submission, _check_submit, follows=_before, joint=True)
+@_transaction("arbitration.submit", Submission, _check_submit, follows=_before, concerns=_STEP)
 def _submit(act: Act[Submission], view: View) -> None:
     """Refused `arbitration_unknown`, or `not_the_party` unless a party's device wrote it or the
     patient signed it. Only the claimant withdraws.
@@ -404,7 +421,7 @@ def _check_seat(act: Act[PanelSeat], view: View) -> Checked:
     return next(filter(None, faults), None)
 
 
-@_transaction("arbitration.seat", PanelSeat, _check_seat, follows=_before, joint=True)
+@_transaction("arbitration.seat", PanelSeat, _check_seat, follows=_before, concerns=_STEP)
 def _seat(act: Act[PanelSeat], view: View) -> None:
     """Only by the dispute's office. Refused `arbitration_partial`, `arbitration_closed`, for an
     arbiter's qualification, and on appeal `arbitration_no_appeal` or `arbitration_voted`.
@@ -437,7 +454,7 @@ def _check_vote(act: Act[Vote], view: View) -> Checked:
     return unfit(view, row.matter, person, _now(act))
 
 
-@_transaction("arbitration.vote", Vote, _check_vote, follows=_before, joint=True)
+@_transaction("arbitration.vote", Vote, _check_vote, follows=_before, concerns=_STEP)
 def _vote(act: Act[Vote], view: View) -> None:
     """Refused `not_the_party` unless the signer is on the panel, `signature_wrong`,
     `arbitration_voted`, `arbitration_unheard`, and for the signer's qualification.
@@ -466,7 +483,7 @@ def _check_close(act: Act[DisputeClose], view: View) -> Checked:
     return None if panel.appeal or is_over or is_accepted else Refused.EARLY
 
 
-@_transaction("arbitration.close", DisputeClose, _check_close, follows=_before, joint=True)
+@_transaction("arbitration.close", DisputeClose, _check_close, follows=_before, concerns=_STEP)
 def _close(act: Act[DisputeClose], view: View) -> None:
     """Only by the dispute's office. Refused `signer_missing` without votes of most of the last
     panel, `arbitration_early`, `arbitration_closed`. It may order the insurer to pay.

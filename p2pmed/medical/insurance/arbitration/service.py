@@ -628,7 +628,10 @@ class Arbitration:
         drafts = sealed_drafts(sealed, lambda e: replace(body, sealed=e), patient=name, refs=refs)
         for each in then:
             drafts.append(Draft(body=each, refs=tuple(await references(node, each, b"", ()))))
-        return (await node.submit_drafts(drafts))[-1 - len(then)]
+        receipt = (await node.submit_drafts(drafts))[-1 - len(then)]
+        dispute = getattr(body, "dispute", receipt.id)
+        await node.desk.cite([dispute], matters.sources(node, contents_of(text)))
+        return receipt
 
 
 def unfinished(desk: Desk) -> list[str]:

@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Amount, Code, Currency, Day
 from p2pmed.kinds.reasons import Rejection
@@ -147,6 +148,7 @@ SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
     roles=CARERS,
     since=6,
     title="receipt for a payment",
+    concerns=INVOLVED,
 )
 def _issue(act: Act[IssueReceipt], view: View) -> None:
     """It names no patient, and gets the next number of its author's log."""
@@ -176,6 +178,7 @@ def _check_own_receipt(act: Act[CancelReceipt] | Act[SettleHandOver], view: View
     everywhere=True,
     roles=CARERS,
     since=12,
+    concerns=INVOLVED,
     title="payment for a hand-over",
 )
 def _settle(act: Act[SettleHandOver], view: View) -> None:
@@ -203,5 +206,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused `reference_mismatch` for an unknown receipt, `not_the_party` for one of "
         "another place.",
         title="cancellation of a receipt",
+        concerns=INVOLVED,
     ),
 )

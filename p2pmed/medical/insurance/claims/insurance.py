@@ -14,6 +14,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.reasons import Rejection
@@ -283,6 +284,7 @@ def same_facility(act: Act[Any], view: View, device: bytes) -> bool:
     roles=CARERS | roles(Role.COUNTY),
     since=2,
     title="claim for a visit",
+    concerns=INVOLVED,
 )
 def _submit(act: Act[ClaimSubmit], view: View) -> None:
     """Refused for the acting person's qualification (scope `claim`), `policy_unknown`,
@@ -351,6 +353,7 @@ def parties(view: Readable, row: ClaimRow) -> tuple[bytes, ...]:
     prunable=True,
     follows=the_claim,
     roles=CARERS | roles(Role.INSURER, Role.COUNTY),
+    concerns=INVOLVED,
 )
 def _adjudicate(act: Act[ClaimAdjudicate], view: View) -> None:
     """Refused `claim_unknown`, `not_the_party` unless the author published or approved the product,

@@ -17,6 +17,7 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import DAY_MS, Code, Day, FieldFault
 from p2pmed.kinds.reasons import Rejection
@@ -128,6 +129,7 @@ def _check_withdraw(act: Act[ClaimWithdraw], view: View) -> Checked:
     roles=CARERS | roles(Role.INSURER, Role.COUNTY),
     since=2,
     title="withdrawal of a claim",
+    concerns=INVOLVED,
 )
 def _withdraw(act: Act[ClaimWithdraw], view: View) -> None:
     """Refused `claim_unknown`, `not_the_party` unless the author published or approved the product
@@ -159,6 +161,7 @@ _DATED: Final = Kind(
     since=5,
     rules="As version 1, but judged by the day of the care (10:00 UTC): `policy_not_in_force` if "
     "the policy was not in force then; refused `care_to_come` for a day that has begun nowhere.",
+    concerns=INVOLVED,
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

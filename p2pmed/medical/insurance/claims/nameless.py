@@ -20,6 +20,7 @@ import msgspec
 
 from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.desk import Desk
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Day, twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -120,6 +121,7 @@ def _follows(body: NamelessClaim, state: Readable) -> tuple[bytes, ...]:
     follows=_follows,
     roles=CARERS | roles(Role.COUNTY),
     since=5,
+    concerns=INVOLVED,
 )
 def _submit(act: Act[NamelessClaim], view: View) -> None:
     """As version 2, for a policy whose members are names that the insurer was given; the ledger

@@ -13,13 +13,21 @@ from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED, Concerns
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
-from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract, address, address_all, extract_kind
+from p2pmed.mesh.extracts import (
+    EXTRACTED_BYTES_MAX,
+    Applies,
+    Extract,
+    address,
+    address_all,
+    extract_kind,
+)
 from p2pmed.mesh.successors import continued, in_office
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
@@ -280,6 +288,13 @@ def _apply_account(act: Act[PayTo], view: View) -> None:
     put_newest(PAY_TO, view, row, act.member.place.encode())
 
 
+_ALONE: Final[dict[str, Applies]] = {"post": _keep_post, "seal": _keep_seal}
+
+
+def _in_accounts(apply_alone: Applies | None) -> Concerns:
+    return Concerns(extract=JournalExtract, apply_alone=apply_alone)
+
+
 def _kind(
     name: str, body: Any, check: Any, apply: Any, who: frozenset[str], rules: str
 ) -> Kind[Any]:
@@ -292,7 +307,7 @@ def _kind(
         everywhere=True,
         roles=who,
         refusals=PaymentRefusal,
-        extract=JournalExtract if who == _INSURER else None,
+        concerns=_in_accounts(_ALONE.get(name)) if who == _INSURER else INVOLVED,
         since=6,
         rules=rules,
     )
@@ -345,5 +360,5 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
     _POST,
     _SEAL,
     *_OTHERS,
-    extract_kind("payments.extract", JournalExtract, [(_POST, _keep_post), (_SEAL, _keep_seal)]),
+    extract_kind("payments.extract", JournalExtract, [_POST, _SEAL]),
 )

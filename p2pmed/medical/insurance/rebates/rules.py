@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.published import Offers
 from p2pmed.kinds.reasons import Rejection
@@ -78,7 +79,17 @@ def _check_offer(act: Act[RebateOffer], view: View) -> Checked:
     return Rejection.REFERENCE_MISMATCH if act.body.payee == act.entry.author else None
 
 
-@_transaction("rebates.offer", RebateOffer, _check_offer)
+def _parties(body: RebateOffer | RebateNote, state: Readable) -> list[bytes]:
+    if isinstance(body, RebateOffer):
+        return [body.payee]
+    row = CONTRACTS.get(state, body.contract)
+    return [row.payer, row.offer.payee] if row else []
+
+
+_OF_PARTIES: Final = Concerns(reach=Reach.INVOLVED, readers=_parties)
+
+
+@_transaction("rebates.offer", RebateOffer, _check_offer, concerns=_OF_PARTIES)
 def _offer(act: Act[RebateOffer], view: View) -> None:
     """Refused `reference_mismatch` if it is addressed to its author."""
     CONTRACTS.add(view, ContractRow(payer=act.entry.author, offer=act.body), act.entry.id)
@@ -92,7 +103,13 @@ def _check_note(act: Act[RebateNote], view: View) -> Checked:
     return None if is_party else Rejection.NOT_THE_PARTY
 
 
-@_transaction("rebates.note", RebateNote, _check_note, follows=lambda body, state: (body.contract,))
+@_transaction(
+    "rebates.note",
+    RebateNote,
+    _check_note,
+    follows=lambda body, state: (body.contract,),
+    concerns=_OF_PARTIES,
+)
 def _note(act: Act[RebateNote], view: View) -> None:
     """Refused `reference_mismatch` for an unknown contract, `not_the_party` unless the author is
     one of its parties or shares a shelf with one.

@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final, Generic, TypeAlias, TypeVar
 import msgspec
 from msgspec.structs import replace
 
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import no_patient
 from p2pmed.kinds.fields import Amount, Code, Day, Pseudonym
 from p2pmed.kinds.published import Offers
@@ -487,6 +488,10 @@ def _report(act: Act[SchemeReport], view: View) -> None:
     REPORTED.put(view, DayRow(max(act.body.day, before.day if before else 0)), *key)
 
 
+def _shown_to(body: SchemeShow, state: Readable) -> list[bytes]:
+    return [each.grantee for each in body.told]
+
+
 def _show(act: Act[SchemeShow], view: View) -> None:
     SHOWN.put(view, ShowRow(_by(act), act.body), act.body.claim, act.entry.id)
 
@@ -514,6 +519,9 @@ def _kind(
 
 _BOTH: Final = CARERS | INSURERS
 _OF_PARTY: Final = "Readers heed it from the insurer, or from a place that signed the product."
+_OF_FAMILY: Final = Concerns(
+    reach=Reach.INVOLVED, public_from=INSURERS, topics=lambda body: [body.family]
+)
 _OF_INSURER: Final = "Readers heed it from the family's insurer."
 _SETTLE: Final = _kind(
     "settle",
@@ -522,14 +530,14 @@ _SETTLE: Final = _kind(
     INSURERS,
     _OF_INSURER,
     check=_check_settle,
-    extract=SchemeExtract,
+    concerns=Concerns(extract=SchemeExtract, apply_alone=_keep_decision),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _kind("product", SchemeProduct, _product, INSURERS, "It counts at the places that sign it."),
     _kind("agree", SchemeAgree, _agree, CARERS, "Readers heed it from a place in the product."),
-    _kind("policy", SchemePolicy, _policy, _BOTH, _OF_PARTY),
-    _kind("member", SchemeMember, _member, _BOTH, _OF_PARTY),
-    _kind("premium", SchemePremium, _premium, _BOTH, _OF_PARTY),
+    _kind("policy", SchemePolicy, _policy, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
+    _kind("member", SchemeMember, _member, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
+    _kind("premium", SchemePremium, _premium, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
     _kind("standing", SchemeStanding, _kept(STANDINGS), INSURERS, _OF_INSURER),
     _kind(
         "claim",
@@ -540,10 +548,18 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         scope="claim",
         title="claim on an insurance",
         check=lambda act, view: None,
+        concerns=_OF_FAMILY,
     ),
-    _kind("withdraw", SchemeWithdraw, _withdraw, CARERS, "Readers heed it from the provider."),
+    _kind(
+        "withdraw",
+        SchemeWithdraw,
+        _withdraw,
+        CARERS,
+        "Readers heed it from the provider.",
+        concerns=_OF_FAMILY,
+    ),
     _SETTLE,
-    extract_kind("scheme.extract", SchemeExtract, [(_SETTLE, _keep_decision)]),
+    extract_kind("scheme.extract", SchemeExtract, [_SETTLE]),
     _kind(
         "report",
         SchemeReport,
@@ -552,5 +568,12 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "Refused `not_the_party` for another place, unless the author is an insurer.",
         check=_check_report,
     ),
-    _kind("show", SchemeShow, _show, frozenset(), "Only a reader of the claim has its key."),
+    _kind(
+        "show",
+        SchemeShow,
+        _show,
+        frozenset(),
+        "Only a reader of the claim has its key.",
+        concerns=Concerns(reach=Reach.INVOLVED, readers=_shown_to),
+    ),
 )

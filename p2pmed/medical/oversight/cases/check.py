@@ -18,7 +18,7 @@ wrong order, unqualified) is told. Byte-exact: ``spec/case.md``.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.errors import CredentialError
@@ -99,6 +99,8 @@ class Line(Discreet, kw_only=True):
     valid_then: bool | None = None
     """Whether block time lies in the validity of the device's credential."""
     signers: tuple[Signer, ...] = ()
+    is_copy: bool = False
+    """Whether it was written for another ledger, of whose verdict the file says nothing."""
 
     @property
     def status(self) -> VerdictStatus:
@@ -106,7 +108,9 @@ class Line(Discreet, kw_only=True):
 
         It has none if no ledger has ordered it.
         """
-        return VerdictStatus.of(self.verdict or APPLIED)
+        return (
+            VerdictStatus.ELSEWHERE if self.is_copy else VerdictStatus.of(self.verdict or APPLIED)
+        )
 
 
 def judge(lines: Sequence[Line], network: bytes) -> list[Line]:
@@ -255,7 +259,11 @@ def check_case(
         raise CredentialError("what should be the opening of the case is none")
     _check_scope(lines, case, case.body)
     _check_complete(lines, case.body)
-    skipped = _check_logs(file, lines, case.body)
+    skipped, has_all_logs = _check_logs(file, lines, case.body)
+    own = b"", case.entry.envelope.ledger
+    lines = [
+        replace(e, is_copy=not e.verdict and e.entry.envelope.ledger not in own) for e in lines
+    ]
     judged = judge(lines, ground.network)
     told = None
     if case.body.surgery:
@@ -280,7 +288,7 @@ def check_case(
         told=told,
         skipped=skipped,
         retired=ground.roots.retired,
-        limits=_limits(judged, ground, pinned=network is not None),
+        limits=_limits(judged, ground, pinned=network is not None, has_all_logs=has_all_logs),
         contents={lines[each.entry].entry.id: each.resource for each in file.opened},
     )
 
@@ -455,8 +463,11 @@ def _check_complete(lines: Sequence[Line], body: CaseOpen) -> None:
             raise CredentialError("an entry of the operation was left out at the end")
 
 
-def _check_logs(file: CaseFile, lines: Sequence[Line], body: CaseOpen) -> int:
-    """Each place of each log between the first and last entry about the operation is shown."""
+def _check_logs(file: CaseFile, lines: Sequence[Line], body: CaseOpen) -> tuple[int, bool]:
+    """Check that each log is shown between its first and last entry about the operation.
+
+    Returns how many entries are given as ids only, and whether all devices' logs are shown.
+    """
     lanes: dict[LaneKey, dict[int, Entry]] = {}
     bounds: dict[LaneKey, list[int]] = {}
     for line in lines:
@@ -468,14 +479,20 @@ def _check_logs(file: CaseFile, lines: Sequence[Line], body: CaseOpen) -> int:
             bounds.setdefault(entry.lane, []).append(entry.seq)
     logs = {LaneKey(log.author, log.incarnation): log.skipped for log in file.logs}
     names = [LaneKey(log.author, log.incarnation) for log in file.logs]
-    if names != sorted(bounds):
+    excused = _of_others(bounds, lines[file.case].entry.author) - {*names}
+    if names != sorted(bounds.keys() - excused):
         raise CredentialError("logs that are not those of the operation's devices, in their order")
     for lane in names:
         seqs = [seq for seq, _ in logs[lane]]
         if seqs != sorted(set(seqs)):
             raise CredentialError("skipped entries that do not stand in their order")
         _check_log(lanes[lane], dict(logs[lane]), min(bounds[lane]), max(bounds[lane]))
-    return sum(len(log.skipped) for log in file.logs)
+    return sum(len(log.skipped) for log in file.logs), not excused
+
+
+def _of_others(lanes: Iterable[LaneKey], author: bytes) -> set[LaneKey]:
+    """The logs that a file may leave out: its author may hold only single entries of them."""
+    return {each for each in lanes if each.author != author}
 
 
 def _check_log(shown: dict[int, Entry], skipped: dict[int, bytes], first: int, last: int) -> None:
@@ -490,7 +507,9 @@ def _check_log(shown: dict[int, Entry], skipped: dict[int, bytes], first: int, l
             raise CredentialError("a device's log whose entries do not hang together")
 
 
-def _limits(lines: Sequence[Line], ground: Ground, *, pinned: bool) -> tuple[str, ...]:
+def _limits(
+    lines: Sequence[Line], ground: Ground, *, pinned: bool, has_all_logs: bool
+) -> tuple[str, ...]:
     """What is not proven, in sentences, the weightiest first."""
     told = [
         "that what was recorded is true: a signature says who wrote it, not that it happened",
@@ -502,6 +521,8 @@ def _limits(lines: Sequence[Line], ground: Ground, *, pinned: bool) -> tuple[str
     ]
     if any(line.status is VerdictStatus.ELSEWHERE for line in lines):
         told.insert(0, "that the entries which another mesh decides count: ask for its case file")
+    if not has_all_logs:
+        told.insert(0, "what other devices wrote between their entries: ask for their case file")
     if not pinned:
         told.insert(0, "that this is your network: compare its id with one you trust")
     if any(not line.verdict for line in lines):

@@ -179,7 +179,7 @@ class Cases:
         logs = self._node.desk.logs
         began = self._node.find(first_issued(self._node.state()))
         issued, changes = [began] if began else [], []
-        for lane, next_seq in logs.frontier():
+        for lane, next_seq in logs.readable_ends():
             for number, entry in enumerate(logs.entries(lane, 0, next_seq)):
                 if number % ENTRIES_A_SLICE == 0:
                     await give_way()
@@ -271,9 +271,10 @@ class Cases:
     def _logs(self, about: Sequence[Entry], shown: dict[bytes, Entry]) -> tuple[CaseLog, ...]:
         """Between each device's first and last entry of the operation: ids of what is not shown."""
         bounds: dict[LaneKey, list[int]] = {}
-        for entry in about:
-            bounds.setdefault(entry.lane, []).append(entry.seq)
         logs = self._node.desk.logs
+        in_part = {entry.lane for entry in about if logs.place(entry.id) is None}
+        for entry in (each for each in about if each.lane not in in_part):
+            bounds.setdefault(entry.lane, []).append(entry.seq)
         return tuple(
             CaseLog(
                 author=lane.author,
@@ -347,7 +348,7 @@ class _Packing:
 
     def _ordered(self, entry: Entry) -> Ordered | None:
         place = self._node.final_place(entry)
-        if place is None:
+        if place is None or entry.id in self._node.desk.logs.copies:  # no block names a copy
             return None
         found = self._prover.ordered(place.ledger, place.height, entry)
         self._founding = found.founding

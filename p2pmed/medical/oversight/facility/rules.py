@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family, no_patient, transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
@@ -85,7 +86,7 @@ def may_move(who: Member, admitter: Member) -> bool:
     FacilityAsk,
     no_patient,
     urgent=always,
-    calls=lambda body: body.place,
+    concerns=Concerns(to=lambda body: body.place),
     title="request to join a clinic",
 )
 def _ask(act: Act[FacilityAsk], view: View) -> None:
@@ -103,7 +104,13 @@ def _check_admit(act: Act[FacilityAdmit], view: View) -> Checked:
     return None if act.body.key in known else Rejection.REFERENCE_MISMATCH
 
 
-@_transaction(ADMIT, FacilityAdmit, _check_admit, title="admission of a computer")
+@_transaction(
+    ADMIT,
+    FacilityAdmit,
+    _check_admit,
+    concerns=Concerns(topics=lambda body: [body.device]),
+    title="admission of a computer",
+)
 def _admit(act: Act[FacilityAdmit], view: View) -> None:
     """Refused `not_the_party` unless the author holds its facility's key, `reference_mismatch` if
     it names a key of another place. Nothing follows unless that device joins.
@@ -163,6 +170,7 @@ def may_join(view: Readable, device: bytes, admission: Admission) -> bool:
     _check_join,
     follows=lambda body, state: (body.admission,),
     title="a computer joins a clinic",
+    concerns=Concerns(is_about_author=True),
 )
 def _join(act: Act[FacilityJoin], view: View) -> None:
     """Refused `reference_mismatch` unless that admission gave the author the clinic's key, or

@@ -75,7 +75,7 @@ class WrapSharing:
         if box_id(self._key) not in self._shared or not desk.knows(WRAPS, 1):
             return
         await self._share_withheld()
-        for lane, end in list(desk.logs.frontier()):
+        for lane, end in list(desk.logs.readable_ends()):
             name = bytes([self._is_clinical]) + lane.to_bytes()
             start = int.from_bytes(SEARCHED.get(desk.disk, name) or b"")
             for at in range(start, end, ENTRIES_AT_ONCE):

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family, no_patient, well_formed
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.published import Published
@@ -195,7 +196,14 @@ def _key(author: Member, definition: ReportDefine) -> bytes:
     return place + bytes([definition.weekly]) + definition.since.to_bytes(4, "big")
 
 
-@_transaction("report.sign", ReportSign, no_patient, roles=CARERS, title="signing of a report")
+@_transaction(
+    "report.sign",
+    ReportSign,
+    no_patient,
+    roles=CARERS,
+    title="signing of a report",
+    concerns=INVOLVED,
+)
 def _sign(act: Act[ReportSign], view: View) -> None:
     """It names no patient, and speaks of its author's place. Of a period, the highest revision
     counts, and of equal ones the newest.

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
@@ -60,7 +61,15 @@ def _check(act: Act[ArchiveSeal], view: View) -> Checked:
     return None if own == place or oversees else Rejection.NOT_THE_PARTY
 
 
-@transaction("archive.seal", ArchiveSeal, _check, ordered=False, roles=CARERS | OVERSEERS, since=6)
+@transaction(
+    "archive.seal",
+    ArchiveSeal,
+    _check,
+    ordered=False,
+    roles=CARERS | OVERSEERS,
+    since=6,
+    concerns=INVOLVED,
+)
 def _seal(act: Act[ArchiveSeal], view: View) -> None:
     """Refused `not_the_party` unless the place is the author's, or one that it oversees. Whether
     the logs agree with it is checked by each reader.

@@ -16,6 +16,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.ledger.lane import is_copy_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.oversight.qualifications.answers import KnownQualification
 from p2pmed.medical.oversight.supervision import seals, words
@@ -118,7 +119,7 @@ class Supervision:
         return covers(office, self._desk.describe(device).place or "")
 
     def _lanes(self, office: str) -> list[LaneKey]:
-        lanes = (lane for lane, _ in self._desk.logs.frontier())
+        lanes = (lane for lane, _ in self._desk.logs.frontier() if not is_copy_log(lane))
         return sorted(lane for lane in lanes if self._is_under(office, lane.author))
 
     def _name(self, person: bytes) -> str:

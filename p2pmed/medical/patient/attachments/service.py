@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterable, Iterator
 from contextlib import asynccontextmanager
 from datetime import datetime
 from itertools import islice
@@ -34,6 +34,7 @@ from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.kinds.concerns import topic_of
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.patient.attachments.answers import (
@@ -78,6 +79,7 @@ from p2pmed.medical.record.attachments import (
 )
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.typed_fields import Code
+from p2pmed.mesh.copies import EntryWant
 from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
@@ -342,7 +344,8 @@ class Attachments:
 
         The read is audited, as in ``node.patients.timeline``.
         """
-        if next(FILES.scan(self._node.state()), None) is None:
+        desk = self._node.desk
+        if not desk.syncs_by_need and next(FILES.scan(desk.state()), None) is None:
             return []  # nothing need be read, and told of, to know that
         items = await self._node.patients.timeline(patient)
         return [
@@ -376,7 +379,15 @@ class Attachments:
                 await self._make_room(layout.size)
                 await self._node.ask_files(lambda asked: events.Fetch(asked, file, layout.size))
 
+        await self._ask_about(layout.files)
         await fetch_layout(layout, self._engine, fetch)
+
+    async def _ask_about(self, files: Iterable[bytes]) -> None:
+        """Ask the county who added another place's files, and to say when they are deleted."""
+        desk = self._node.desk
+        unknown = (e for e in files if desk.syncs_by_need and not any(FILES.scan(desk.state(), e)))
+        if topics := tuple(e for e in map(topic_of, unknown) if not desk.wants.is_wanted(e)):
+            await desk.write_by_itself([Draft(body=EntryWant(topics, is_wanted=True))])
 
     async def fetch(self, link: Link, *, report: Progress = silent) -> None:
         """Download an attachment completely to this disk.

@@ -218,7 +218,7 @@ class Audit:
             if isinstance(body, AuditRead):
                 yield self._event(entry, body, secrets)
                 yield None  # one reading may list thousands of records
-        ends = dict(logs.frontier())
+        ends = dict(logs.readable_ends())
         lately = (
             e for log, end in ends.items() for e in logs.entries(log, max(0, end - newest), end)
         )
@@ -283,7 +283,7 @@ class Audit:
                 hint="a patient asks with `p2pmed patient reads`",
             )
         logs = self._node.desk.logs
-        for lane, next_seq in logs.frontier():
+        for lane, next_seq in logs.readable_ends():
             for entry in logs.entries(lane, 0, next_seq):
                 if entry.seq % LOOKED_AT_ONCE == 0:
                     yield None

@@ -16,6 +16,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.consent.service:Consent",
     attribute="consent",
     local=(
+        "p2pmed.medical.record.access.wanted_names",
         "p2pmed.medical.record.access.recall_contacts",
         "p2pmed.medical.patient.consent.turning",
     ),

@@ -32,7 +32,7 @@ class Tail:
     def new(self) -> Iterator[Entry] | None:
         """``None`` at the first call, when the caller must read the state."""
         logs, before = self._node.desk.logs, self._ends
-        self._ends = ends = dict(logs.frontier())
+        self._ends = ends = dict(logs.readable_ends())
         if before is None:
             return None
         grown = ((lane, before.get(lane, 0), end) for lane, end in ends.items())

@@ -93,7 +93,7 @@ class IndexTable:
         """Read what the logs got since last time; how many entries. May be cancelled."""
         async with self._lock:
             count = 0
-            for lane in list(self._logs()):
+            for lane in self._logs().readable():
                 key = lane.key.to_bytes()
                 at = int.from_bytes(CURSOR.get(self._disk, key) or b"", "big")
                 end = lane.durable_next

@@ -49,6 +49,7 @@ from p2pmed.medical.patient.timelines.wording import describe_items, read_togeth
 from p2pmed.medical.record.access import visiting
 from p2pmed.medical.record.access.pieces import is_erased, is_keyless
 from p2pmed.medical.record.access.rewritten import first_writings
+from p2pmed.medical.record.access.wanted_names import may_lack_names
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.dispute_rows import disputes_of
 from p2pmed.medical.record.links import person_of
@@ -195,13 +196,28 @@ class Timelines:
         self.kept = KeptTimelines(node)
         self._kinds = (RECORDS | self.apart.kinds) - self.apart.nameless
         self._missing: dict[bytes, int] = {}
+        self._last_not_come: tuple[object, int] = None, 0
 
     def missing(self, patient: bytes) -> int:
-        """How many of a person's entries ``of`` has just left out: damaged, keyless, or far away.
+        """How many of a person's entries ``of`` has just left out: damaged, keyless, or not come.
 
         While there is one, nothing may say that the record is complete, or that it lacks something.
         """
-        return sum(self._missing.get(each, 0) for each in person_of(self._node.state(), patient))
+        names = person_of(self._node.state(), patient)
+        return sum(self._missing.get(each, 0) + self._not_come(each) for each in names)
+
+    def _not_come(self, patient: bytes) -> int:
+        """At least so many of a patient's entries at other places have not been sent here."""
+        node, desk = self._node, self._node.desk
+        if not desk.logs.copies.lane.next_seq:
+            return 0
+        key = patient, desk.logs.grown, node.sessions.number, node.state()
+        if self._last_not_come[0] != key:
+            # Of another place's patient the county is asked at each reading, which dates it.
+            is_ours = not desk.asking.is_foreign(visiting.patient_thing(desk, patient).kept_at)
+            count = desk.left_out(patient) or int(is_ours and may_lack_names(node, patient))
+            self._last_not_come = key, count
+        return self._last_not_come[1]
 
     def keyless(self, patient: bytes) -> list[bytes]:
         """The ids of a person's records that are here without their key, and were not erased."""
@@ -649,9 +665,10 @@ class _Items:
         state nobody need ask for the verdict.
         """
         if row is not None:
-            is_final = entry.envelope.seq < self._final.get(entry.lane, 0)
+            lane, seq = self._node.desk.logs.executed_at(entry)
+            is_final = seq < self._final.get(lane, 0)
             if not is_final and (is_final := self._node.final_height(entry) is not None):
-                self._final[entry.lane] = entry.seq
+                self._final[lane] = seq
             return is_final, ""
         place = self._node.final_place(entry)
         if place is not None:

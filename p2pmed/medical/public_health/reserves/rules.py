@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED, Concerns
 from p2pmed.kinds.declaring import Family, no_patient
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import Rejection
@@ -73,7 +74,7 @@ CANCELLED: Final = Table("resource_cancel", _CancelRow, b"Qc")
 _transaction: Final = Family(ordered=False, since=6)
 
 
-@_transaction("resource.need", ResourceNeed, no_patient, roles=KEEPERS)
+@_transaction("resource.need", ResourceNeed, no_patient, roles=KEEPERS, concerns=INVOLVED)
 def _need(act: Act[ResourceNeed], view: View) -> None:
     """It names no patient, and speaks of its author's place; the newest counts."""
     row = _NeedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, need=act.body)
@@ -93,7 +94,7 @@ def _check_transfer(act: Act[ResourceTransfer], view: View) -> Checked:
     ResourceTransfer,
     _check_transfer,
     roles=SUPERVISORS,
-    calls=lambda body: body.source,
+    concerns=Concerns(to=lambda body: body.source),
 )
 def _transfer(act: Act[ResourceTransfer], view: View) -> None:
     """Refused `not_the_party` unless the author supervises both places."""

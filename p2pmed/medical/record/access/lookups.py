@@ -122,7 +122,7 @@ def unreadable(node: Records, patient: bytes, hint: str = "") -> Denied:
 async def of_kinds(node: Records, kinds: Collection[str]) -> AsyncIterator[Entry]:
     """All transactions of these types on this device, log by log, giving way between slices."""
     logs = node.desk.logs
-    for lane in list(logs):
+    for lane in logs.readable():
         for start in range(0, lane.next_seq, ENTRIES_A_SLICE):
             for entry in list(logs.of_kinds(lane.key, start, start + ENTRIES_A_SLICE, kinds)):
                 yield entry

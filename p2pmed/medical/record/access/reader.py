@@ -35,6 +35,7 @@ from p2pmed.functions.purposes import reads_to, scope
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.cited_searches import CitedSearches
 from p2pmed.medical.record.access.copies import Copy
 from p2pmed.medical.record.access.guard import guarding
 from p2pmed.medical.record.access.reading_notes import TAGS_MAX, ReadingNotes
@@ -91,6 +92,7 @@ class Reader:
 
     def __init__(self, node: _ReaderContext) -> None:
         self._node = node
+        self._cited = CitedSearches(node)
         self._own_since = node.desk.logs.next_seq(node.desk.own_log)
         self._listed: dict[tuple[object, bytes, Category], None] = {}
         """Viewer, patient and category of the lines that were audited."""
@@ -621,6 +623,7 @@ class Reader:
                 entropy=self._node.desk.entropy,
                 notes=self.notes.of(opened, max(0, now_ms) // DAY_MS),
             )
+            self._cited.prepared(body, opened)
             yield Draft(body=body, subject=SEARCHES)
 
     def _key(self, patient: bytes, category: Category) -> TagKey | None:
@@ -645,7 +648,8 @@ class Reader:
         try:
             with self._attributed(drafts):
                 for at in range(0, len(drafts), AT_ONCE):
-                    await self._node.submit_drafts(drafts[at : at + AT_ONCE])
+                    receipts = await self._node.submit_drafts(drafts[at : at + AT_ONCE])
+                    await self._cited.written(each.entry for each in receipts)
             gate.stored(token)  # durable: a submission returns when it is
             yield
         finally:

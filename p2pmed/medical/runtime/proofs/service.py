@@ -48,7 +48,8 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-CLOCKS: Final = ("unknown", "plausible against peers", "set from the county")
+CLOCKS: Final = ("unknown", "unknown", "set from the county")
+"""By ``Envelope.clock``. Its value 1 numbers an entry, and says nothing of the author's clock."""
 
 
 class ProofFile(NotedAnswer, kw_only=True):

@@ -121,9 +121,9 @@ class Follower:
             )
 
     def _find_backlogs(self) -> None:
-        self._unread = Backlog(self.logs, lambda lane: self._next.get(lane, 0))
+        self._unread = Backlog(self.logs, lambda e: self._next.get(e, 0), with_copies=True)
         self._not_final = Backlog(self.logs, lambda lane: self._final.get(lane, 0))
-        self._unflushed = Backlog(self.logs, self.logs.next_seq)
+        self._unflushed = Backlog(self.logs, self.logs.next_seq, with_copies=True)
 
     def declare(self, view: View) -> None:
         """Have a view's tables; if they are new, all patients are queued for it."""
@@ -259,7 +259,7 @@ class Follower:
             self.store.empty()
         self._next, self._final, self._is_lost = {}, {}, False
         self._find_backlogs()
-        for lane in self.logs:
+        for lane in self.logs.readable():
             self._move(lane.key, lane.next_seq, self._ordered(lane.key))
 
     def _list(self) -> bool:

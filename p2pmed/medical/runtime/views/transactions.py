@@ -51,7 +51,7 @@ class TransactionView:
         if self._rest is not None:
             self._insert(*self._rest)
             return True
-        for lane, end in desk.logs.frontier():
+        for lane, end in desk.logs.readable_ends():
             log = lane.to_bytes()
             if desk.disk.get(Space.LOCAL, VIEWED + log) is None:  # new, or its gaps were filled
                 if store.sql.execute("DELETE FROM followed WHERE log = ?", (log,)).rowcount:
@@ -65,7 +65,7 @@ class TransactionView:
                 return True
         early = store.sql.execute("SELECT key, lacks FROM early WHERE view = ?", (self._view.name,))
         for key, lacks in early.fetchall():
-            if desk.logs.place(lacks) is not None:
+            if desk.logs.has(lacks):
                 store.sql.execute(
                     "DELETE FROM early WHERE view = ? AND key = ?", (self._view.name, key)
                 )
@@ -81,7 +81,7 @@ class TransactionView:
         enough = sql.total_changes + ROWS_AT_ONCE
         for mapped, entry in enumerate(self._entries(lane, start, end)):
             if mapped == MAPPED_AT_ONCE or self._rest is not None or sql.total_changes >= enough:
-                return entry.seq
+                return self._node.desk.logs.seq_in(lane, entry)
             self._add(entry)
         return end
 
@@ -120,7 +120,7 @@ class TransactionView:
             return
         if was_begun:
             store.sql.execute("DELETE FROM early WHERE view = ? AND key = ?", (view.name, entry.id))
-        for lacks in [ref for ref in entry.envelope.refs if desk.logs.place(ref) is None][:1]:
+        for lacks in [ref for ref in entry.envelope.refs if not desk.logs.has(ref)][:1]:
             store.sql.execute(
                 "INSERT OR IGNORE INTO early VALUES (?, ?, ?)", (view.name, entry.id, lacks)
             )

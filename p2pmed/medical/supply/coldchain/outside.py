@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -72,6 +73,7 @@ def _check(act: Act[ColdOutside], view: View) -> Checked:
     roles=CARERS | OVERSEERS,
     refusals=OutsideRefusal,
     since=5,
+    concerns=INVOLVED,
 )
 def _outside(act: Act[ColdOutside], view: View) -> None:
     """Refused `outside_twice` if that team of the author's place had the lot outside."""

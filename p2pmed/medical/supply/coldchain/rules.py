@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family, well_formed
 from p2pmed.kinds.fields import Code, twice_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -173,6 +174,10 @@ def _limits(act: Act[ColdLimits], view: View) -> None:
     put_newest(LIMITS, view, row)
 
 
+_FINDING: Final = Concerns(is_public=lambda body: True)
+"""What befell goods here counts wherever they go, so whoever deals with this facility gets it."""
+
+
 def _before_read(body: ColdRead, state: Readable) -> Iterator[bytes]:
     """The table by which it was judged."""
     row = LIMITS.get(state)
@@ -188,6 +193,7 @@ def _before_read(body: ColdRead, state: Readable) -> Iterator[bytes]:
     roles=KEEPERS,
     since=5,
     title="temperatures of a refrigerator",
+    concerns=Concerns(is_public=lambda body: bool(body.items or body.stays or body.logged_since)),
 )
 def _read_kind(act: Act[ColdRead], view: View) -> None:
     """Never refused, unless its numbers cannot be. It holds what was beyond a limit."""
@@ -241,7 +247,7 @@ def _read(act: Act[ColdRead], before: SensorRow | None, limits: Sequence[Limit])
     )
 
 
-@_transaction("cold.withdraw", ColdWithdraw, well_formed, roles=KEEPERS, since=7)
+@_transaction("cold.withdraw", ColdWithdraw, well_formed, roles=KEEPERS, since=7, concerns=_FINDING)
 def _withdraw(act: Act[ColdWithdraw], view: View) -> None:
     """Never refused. It concerns a thermometer of the author's place, and ends no hold."""
     body, key = act.body, sensor_key(act.member.place, act.body.sensor, logged=True)
@@ -254,7 +260,7 @@ def _withdraw(act: Act[ColdWithdraw], view: View) -> None:
             SENSORS.put(view, body.before, key)
 
 
-@_transaction("cold.hold", ColdHold, well_formed, roles=KEEPERS, since=5)
+@_transaction("cold.hold", ColdHold, well_formed, roles=KEEPERS, since=5, concerns=_FINDING)
 def _hold_kind(act: Act[ColdHold], view: View) -> None:
     """Never refused."""
     body, written = act.body, act.entry.envelope.hlc >> 16
@@ -327,6 +333,7 @@ def _unreleased(row: HoldRow, evidence: str, *, oversees: bool) -> ColdRefusal |
     roles=KEEPERS,
     refusals=ColdRefusal,
     since=5,
+    concerns=_FINDING,
 )
 def _decide(act: Act[ColdDecide], view: View) -> None:
     """Refused `hold_unknown`, `hold_ended`, `not_the_party` for another place's lot; and, unless it

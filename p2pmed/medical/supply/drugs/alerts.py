@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Gtin, Serial, check_gtin
 from p2pmed.kinds.reasons import Rejection
@@ -200,7 +201,7 @@ def _seen_and_held(state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
     SeenPack,
     follows=_before_seen,
     roles=STOCKISTS,
-    links=_seen_and_held,
+    concerns=Concerns(reach=Reach.INVOLVED, links=_seen_and_held),
     title="scan of a pack at another place",
 )
 def _seen(act: Act[SeenPack], view: View) -> None:
@@ -235,6 +236,7 @@ def _check_settle(act: Act[SettleSeen], view: View) -> Checked:
     follows=_before_settle,
     roles=STOCKISTS,
     title="decision on a scanned pack",
+    concerns=INVOLVED,
 )
 def _settle(act: Act[SettleSeen], view: View) -> None:
     """Refused `reference_missing` without what was seen, and `discrepancy_resolved` for one that
@@ -268,7 +270,14 @@ def _check_called_for_closed(act: Act[CalledPatient], view: View) -> Checked:
     return fault if stays else None
 
 
-@_transaction("recall.called", CalledPatient, _check_called, follows=_before_called, roles=CARERS)
+@_transaction(
+    "recall.called",
+    CalledPatient,
+    _check_called,
+    follows=_before_called,
+    roles=CARERS,
+    concerns=INVOLVED,
+)
 def _called(act: Act[CalledPatient], view: View) -> None:
     """Refused `unit_unknown`, and `unit_not_held` for whom another place gave it. The last one
     counts. Once the patient was reached, the recall and the hand-over no longer contradict each

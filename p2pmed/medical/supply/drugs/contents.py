@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
@@ -85,6 +86,7 @@ def _check(act: Act[PackContents], view: View) -> Checked:
     roles=STOCKISTS,
     refusals=DrugRefusal,
     since=6,
+    concerns=INVOLVED,
 )
 def _contents(act: Act[PackContents], view: View) -> None:
     """Refused `unit_unknown`, `unit_dispensed`, `pack_gone`, `unit_not_held`, `reference_mismatch`

@@ -18,6 +18,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
@@ -189,7 +190,7 @@ def packs_named(body: Any, state: Readable) -> int:
     _check_ship,
     prunable=True,
     follows=_before_ship,
-    calls=lambda body: body.to,
+    concerns=Concerns(reach=Reach.INVOLVED, to=lambda body: body.to, is_traced=True),
     changes=packs_named,
     everywhere=True,
     in_turn=True,
@@ -273,6 +274,7 @@ def _apply_receive(act: Act[Any], view: View) -> None:
     SHIPMENTS.put(view, shipment, body.shipment)
 
 
+_TRACED: Final = Concerns(reach=Reach.INVOLVED, is_traced=True)
 _RECEIVE: Final = Kind(
     name="drug.receive",
     prunable=True,
@@ -288,6 +290,7 @@ _RECEIVE: Final = Kind(
     rules="The sender may take back what nobody has received. Refused `shipment_unknown`, "
     "`shipment_not_for_us`, `shipment_received` (a discrepancy if the sender took it back).",
     title="receipt of packs",
+    concerns=_TRACED,
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (
@@ -311,5 +314,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         since=4,
         rules="As version 1, for some packs of the shipment; the rest stays on its way. Refused "
         "`reference_mismatch` for a pack that is not, or no longer, on its way in it.",
+        concerns=_TRACED,
     ),
 )

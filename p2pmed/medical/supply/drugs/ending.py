@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import (
     Code,
@@ -144,6 +145,7 @@ def _check_return(act: Act[ReturnPack], view: View) -> Checked:
     follows=_before_return,
     roles=CARERS,
     title="return of a pack",
+    concerns=INVOLVED,
 )
 def _return(act: Act[ReturnPack], view: View) -> None:
     """Refused `unit_unknown`, `unit_not_dispensed`, and `unit_not_held` where another place says
@@ -219,6 +221,7 @@ def _leave(act: Act[Any], view: View, packs: tuple[Pack, ...], state: UnitState)
     changes=packs_named,
     roles=STOCKISTS,
     title="destruction of packs",
+    concerns=INVOLVED,
 )
 def _destroy(act: Act[DestroyPacks], view: View) -> None:
     """Refused `unit_unknown`, `unit_dispensed`, `pack_gone`, `unit_in_transit`, and `unit_not_held`
@@ -260,6 +263,7 @@ def _check_count(act: Act[CountShelf], view: View) -> Checked:
     changes=lambda body, state: len(body.missing) + len(body.found) + len(body.loose),
     roles=STOCKISTS,
     title="count of packs",
+    concerns=INVOLVED,
 )
 def _count(act: Act[CountShelf], view: View) -> None:
     """Refused `unit_unknown`, `unit_not_held`, and `units_over` where more is counted than can be

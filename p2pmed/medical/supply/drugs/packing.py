@@ -8,6 +8,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -112,6 +113,7 @@ def _check_pack(act: Act[PackBox], view: View) -> Checked:
     follows=_before_pack,
     changes=lambda body, state: len(_every_pack(state, body)),
     title="packing of a box",
+    concerns=INVOLVED,
 )
 def _pack(act: Act[PackBox], view: View) -> None:
     """Refused `unit_unknown`, `unit_in_transit`, `pack_gone`, `unit_not_held` unless all is on the
@@ -144,6 +146,7 @@ def _check_unpack(act: Act[UnpackBox], view: View) -> Checked:
     follows=_before_unpack,
     changes=lambda body, state: len(list(islice(packs_in(state, body.box), UNITS_MAX))),
     title="unpacking of a box",
+    concerns=INVOLVED,
 )
 def _unpack(act: Act[UnpackBox], view: View) -> None:
     """Refused `box_unknown`, `box_elsewhere`, and `reference_mismatch` for a pack that is not in

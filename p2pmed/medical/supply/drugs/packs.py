@@ -23,6 +23,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import (
     DAY_MS,
@@ -156,6 +157,7 @@ def _check_commission(act: Act[Commission], view: View, *, any_maker: bool = Fal
     changes=lambda body, state: len(body.serials),
     roles=STOCKISTS,
     title="registration of packs",
+    concerns=INVOLVED,
 )
 def _commission(act: Act[Commission], view: View) -> None:
     """Refused `not_the_party` if a manufacturer calls itself the maker of another's GTIN,
@@ -346,6 +348,7 @@ DISPENSE: Final = Kind(
     "`unit_unknown`, `unit_dispensed` and `unit_not_held` (discrepancies), "
     "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
     title="hand-over of a pack",
+    concerns=INVOLVED,
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

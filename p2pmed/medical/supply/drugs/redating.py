@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Day, Gtin, Lot, check_gtin
 from p2pmed.kinds.reasons import Rejection
@@ -79,6 +80,7 @@ def _check(act: Act[Redate], view: View) -> Checked:
     roles=STOCKISTS,
     since=5,
     title="new expiry date of a lot",
+    concerns=INVOLVED,
 )
 def _redate(act: Act[Redate], view: View) -> None:
     """Refused `unit_unknown` without a pack of the lot, `reference_mismatch` for more than 500,

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
 from p2pmed.kinds.declaring import Family, well_formed
 from p2pmed.kinds.fields import SET_82, Code, Day, Serial, gtin_check_digit
 from p2pmed.kinds.reasons import Rejection
@@ -354,7 +355,9 @@ def _note(act: Act[Any], view: View, number: int = 0, **fields: Any) -> None:
     _EVENTS.put(view, row, key, b"\0", clock, act.entry.id, bytes([number]))
 
 
-@_transaction("device.register", DeviceRegister, well_formed, ordered=False, roles=KEEPERS)
+@_transaction(
+    "device.register", DeviceRegister, well_formed, ordered=False, roles=KEEPERS, concerns=INVOLVED
+)
 def _register(act: Act[DeviceRegister], view: View) -> None:
     """A device that two places register is claimed by both; the newest description counts."""
     body, entry = act.body, act.entry
@@ -381,7 +384,7 @@ def _registered(body: Any, state: Readable) -> Iterator[bytes]:
     follows=_registered,
     ordered=False,
     roles=KEEPERS,
-    calls=_to,
+    concerns=Concerns(reach=Reach.INVOLVED, to=_to),
 )
 def _event(act: Act[DeviceEvent], view: View) -> None:
     """Never refused: what happened to a device is worked out from all events."""
@@ -397,6 +400,7 @@ def _event(act: Act[DeviceEvent], view: View) -> None:
     follows=_registered,
     ordered=False,
     roles=KEEPERS,
+    concerns=INVOLVED,
 )
 def _release(act: Act[DeviceRelease], view: View) -> None:
     """Flagged if the acting person has no qualification to repair."""

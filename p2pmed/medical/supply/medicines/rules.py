@@ -11,11 +11,12 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import AWAITED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Gtin, Lot, twice_fault
 from p2pmed.kinds.published import WITHDRAWN, Published, oversees
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Act, Checked, Kind, Member
+from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
 from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
@@ -209,7 +210,14 @@ def _list(act: Act[MedicineList], view: View) -> None:
         put_newest(_LIST, view, row, f"{_scope(act)}\0{each.code}".encode())
 
 
-@_transaction("medicine.recall", MedicineRecall, _check, title="recall of a medicine")
+@_transaction(
+    "medicine.recall",
+    MedicineRecall,
+    _check,
+    urgent=always,
+    concerns=AWAITED,
+    title="recall of a medicine",
+)
 def _recall(act: Act[MedicineRecall], view: View) -> None:
     """It names no patient. An overseer's holds everywhere, that of others at their own place; each
     lifts only its own.

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family, transaction, well_formed
 from p2pmed.kinds.fields import (
     Amount,
@@ -366,6 +367,7 @@ def _before_paid(body: PaidPrice, state: Readable) -> tuple[bytes, ...]:
     _check_paid,
     follows=_before_paid,
     roles=CARERS | OVERSEERS | roles(Role.MANUFACTURER),
+    concerns=INVOLVED,
 )
 def _paid(act: Act[PaidPrice], view: View) -> None:
     """Refused `not_the_party` where somebody else has said what was paid."""

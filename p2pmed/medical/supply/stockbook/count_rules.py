@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import Rejection
@@ -83,7 +84,15 @@ def newest_count(state: Readable, shelf: End, item: str, lot: str) -> LotCount |
     return None
 
 
-@_transaction("stock.count", TimedCount, check_count, version=2, ordered=False, prunable=True)
+@_transaction(
+    "stock.count",
+    TimedCount,
+    check_count,
+    version=2,
+    ordered=False,
+    prunable=True,
+    concerns=INVOLVED,
+)
 def _count(act: Act[TimedCount], view: View) -> None:
     """As version 1, and it keeps each number with its time."""
     body, entry = act.body, act.entry
@@ -102,7 +111,9 @@ def _check_settle(act: Act[StockSettle], view: View) -> Checked:
     return None if is_own else Rejection.NOT_THE_PARTY
 
 
-@_transaction("stock.settle", StockSettle, _check_settle, ordered=False, prunable=True)
+@_transaction(
+    "stock.settle", StockSettle, _check_settle, ordered=False, prunable=True, concerns=INVOLVED
+)
 def _settle(act: Act[StockSettle], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the shelf. Of several for one count and
     lot, the newest holds.

@@ -15,6 +15,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.published import Published
@@ -502,6 +503,13 @@ def _check_moves(act: Act[Any], view: View) -> Checked:
     return None if is_party(act.member, act.body.moves) else Rejection.NOT_THE_PARTY
 
 
+def _ways(body: StockMove) -> list[bytes]:
+    """Deliveries to a place are a topic, so a sender hears that its goods have come."""
+    ends = (end for move in body.moves for end in (move.source, move.target))
+    places = dict.fromkeys(end.place for end in ends if end.kind is Kept.WAY)
+    return [b"on the way to the place " + place.encode() for place in places]
+
+
 def _addressee(body: StockMove) -> str:
     """Where what was sent is awaited."""
     ways = (move.target.place for move in body.moves if move.target.kind is Kept.WAY)
@@ -513,7 +521,7 @@ def _addressee(body: StockMove) -> str:
     StockMove,
     _check_moves,
     ordered=False,
-    calls=_addressee,
+    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=_ways),
     prunable=True,
     title="movement of stock",
 )
@@ -540,6 +548,7 @@ def check_count(act: Act[Any], view: View) -> Checked:
     ordered=False,
     prunable=True,
     title="count of the stock",
+    concerns=INVOLVED,
 )
 def _count(act: Act[StockCount], view: View) -> None:
     """Refused `not_the_party` unless the author answers for the shelf."""
@@ -572,7 +581,15 @@ def _check_undo(act: Act[StockUndo], view: View) -> Checked:
     return None if is_party(act.member, (*row.moves, *gone)) else Rejection.NOT_THE_PARTY
 
 
-@_transaction("stock.undo", StockUndo, _check_undo, follows=_undone, ordered=False, prunable=True)
+@_transaction(
+    "stock.undo",
+    StockUndo,
+    _check_undo,
+    follows=_undone,
+    ordered=False,
+    prunable=True,
+    concerns=INVOLVED,
+)
 def _undo(act: Act[StockUndo], view: View) -> None:
     """Refused `reference_missing` if there is no such entry in the book, `not_the_party` as that
     entry. A second one changes nothing.
@@ -601,6 +618,7 @@ def _check_undo_line(act: Act[StockLineUndo], view: View) -> Checked:
     ordered=False,
     prunable=True,
     since=11,
+    concerns=INVOLVED,
 )
 def _undo_line(act: Act[StockLineUndo], view: View) -> None:
     """Refused `reference_missing` without such an entry, `malformed` if it does not move that lot,
@@ -634,14 +652,14 @@ def _item(act: Act[StockItem], view: View) -> None:
     put_newest(ITEMS, view, row, act.body.item.encode())
 
 
-@_transaction("stock.level", StockLevel, ordered=False)
+@_transaction("stock.level", StockLevel, ordered=False, concerns=INVOLVED)
 def _level(act: Act[StockLevel], view: View) -> None:
     """Never refused; it speaks of the author's place."""
     row = LevelRow(hlc=act.entry.envelope.hlc, id=act.entry.id, least=act.body.least)
     put_newest(LEVELS, view, row, f"{act.member.place}\0{act.body.item}".encode())
 
 
-@_transaction("stock.packs", StockPacks, ordered=False, since=11)
+@_transaction("stock.packs", StockPacks, ordered=False, since=11, concerns=INVOLVED)
 def _packs(act: Act[StockPacks], view: View) -> None:
     """Never refused; it speaks of the author's place."""
     for each in act.body.lots:

@@ -14,6 +14,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Day, twice_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -222,7 +223,9 @@ def _recipient(body: GiftPledge) -> str:
     return body.place
 
 
-@_transaction("gift.pledge", GiftPledge, _check_pledge, ordered=False, calls=_recipient)
+@_transaction(
+    "gift.pledge", GiftPledge, _check_pledge, ordered=False, concerns=Concerns(to=_recipient)
+)
 def _pledge(act: Act[GiftPledge], view: View) -> None:
     """Any member may pledge, for itself or for somebody who wrote or called."""
     row = GiftRow(pledge=act.body, by=act.entry.author, decided=b"", accepted=False, reason="")
@@ -357,7 +360,7 @@ def _quota_of(body: GiftAllocate) -> str:
     _check_allocate,
     follows=_before_allocate,
     roles=KEEPERS,
-    calls=_quota_of,
+    concerns=Concerns(to=_quota_of),
     refusals=GiftRefusal,
     title="allocation of a donation",
 )

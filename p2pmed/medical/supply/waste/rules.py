@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
 from p2pmed.kinds.declaring import Family, well_formed
 from p2pmed.kinds.fields import Code, Serial, twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -188,7 +189,12 @@ def _seal_follows(body: WasteSeal, state: Readable) -> Iterator[bytes]:
 
 
 @_transaction(
-    "waste.seal", WasteSeal, well_formed, follows=_seal_follows, title="sealing of a waste bag"
+    "waste.seal",
+    WasteSeal,
+    well_formed,
+    follows=_seal_follows,
+    title="sealing of a waste bag",
+    concerns=INVOLVED,
 )
 def _seal(act: Act[WasteSeal], view: View) -> None:
     """Two bags with one number are two bags. Nothing of a bag is changed later: a
@@ -203,7 +209,13 @@ def _addressee(body: WasteGive) -> str:
     return body.to
 
 
-@_transaction("waste.give", WasteGive, well_formed, calls=_addressee, title="hand-over of waste")
+@_transaction(
+    "waste.give",
+    WasteGive,
+    well_formed,
+    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=lambda body: body.bags),
+    title="hand-over of waste",
+)
 def _give(act: Act[WasteGive], view: View) -> None:
     """The first signature of a hand-over."""
     row = GivenRow(give=act.body, place=act.member.place, who=who(act) or b"", taken=0, came=())
@@ -224,7 +236,7 @@ def _take_follows(body: WasteTake, state: Readable) -> Iterator[bytes]:
     yield body.give
 
 
-@_transaction("waste.take", WasteTake, _check_take, follows=_take_follows)
+@_transaction("waste.take", WasteTake, _check_take, follows=_take_follows, concerns=INVOLVED)
 def _take(act: Act[WasteTake], view: View) -> None:
     """Refused `signature_wrong`, `reference_missing` without the hand-over. Signed by the person
     who gave, it counts as one signature.
@@ -240,7 +252,12 @@ def _take(act: Act[WasteTake], view: View) -> None:
         _note(act, view, each.bag, Step.TAKEN, grams=each.grams, give=body.give)
 
 
-@_transaction("waste.treat", WasteTreat, well_formed)
+@_transaction(
+    "waste.treat",
+    WasteTreat,
+    well_formed,
+    concerns=Concerns(reach=Reach.INVOLVED, topics=lambda body: body.bags),
+)
 def _treat(act: Act[WasteTreat], view: View) -> None:
     """Refused only if a bag stands twice in it."""
     for bag in act.body.bags:
@@ -251,7 +268,13 @@ def _settle_follows(body: WasteSettle, state: Readable) -> Iterator[bytes]:
     yield body.bag
 
 
-@_transaction("waste.settle", WasteSettle, well_formed, follows=_settle_follows)
+@_transaction(
+    "waste.settle",
+    WasteSettle,
+    well_formed,
+    follows=_settle_follows,
+    concerns=Concerns(reach=Reach.INVOLVED, topics=lambda body: [body.bag]),
+)
 def _settle(act: Act[WasteSettle], view: View) -> None:
     """It closes a bag whatever that lacks; the reason stays beside it."""
     _note(act, view, act.body.bag, Step.SETTLED, to=act.body.reason)

@@ -34,6 +34,7 @@ from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Layer
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.copies import TAKE, named_by
 from p2pmed.mesh.county import (
     ANCHOR,
     BLOCKS_PER_ANCHOR_MAX,
@@ -310,7 +311,7 @@ class Anchoring(Component):
         if entry.kind in (RESUME, RECLAIM, IMPORT):
             return self._has_named(entry)
         if entry.kind != ANCHOR or (self._own_part and not self._writes):
-            return True  # only a county executes the blocks that an anchor names
+            return self.has_copies(entry)  # only a county executes the blocks of an anchor
         body = self.registry.body(entry)
         if (
             not isinstance(body, Anchor)
@@ -328,6 +329,11 @@ class Anchoring(Component):
             held = block.height
             names |= any(each.kind in (RECLAIM, IMPORT) for each in block.entries)
         return held == body.height and (not names or self._has_named(entry))
+
+    def has_copies(self, entry: Entry) -> bool:
+        """Whether the copies are here that executing ``entry`` reads, if it is a take."""
+        named = () if entry.kind != TAKE or self._writes else named_by(entry)
+        return all(self._logs.find_intact(each.id) for each in named)
 
     def _has_named(self, entry: Entry) -> bool:
         """Whether the entries and blocks that it names are here; if not, they are wanted."""

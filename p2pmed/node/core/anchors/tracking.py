@@ -29,12 +29,14 @@ from p2pmed.ledger.block import Body, Tip, decode_body
 from p2pmed.ledger.gaps import left_of
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.history import holding
-from p2pmed.ledger.lane import rows_of
+from p2pmed.ledger.lane import is_copy_log, rows_of
 from p2pmed.ledger.logs import Logs
-from p2pmed.ledger.ordering import bodies_of, first_seq
+from p2pmed.ledger.ordering import bodies_of, first_seq, is_ordered
+from p2pmed.ledger.state import Readable
 from p2pmed.ledger.stored import StoredBlock, newest_time_ms
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor
 from p2pmed.mesh.failed_spends import failed_in
 from p2pmed.mesh.machine import registry_under
@@ -190,7 +192,18 @@ class VillageBlocks:
     def ordered_below(self, ledger: bytes, entry_id: bytes, height: int) -> bool:
         """Whether ``ledger`` ordered an entry in a block below ``height``."""
         place = self._logs.place(entry_id)
-        return place is not None and place[1] < self._ordered(ledger, place[0], height - 1)
+        if place is not None and place[1] < self._ordered(ledger, place[0], height - 1):
+            return True
+        # A village that syncs by need executes it where it orders the take that names it.
+        for log in (each.key for each in self._logs if is_copy_log(each.key)):
+            takes = self._logs.entries(log, 0, self._ordered(ledger, log, height - 1))
+            if any(each.id == entry_id for take in takes for each in named_by(take)):
+                return True
+        return False
+
+    def is_ordered(self, entry_id: bytes, state: Readable) -> bool:
+        """Whether the home ledger, in this state, has ordered an entry with its log."""
+        return is_ordered(self._disk, self._logs, entry_id, state)
 
     def ordered_next(self, ledger: bytes, lane: LaneKey) -> int:
         """The first seq of a log that ``ledger`` has not ordered, as far as known here."""

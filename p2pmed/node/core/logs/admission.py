@@ -165,10 +165,14 @@ class Admission(Component):
             self._trust.shun(turn, source)
             self._spread(turn, gossip.Bad(source, admitted.fault))
 
-    def _observe(self, turn: Turn, entries: list[Entry]) -> None:
+    def observe(self, entries: Iterable[Entry]) -> None:
+        """Move the hybrid clock past others' entries, so that what is written next follows them."""
         wall = self._world.clock.wall_ms()
         for entry in entries:
             self._clock.observe(entry.envelope.hlc, wall)
+
+    def _observe(self, turn: Turn, entries: list[Entry]) -> None:
+        self.observe(entries)
         alarming = [entry for entry in entries if entry.kind in self._alarms]
         if alarming:
             turn.when_durable(lambda later: self._alarm(later, alarming))
@@ -302,7 +306,7 @@ class Admission(Component):
             return None
 
     def _open_for(self, turn: Turn, drafts: Sequence[Draft]) -> None:
-        """Open the accounts log, if ``drafts`` are the first that go there."""
+        """Open a side log, if ``drafts`` are the first that go there."""
         log = self._own.for_drafts(drafts)
         if log is not self._own and not self._own.frozen and (opening := log.opening()):
             self._append(turn, self._sign_in(log, (opening,)), (), None)
@@ -366,6 +370,37 @@ class Admission(Component):
 
     # --- stored -----------------------------------------------------------------------------
 
+    def copied(self, turn: Turn, entries: list[Entry]) -> None:
+        """Copies were staged: do all that follows from an entry, but for gossip."""
+        copies = self._logs.copies.lane
+        end = copies.next_seq
+        self._observe(turn, entries)
+        self._note_coming(turn, entries)
+        self._ledgers.overlay.copied(entries)
+
+        def then(later: Turn) -> None:
+            copies.durable_next = max(copies.durable_next, end)
+            later.notify(events.EntriesStored(tuple(entries), None))
+            self.urgent.stored(later, entries, None)
+            self._act_on(later, entries, None)
+
+        turn.when_durable(then)
+
+    def _note_coming(self, turn: Turn, entries: list[Entry]) -> None:
+        """Stage what belongs into the same commit as ``entries``."""
+        self._shredding.coming(entries)
+        if self._ended_logs.note(entries):
+            self._ledgers.overlay.reconsider()
+        self._note(turn, entries)
+
+    def _act_on(self, turn: Turn, entries: list[Entry], source: bytes | None) -> None:
+        """Carry out the revocations, reports and erasures among durable entries."""
+        self._trust.enforce(turn, entries, self._links)
+        for entry, device in self._ended_logs.revoked_by(entries):
+            self._tell_held(turn, device, entry)
+        self._ledgers.evidence_pool.told(turn, entries)
+        self._shredding.stored(turn, entries, [p for p in self._links if p != source])
+
     def _when_stored(
         self,
         turn: Turn,
@@ -378,10 +413,7 @@ class Admission(Component):
 
         ``error`` says why others of the same request are not among them.
         """
-        self._shredding.coming(entries)
-        if self._ended_logs.note(entries):
-            self._ledgers.overlay.reconsider()
-        self._note(turn, entries)
+        self._note_coming(turn, entries)
         tips: dict[LaneKey, int] = {}
         for entry in entries:
             if entry.lane not in tips:
@@ -403,11 +435,7 @@ class Admission(Component):
             later.grown.append(gossip.Grew(tuple(tips.items()), stored, source, can_wait))
             later.parts.update((e.lane, e.seq) for e in entries if e.kind == "record.part")
             later.work = True
-            self._trust.enforce(later, entries, self._links)
-            for entry, device in self._ended_logs.revoked_by(entries):
-                self._tell_held(later, device, entry)
-            self._ledgers.evidence_pool.told(later, entries)
-            self._shredding.stored(later, entries, [p for p in self._links if p != source])
+            self._act_on(later, entries, source)
             self._anchoring.advance(later)
 
         home = self._ledgers.home

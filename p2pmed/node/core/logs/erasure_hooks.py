@@ -96,6 +96,8 @@ class RecordRules(Value, kw_only=True):
     erasures: Callable[[ErasureContext], Erasures] = Erasures
     must_keep: Callable[[Wire | None], bool] = lambda body: False
     """Whether a body is never pruned, because an erasure finds other transactions by it."""
+    is_patient: Callable[[Readable, bytes], bool] = lambda state, subject: False
+    """Whether a subject is a registered patient, and not the name of something else."""
     facility_of: Callable[[Readable, bytes], str | None] = lambda state, key: None
     """The place of the facility that has this encryption key."""
     facility_key: Callable[[Readable, str], bytes | None] = lambda state, place: None

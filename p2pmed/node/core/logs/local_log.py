@@ -6,11 +6,13 @@ backup, and with credentials that were issued again: nobody else could learn of 
 
 A county's device writes its anchors into a second log, the *anchor log*, so that a village can
 hold the first one, with recalls and revocations, without everybody's anchors. An insurer's device
-likewise writes its decisions and its journal into an *accounts log*.
+likewise writes its decisions and its journal into an *accounts log*, and a village's device names
+the entries that it takes of other places in a *copy log*.
 """
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Sequence
 from contextlib import suppress
 from copy import copy
@@ -22,8 +24,9 @@ from p2pmed.kinds.erasable import masked_if_any
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.hlc import HybridClock
-from p2pmed.ledger.lane import accounts_log_of, anchor_log_of, first_entry, is_side_log
+from p2pmed.ledger.lane import accounts_log_of, anchor_log_of, copy_log_of, first_entry, is_side_log
 from p2pmed.ledger.logs import Logs
+from p2pmed.ledger.numbering import MODULUS, NUMBERED, next_number
 from p2pmed.ledger.transaction import (
     GENESIS_PREV,
     LOOSE_BYTES,
@@ -32,6 +35,7 @@ from p2pmed.ledger.transaction import (
     LaneKey,
     sign_entry,
 )
+from p2pmed.mesh.copies import EntryCite, EntryTake, EntryWant
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.core.identity import Identity
 from p2pmed.quorum.possession import prove
@@ -70,12 +74,18 @@ class LocalLog:
 
     def for_drafts(self, drafts: Sequence[Draft]) -> LocalLog:
         """The writer of the log that a submission goes into. Raises ``ConfigError``."""
-        bodies = (each.body for each in drafts)
-        if not drafts or any(callable(b) or not self._registry.of(b).extract for b in bodies):
+        logs = {self._log_for(each.body) for each in drafts}
+        if len(logs) != 1 or self.key in logs:
             return self
         writer = copy(self)
-        writer.key = accounts_log_of(self.key)
+        writer.key = logs.pop()
         return writer
+
+    def _log_for(self, body: object) -> LaneKey:
+        if isinstance(body, EntryTake | EntryWant | EntryCite):
+            return copy_log_of(self.key)
+        is_account = isinstance(body, Wire) and self._registry.of(body).concerns.extract
+        return accounts_log_of(self.key) if is_account else self.key
 
     @property
     def frozen(self) -> bool:
@@ -137,7 +147,7 @@ class LocalLog:
             )
         seq, prev = (lane.next_seq, lane.head) if lane else (0, GENESIS_PREV)
         seq, prev = (after[-1].seq + 1, after[-1].id) if after else (seq, prev)
-        entries: list[Entry] = []
+        signed = [*after]
         made = [entry.id for entry in after]
         for draft in drafts:
             body = draft.body(made) if callable(draft.body) else draft.body
@@ -149,9 +159,9 @@ class LocalLog:
                 seq=seq,
                 prev=prev,
                 ledger=ledger,
-                hlc=self._clock.tick(wall_ms if hlc_ms is None else hlc_ms),
+                hlc=self._tick(wall_ms if hlc_ms is None else hlc_ms, draft.subject, signed),
                 wall=wall_ms,
-                clock=clock,
+                clock=NUMBERED if draft.subject else clock,
                 kind=kind.name,
                 kind_version=kind.version,
                 actor=draft.actor,
@@ -166,10 +176,18 @@ class LocalLog:
                 network=self._network,
                 loose=loose,
             )
-            entries.append(entry)
+            signed.append(entry)
             made.append(entry.id)
             seq, prev = seq + 1, entry.id
-        return entries
+        return signed[len(after) :]
+
+    def _tick(self, wall_ms: int, subject: bytes, signed: Sequence[Entry]) -> int:
+        """The next entry's hybrid clock; with a ``subject`` it also numbers the entry."""
+        if not subject:
+            return self._clock.tick(wall_ms)
+        unstored = (each for each in reversed(signed) if each.envelope.subject == subject)
+        earlier = itertools.chain(unstored, self._logs.newest_about(self.key, subject))
+        return self._clock.tick_to(wall_ms, next_number(earlier, self._registry.counted), MODULUS)
 
     def _plain(self, body: Wire, subject: bytes) -> tuple[Any, bytes]:
         """A body as it is signed, and the key that masks its erasable fields, if it has any."""

@@ -14,12 +14,12 @@ from itertools import repeat
 from typing import Final
 
 from p2pmed.errors import OutOfReach, RottenRow
+from p2pmed.ledger.copies import PART
 from p2pmed.ledger.history import holding
 from p2pmed.ledger.logs import ENTRIES_CACHED_MAX, Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.world import Disk, Space, rows_under
 
-PART: Final = "record.part"
 NOTED: Final = b"part of "
 """Empty row of ``Space.LOCAL``, before the pseudonym and the id of a part."""
 AT_ONCE: Final = 32
@@ -47,7 +47,8 @@ class Subjects:
         """As ``Logs.about``, without parts. ``strict`` raises ``RottenRow`` at a damaged entry:
         an erasure must not pass over one that may still hold its key.
         """
-        return filter(None, map(self._entry, self._rows(subject, strict), repeat(strict)))
+        in_logs = filter(None, map(self._entry, self._rows(subject, strict), repeat(strict)))
+        return self.logs.with_copies(in_logs, subject, parts=False)
 
     def places(self, subject: bytes) -> Iterator[tuple[LaneKey, int, str]]:
         """Log, seq and type of each entry of ``about``, without reading what a seat has dropped:
@@ -61,6 +62,9 @@ class Subjects:
 
     def parts(self, subject: bytes) -> Iterator[Entry]:
         """The parts of a patient's long records. The logs may change during the iteration."""
+        return self.logs.with_copies(self._parts_in_logs(subject), subject, parts=True)
+
+    def _parts_in_logs(self, subject: bytes) -> Iterator[Entry]:
         for row in self._rows(subject, strict=True):
             entry = self.logs.entry(*self._place(row))
             if entry is not None and entry.kind == PART and entry.envelope.subject == subject:

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Instant, earliest
 from p2pmed.errors import LocalProtocolError
+from p2pmed.gossip.scopes import NO_END
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.drafts import Draft
@@ -189,7 +190,7 @@ class Migration(Component):
         epochs = self._ledgers.chains.epochs(ledger)
         height = self._ledgers.chains.height(ledger)
         seats = nodes_of(epochs.at(max(1, height))) if epochs else []
-        self._logs.ordered |= {log.key: None for log in self._logs if log.key.author in seats}
+        self._logs.ordered |= {log.key: NO_END for log in self._logs if log.key.author in seats}
 
     def on_deadline(self, turn: Turn) -> None:
         """Take the next step."""

@@ -66,6 +66,9 @@ class RevocationCutoffs:
         self.given = LogSources(holds)
         self._found: dict[bytes, list[Entry]] = {}
         """By author."""
+        self._places: dict[bytes, tuple[LaneKey, int]] = {}
+        """By id: where each is executed, which for a copy is at its take."""
+        self._executed_in: dict[LaneKey, list[Entry]] = {}
         self._revocations: dict[bytes, list[Entry]] = {}
         """By the device that they speak of."""
         self._accounts: dict[bytes, dict[LaneKey, int]] = {}
@@ -90,10 +93,8 @@ class RevocationCutoffs:
         while rows := self._disk.scan(Space.LOCAL, start, _ROW + b"\xff" * 57, limit=_PAGE):
             for key, _ in rows:
                 place = key[len(_ROW) :]
-                entry = self._logs.entry(
-                    LaneKey.from_bytes(place[:-8]), int.from_bytes(place[-8:], "big")
-                )
-                if entry is not None:
+                seq = int.from_bytes(place[-8:], "big")
+                for entry in self._logs.entries(LaneKey.from_bytes(place[:-8]), seq, seq + 1):
                     self._remember(entry)
             start = rows[-1][0] + b"\x00"
 
@@ -108,7 +109,8 @@ class RevocationCutoffs:
             noted |= self.some and entry.author in self._revocations
             noted |= is_accounts_log(entry.lane) and self._note_accounts(entry)
             if entry.kind in (REVOKE, HELD) and self._remember(entry):
-                key = _ROW + entry.lane.to_bytes() + entry.seq.to_bytes(8, "big")
+                lane, seq = self._logs.position(entry.id) or (entry.lane, entry.seq)
+                key = _ROW + lane.to_bytes() + seq.to_bytes(8, "big")
                 self._disk.stage(Space.LOCAL, key, b"")
                 noted = True
         return noted
@@ -123,9 +125,11 @@ class RevocationCutoffs:
 
     def _remember(self, entry: Entry) -> bool:
         found = self._found.setdefault(entry.author, [])
-        if len(found) >= ENTRIES_MAX:
+        if len(found) >= ENTRIES_MAX or any(each.id == entry.id for each in found):
             return False
         found.append(entry)
+        self._places[entry.id] = lane, _ = self._logs.executed_at(entry)
+        self._executed_in.setdefault(lane, []).append(entry)
         if (body := _read(entry, Revocation)) is not None and body.subject != entry.author:
             self._revocations.setdefault(body.subject, []).append(entry)
             self.some = True
@@ -149,13 +153,13 @@ class RevocationCutoffs:
         waiting = [
             self._end(lane, revocation)
             for revocation in self._revocations.get(lane.author, ())
-            if reached(revocation.lane) <= revocation.seq and self._counts(revocation, lane)
+            for log, seq in [self._places[revocation.id]]
+            if reached(log) <= seq and self._counts(revocation, lane)
         ]
         waiting += [
-            entry.seq
-            for entry in self._found.get(lane.author, ())
-            if entry.lane == lane
-            and entry.seq >= reached(lane)
+            seq
+            for entry in self._executed_in.get(lane, ())
+            if (seq := self._places[entry.id][1]) >= reached(lane)
             and self._is_early(entry, reached, reachable)
         ]
         return min((seq for seq in waiting if seq is not None), default=None)
@@ -190,7 +194,7 @@ class RevocationCutoffs:
         )
 
     def _member(self, lane: LaneKey) -> Member | None:
-        opening = first_entry(self._disk, lane, self._network)
+        opening = first_entry(self._disk, lane, self._network) or self._logs.copies.opening(lane)
         return self._opened_by(opening) if opening is not None else None
 
     def _end(

@@ -18,11 +18,13 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.overlay import Overlay
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.copies import TAKE
 from p2pmed.world import Disk
 
 ENDING: Final = ("credential.revoke", "roots.retire")
 """Types by which credentials end."""
-_NAMES: Final = tuple(kind.encode("ascii") for kind in ENDING)
+_NAMES: Final = tuple(kind.encode("ascii") for kind in (*ENDING, TAKE))
+"""A take may name a copy of such an entry."""
 
 
 class Revocations:
@@ -39,7 +41,7 @@ class Revocations:
 
     def heard(self, entries: Iterable[Entry]) -> bool:
         """Entries were stored; whether one of them ends credentials."""
-        found = {entry.lane: entry.seq for entry in entries if entry.kind in ENDING}
+        found = dict(self._logs.executed_at(entry) for entry in entries if entry.kind in ENDING)
         self._waiting |= found  # of one log in order, and after those before
         return bool(found)
 

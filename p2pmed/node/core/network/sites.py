@@ -5,12 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.kinds.registry import Member
+from p2pmed.mesh.files import may_be_encrypted
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.sync.attachments.routes import Sites
 from p2pmed.sync.attachments.shares import Wish
-from p2pmed.wire.chunks import PAD_BYTES
-from p2pmed.wire.fragments import is_fragment
 
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
@@ -46,5 +45,4 @@ class MemberSites(Sites):
 
     def _may_be_encrypted(self, wish: Wish) -> bool:
         """``node.files`` are for every member, and are copied as their program asks."""
-        is_padded = wish.size % PAD_BYTES == 0 or is_fragment(wish.size)
-        return is_padded and self._has_patients
+        return may_be_encrypted(wish.size) and self._has_patients

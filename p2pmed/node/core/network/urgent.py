@@ -199,17 +199,22 @@ class Urgent(Component):
     def grew(self, turn: Turn, grown: Iterable[Grew]) -> None:
         """Entries are durable in their logs: tell of the urgent ones, and keep none twice."""
         for grew in grown:
-            fresh = []
-            for lane, seq, _ in grew.entries:
-                entry = self._logs.entry(lane, seq)  # just stored, so at hand and decoded
-                if entry is not None and seq == 0:
-                    self._logs.ahead.pop(entry.id, None)
-                if entry is not None and self._registry.is_urgent(entry):
-                    fresh.append(entry)
-                    if entry.id[:16] in self._ahead:
-                        self._forget(entry)
-                        turn.staged = True
-            self._tell(turn, fresh, grew.source)
+            # They were just stored, so they are at hand and decoded.
+            entries = (self._logs.entry(lane, seq) for lane, seq, _ in grew.entries)
+            self.stored(turn, filter(None, entries), grew.source)
+
+    def stored(self, turn: Turn, entries: Iterable[Entry], source: bytes | None) -> None:
+        """The same for entries that are durable in their logs or as copies."""
+        fresh = []
+        for entry in entries:
+            if entry.seq == 0:
+                self._logs.ahead.pop(entry.id, None)
+            if self._registry.is_urgent(entry):
+                fresh.append(entry)
+                if entry.id[:16] in self._ahead:
+                    self._forget(entry)
+                    turn.staged = True
+        self._tell(turn, fresh, source)
 
     def _tell(self, turn: Turn, entries: list[Entry], source: bytes | None) -> None:
         new = [
@@ -279,17 +284,22 @@ class Urgent(Component):
     def _with_opening(self, entry: Entry) -> UrgentEntry | None:
         if entry.id[:16] in self._ahead:
             return UrgentEntry(self._ahead[entry.id[:16]][1], entry.raw)
-        first = self._logs.entry(entry.lane, 0)
+        first = self._logs.opening(entry.lane)
         fits = first is not None and len(first.raw) <= OPENING_BYTES_MAX
         return UrgentEntry(first.raw, entry.raw) if first and fits else None
 
     def for_all(self) -> Iterator[tuple[Entry, UrgentEntry]]:
         """For a drive: the newest urgent entries that count in every ledger."""
         for entry in self.entries():
-            kind = self._registry.find(entry.kind, entry.envelope.kind_version)
-            is_for_all = kind is not None and kind.everywhere and not self._registry.called(entry)
-            if is_for_all and (message := self._with_opening(entry)):
+            if self.is_for_all(entry) and (message := self._with_opening(entry)):
                 yield entry, message
+
+    def is_for_all(self, entry: Entry) -> bool:
+        """Whether an entry is urgent and concerns every place, as a recall or a revocation does."""
+        kind = self._registry.find(entry.kind, entry.envelope.kind_version)
+        if kind is None or not kind.everywhere or kind.concerns.to is not None:
+            return False
+        return self._registry.is_urgent(entry)
 
     def take(self, turn: Turn, message: UrgentEntry) -> None:
         """Keep and show an entry that came without a channel, if it is what it says."""
@@ -333,7 +343,7 @@ class Urgent(Component):
 
     def _show(self, turn: Turn, entry: Entry, opening: bytes, peer: bytes | None) -> None:
         if (
-            self._logs.place(entry.id) is not None
+            self._logs.has(entry.id)
             or not self._registry.is_urgent(entry)
             or not self._is_members(entry, opening)
             or not self._make_room(entry)
@@ -363,8 +373,9 @@ class Urgent(Component):
     def _keep(self, entry: Entry, opening: bytes) -> None:
         self._ahead[entry.id[:16]] = entry, opening
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
-        if kind is not None and kind.everywhere:
-            is_unknown = self._introduces and self._logs.lane(entry.lane) is None
+        # A recall of loose goods is mergeable, so every ledger executes that too.
+        if kind is not None and (kind.everywhere or kind.concerns.is_awaited):
+            is_unknown = self._introduces and self._logs.opening(entry.lane) is None
             if is_unknown and (first := self._read(opening)) is not None:
                 self._logs.ahead.setdefault(first.id, first)
             self._logs.ahead[entry.id] = entry  # recalls and revocations act at once

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Sequence
 
-from p2pmed.ledger.chain import Decided
-from p2pmed.ledger.state import Readable
+from p2pmed.ledger.state import Readable, Verdict
+from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.node.core.events import Alarm
 
 
 def contradictions_in(
-    decided: Decided, state: Readable, contradicting: Container[str]
+    judged: Sequence[tuple[Entry, Verdict]], state: Readable, contradicting: Container[str]
 ) -> list[Alarm]:
     """``state`` is that after the block; entries of types in ``contradicting`` may have opened a
     discrepancy though they were applied, as a prescription that two pharmacies filled.
     """
-    judged = list(zip(decided.entries, decided.verdicts, strict=True))
     alarms = [
         Alarm("discrepancy", (verdict.other, entry.id), verdict.code)
         for entry, verdict in judged

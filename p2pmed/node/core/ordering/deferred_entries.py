@@ -8,7 +8,7 @@ harm: the ledger executes it once.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
@@ -23,6 +23,7 @@ from p2pmed.ledger.tombstones import LOST_ROWS, was_lost
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.colleagues import JOIN
+from p2pmed.mesh.copies import copy_verdict, named_by
 from p2pmed.mesh.county import ANCHOR, anchored_height, closed_ledgers, is_closed
 from p2pmed.mesh.late_joins import AS_A_STRANGER, follows_late_join
 from p2pmed.mesh.late_machine import EntryResume
@@ -78,7 +79,18 @@ def resumed_by(
     ids += witnessed_by(state, {each.id for each in entries if each.kind in (ANCHOR, IMPORT)})
     ids += (ref for each in entries if each.kind == ANCHOR for ref in released_by(state, each.id))
     pairs = ((logs.find(ref), outcome_of(state, ref)) for ref in dict.fromkeys(ids))
-    return tuple((entry, verdict) for entry, verdict in pairs if entry and verdict)
+    late = tuple((entry, verdict) for entry, verdict in pairs if entry and verdict)
+    return late + tuple(_copies_in(entries, logs, home))
+
+
+def _copies_in(
+    entries: Iterable[Entry], logs: Logs, home: LocalLedger
+) -> Iterator[tuple[Entry, Verdict]]:
+    """The copies that the newest block has executed."""
+    for name in dict.fromkeys(each.id for entry in entries for each in named_by(entry)):
+        row = copy_verdict(home.chain.state, name)
+        if row is not None and row.height == home.chain.height and (copy := logs.find(name)):
+            yield copy, row.verdict
 
 
 class DeferredEntries(Component):

@@ -34,6 +34,7 @@ from p2pmed.ledger.state import EmptyState, StateMachine
 from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.outcomes import RESUME
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core import events
@@ -100,7 +101,7 @@ class Ledgers(Component):
         world: World,
         identity: Identity,
         policy: MeshPolicy,
-        machine: StateMachine,
+        machine: MedicalMachine,
         verify: Verify,
         engines: dict[str, Any] | None,
         logs: Logs,
@@ -540,7 +541,9 @@ class Ledgers(Component):
         for entry in decided.entries:
             if entry.kind in registry.skippable:  # of a machine's calls only the rows are read
                 self._logs.forget(entry.id)
-        alarms = contradictions_in(decided, home.chain.state, registry.contradicting)
+        ordered = zip(decided.entries, decided.verdicts, strict=True)
+        copies = (each for each in final.resumed if each[0].id in self._logs.copies)
+        alarms = contradictions_in([*ordered, *copies], home.chain.state, registry.contradicting)
 
         def then(later: Turn) -> None:
             home.durable_height = final.height
@@ -580,6 +583,7 @@ class Ledgers(Component):
     def make_overlay(self) -> Overlay:
         """What is provisional, worked out afresh on the home as it is now."""
         home = self.home if self.home is None or self.home.halted != PLACING else None
+        is_countys = self._anchoring.home_machine.is_countys
         return make_overlay(
             home=home,
             empty=self.empty,
@@ -591,4 +595,5 @@ class Ledgers(Component):
             present_ms=self.time.wall_ms,
             kept=kept_state(self._world.disk, self.machine) if home is None else None,
             weight=self._anchoring.registry.weight,
+            has_copies=None if is_countys else self._anchoring.has_copies,
         )

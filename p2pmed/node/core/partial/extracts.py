@@ -1,4 +1,6 @@
-"""A county gives a village the entries of insurers' accounts logs that concern it.
+"""A county gives a village that gets whole logs the insurers' entries that concern it.
+
+A village that syncs by need gets them as it gets everything else (``copy_server.py``).
 
 The village keeps one question open, and writes what comes into its own log (``mesh/extracts.py``).
 Byte-exact: ``spec/anchors.md``, section 6.
@@ -147,6 +149,9 @@ class ExtractClient(Component):
         node = self._node
         if self.deadline is not None or not node.filter_client.neighbours:
             return
+        if node.by_need.is_served:  # its lists have them
+            self._asked = None
+            return
         peers = node.filter_client.counties()
         me = node.moves.placed(node.me, node.trust.opener(node.identity.chain, node.me))
         if peers and me is not None and knows_extracts(node) and not node.own.frozen:
@@ -216,12 +221,13 @@ class ExtractClient(Component):
         logs = incarnations(state, entry.author).items()
         opened = [row.opened_by for at, row in logs if not is_side_log(LaneKey(entry.author, at))]
         author = member(state, entry.author) if opened else None
-        if kind is None or kind.extract is None or author is None or given.place != place:
+        if kind is None or kind.concerns.extract is None or author is None or given.place != place:
             return False
         log = LaneKey(entry.author, given.incarnation)
         if given.number == self._known.get(log, 0):
             self._known[log] = given.number + 1
             if not is_extracted(state, place, log, given.number):
-                body = kind.extract(place, log.incarnation, given.number, given.note, given.entry)
+                wrap = kind.concerns.extract
+                body = wrap(place, log.incarnation, given.number, given.note, given.entry)
                 drafts.append(Draft(body=body, refs=(opened[0],)))
         return True

@@ -16,6 +16,10 @@ attachments        those that the devices of these logs added
 urgent entries     control facts; those of these logs, to the place, or about its patients
 =================  ===========================================================================
 
+A village that can take single entries asks by ``OnlyNeeded``. A county that lists for it
+(``copy_server.py``) then tells it of no logs but those of its place, and those that it holds or
+that its ledgers order.
+
 Rule: this narrows what is *told*, by the receiver's own word, for as long as the channel lasts.
 Nothing is believed or executed differently. Byte-exact: ``spec/anchors.md``.
 
@@ -32,6 +36,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
+from p2pmed.engine import Instant, earliest
 from p2pmed.errors import OutOfReach
 from p2pmed.gossip.events import Grew, Show
 from p2pmed.gossip.messages import HEADS_MAX, Have, HaveAt, Ping, Push
@@ -53,6 +58,7 @@ from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.component import Component, Message
 from p2pmed.node.core.network.urgent import UrgentNames
+from p2pmed.node.core.partial.copy_messages import BY_NEED
 from p2pmed.node.core.partial.extracts import knows_extracts
 from p2pmed.node.core.partial.scope import is_for_all
 from p2pmed.node.core.step import Turn
@@ -63,6 +69,7 @@ from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.world import Disk, Space
 
 if TYPE_CHECKING:
+    from p2pmed.node.core.events import Final as FinalBlock
     from p2pmed.node.core.events import LinkUp
     from p2pmed.node.core.replica import Replica
 
@@ -71,6 +78,8 @@ OWN_PART: Final = 3
 NAMED_MAX: Final = 8
 """Ledgers that a village names: its own, and those before, in and after it."""
 DECIDING_MAX: Final = 4
+LIST_SOON_MS: Final = 1_000
+LIST_MS: Final = 60_000
 FAR_ASK_MS: Final = 900_000
 _NEWS: Final = (Ping, Have, HaveAt, Push, Relay, UrgentNames)
 """Messages that tell of logs and ledgers without being asked."""
@@ -85,6 +94,16 @@ class OnlyPlace(Wire, tag=22):
 
 class OnlyPlaceHeard(Wire, tag=23):
     """From here on I do."""
+
+
+class OnlyNeeded(OnlyPlace, tag=91):
+    """The same; and list single entries for me in place of other places' logs, if you can."""
+
+
+class OnlyNeededHeard(Wire, tag=92):
+    """From here on I do. It is sent again when ``is_listing`` changes."""
+
+    is_listing: bool
 
 
 _EVERYTHING: Final = OnlyPlace("", ())
@@ -102,7 +121,10 @@ class Neighbour(Value):
 class FilterClient(Component):
     """The village's side: asks its peers for its own part."""
 
-    messages = (Message(OnlyPlaceHeard, "confirm", price=0, since=OWN_PART),)
+    messages = (
+        Message(OnlyPlaceHeard, "confirm", price=0, since=OWN_PART),
+        Message(OnlyNeededHeard, "confirm_need", price=0, since=BY_NEED),
+    )
 
     def __init__(self, node: Replica) -> None:
         self._node = node
@@ -110,6 +132,9 @@ class FilterClient(Component):
         self._asked: dict[bytes, OnlyPlace] = {}
         self._unheard: dict[bytes, None] = {}
         """Peers that have not confirmed yet: what they tell until then is of everybody."""
+        self._is_listing: dict[bytes, bool] = {}
+        """By peer that was sent ``OnlyNeeded``: its answer."""
+        self._could_copy = False
 
     @property
     def place(self) -> str:
@@ -147,20 +172,51 @@ class FilterClient(Component):
         """The channel is gone, and what was asked with it."""
         for table in (self.neighbours, self._asked, self._unheard):
             table.pop(peer, None)
+        if self._is_listing.pop(peer, False):
+            self._look_at_scope(turn)
 
     def renew(self, turn: Turn) -> None:
         """Tell peers outside what has changed. A seat of the home ledger tells everything."""
         home, seats = self._node.home, self._node.ledgers.validators.seats
         is_village = home is None or home.ledger not in self._node.watches
         own = OnlyPlace(self.place, self.ledgers()) if is_village else _EVERYTHING
+        self._could_copy = self._node.by_need.is_possible
         for peer, neighbour in self.neighbours.items():
             narrows = neighbour.is_county or (neighbour.is_outside and self._node.scope.has_county)
-            wish = own if narrows and peer not in seats else _EVERYTHING
-            if wish != (before := self._asked.get(peer, _EVERYTHING)):
-                self._asked[peer] = wish
-                turn.send(peer, wish, control=True)
-                if not before.place:
-                    self._unheard[peer] = None
+            self._ask(turn, peer, own if narrows and peer not in seats else _EVERYTHING)
+
+    def _ask(self, turn: Turn, peer: bytes, wish: OnlyPlace) -> None:
+        can_list = self.neighbours[peer].is_county and turn.can_send(peer, OnlyNeeded)
+        if wish.place and can_list and self._could_copy:
+            wish = OnlyNeeded(wish.place, wish.ledgers)
+        if wish == (before := self._asked.get(peer, _EVERYTHING)):
+            return
+        self._asked[peer] = wish
+        turn.send(peer, wish, control=True)
+        if not before.place:
+            self._unheard[peer] = None
+        if type(wish) is not type(before):
+            self._is_listing.pop(peer, None)
+            self._node.copy_client.set_source(turn, peer, is_listing=False)
+            self._look_at_scope(turn)
+
+    def renew_if_changed(self, turn: Turn) -> None:
+        """Ask again if the ledger has become able to take copies, or unable."""
+        if self.neighbours and self._could_copy != self._node.by_need.is_possible:
+            self.renew(turn)
+
+    def listing_counties(self) -> list[bool]:
+        """For each connected county device: whether it lists, or has yet to say that it cannot."""
+        return [
+            isinstance(self._asked.get(peer), OnlyNeeded) and self._is_listing.get(peer, True)
+            for peer, each in self.neighbours.items()
+            if each.is_county
+        ]
+
+    def _look_at_scope(self, turn: Turn) -> None:
+        gossip = self._node.gossip
+        gossip.scopes.stir()
+        gossip.hasten((log.key for log in self._node.logs), turn.now)
 
     def is_county(self, peer: bytes) -> bool:
         """Whether ``peer`` speaks for a county or hospital, and was asked for the own part."""
@@ -189,6 +245,18 @@ class FilterClient(Component):
         """The peer applies the filter from here on."""
         self._unheard.pop(peer, None)
 
+    def confirm_need(self, turn: Turn, peer: bytes, message: OnlyNeededHeard) -> None:
+        """The peer applies the filter from here on, and says whether it lists."""
+        self._unheard.pop(peer, None)
+        if not isinstance(self._asked.get(peer), OnlyNeeded):
+            return
+        if self._is_listing.get(peer) != message.is_listing:
+            self._is_listing[peer] = message.is_listing
+            self._node.copy_client.set_source(turn, peer, is_listing=message.is_listing)
+            self._look_at_scope(turn)
+        if message.is_listing:
+            self._node.by_need.begin(turn)
+
     def passes_over(self, turn: Turn, peer: bytes, message: object) -> bool:
         """Whether ``message`` is to be forgotten: it left before the request had arrived."""
         if peer not in self._unheard:
@@ -206,12 +274,17 @@ class _Village(Mutable):
     """Those of its place."""
     deciding: tuple[bytes, ...] = ()
     """The ledgers of the entries that its devices answered last, the newest first."""
+    is_by_need: bool = False
+    """Whether it is sent single entries in place of other places' logs."""
 
 
 class FilterServer(Component):
     """The county's side: applies each village's filter to what it is sent."""
 
-    messages = (Message(OnlyPlace, price=1_024, since=OWN_PART),)
+    messages = (
+        Message(OnlyPlace, price=1_024, since=OWN_PART),
+        Message(OnlyNeeded, price=1_024, since=BY_NEED),
+    )
 
     def __init__(self, node: Replica, disk: Disk) -> None:
         self._node = node
@@ -219,24 +292,56 @@ class FilterServer(Component):
         self._villages: dict[bytes, _Village] = {}
         self._logs_at: dict[str | None, list[LaneKey]] | None = None
         """By place; under ``None`` those that go everywhere. Made when the first peer asks."""
+        self._could_serve = False
+        self.deadline: Instant | None = None
+        """When to write the list of places, while a village syncs by need."""
 
     def __contains__(self, peer: bytes) -> bool:
         return peer in self._villages
 
     def receive(self, turn: Turn, peer: bytes, asked: OnlyPlace) -> None:
         """Begin to leave out the others, or end it."""
-        before = self._villages.pop(peer, None)
-        turn.send(peer, OnlyPlaceHeard(), control=True)
+        node, before = self._node, self._villages.pop(peer, None)
+        is_by_need = self._can_list(asked)
+        heard = OnlyNeededHeard(is_by_need) if isinstance(asked, OnlyNeeded) else OnlyPlaceHeard()
+        turn.send(peer, heard, control=True)
         if not asked.place:
-            self._node.gossip_driver.spread(turn, Show(peer, None))
+            node.gossip_driver.spread(turn, Show(peer, None))
             return
-        village = self._villages[peer] = _Village(asked)
+        village = self._villages[peer] = _Village(asked, is_by_need=is_by_need)
         own = self._own_logs(village)
         ordered = (lane for ledger in asked.ledgers for lane in self.ordered_by(ledger))
-        self.show(turn, peer, (*own, *self.of_counties(), *ordered))
-        if before is None:
-            self._node.gossip_driver.openings.begin(turn, peer)
-        self._node.admission.urgent.announce(turn, peer)
+        self.show(turn, peer, (*own, *(() if is_by_need else self.of_counties()), *ordered))
+        if is_by_need:
+            node.copy_server.begin(turn)
+            self.list_soon(turn)
+            node.gossip_driver.openings.end(turn, peer)
+        elif before is None or before.is_by_need:
+            node.gossip_driver.openings.begin(turn, peer)
+        node.admission.urgent.announce(turn, peer)
+
+    def _can_list(self, asked: OnlyPlace) -> bool:
+        return isinstance(asked, OnlyNeeded) and bool(asked.place) and self._can_serve
+
+    @property
+    def _can_serve(self) -> bool:
+        return self._node.copy_server.can_serve
+
+    def on_final(self, turn: Turn, final: FinalBlock) -> None:
+        """The county's ledger may have begun, or have taken the rules that lists need."""
+        if self._villages and self._could_serve != (can_serve := self._can_serve):
+            self._could_serve = can_serve
+            for peer, village in list(self._villages.items()):
+                if village.is_by_need != self._can_list(village.asked):
+                    self.receive(turn, peer, village.asked)
+
+    def is_by_need(self, peer: bytes) -> bool:
+        """Whether a peer is sent single entries in place of other places' logs."""
+        return peer in self._villages and self._villages[peer].is_by_need
+
+    def place_of(self, peer: bytes) -> str:
+        """The place whose part a peer has asked for; empty if it has not."""
+        return self._villages[peer].asked.place if peer in self._villages else ""
 
     def _own_logs(self, village: _Village) -> list[LaneKey]:
         """Find the logs of a village's place, and note their devices."""
@@ -248,6 +353,7 @@ class FilterServer(Component):
     def forget_places(self, turn: Turn) -> None:
         """Sort the logs by place again, after a device has joined or left a clinic."""
         self._logs_at = None
+        self.list_soon(turn)
         for peer, village in self._villages.items():
             self.show(turn, peer, self._own_logs(village))
 
@@ -274,7 +380,7 @@ class FilterServer(Component):
             for peer, village in self._villages.items():
                 if _is_in(village.asked, place):
                     village.devices[lane.author] = None
-                if is_general or _is_in(village.asked, place):
+                if (is_general and not village.is_by_need) or _is_in(village.asked, place):
                     self.show(turn, peer, (lane,))
 
     def verified(self, turn: Turn, ledger: bytes, blocks: Sequence[StoredBlock]) -> None:
@@ -293,6 +399,23 @@ class FilterServer(Component):
     def places(self) -> list[str]:
         """The places that have such logs."""
         return sorted(filter(None, self._index()))
+
+    def all_places(self) -> list[str]:
+        """Those places, and the offices' whose logs go everywhere."""
+        home = self._node.gossip_driver.openings.home
+        return [*self.places(), *(home(lane.author) for lane in self._index().get(None, ()))]
+
+    def list_soon(self, turn: Turn) -> None:
+        """A device has come, gone or moved."""
+        if any(each.is_by_need for each in self._villages.values()):
+            self.deadline = earliest(self.deadline, Instant(turn.now + LIST_SOON_MS))
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Write what has changed in the list of places."""
+        if turn.due(self.deadline):
+            is_needed = any(each.is_by_need for each in self._villages.values())
+            self.deadline = Instant(turn.now + LIST_MS) if is_needed else None
+            self.list_places(turn)
 
     def list_places(self, turn: Turn) -> None:
         """At a seat of a county: write what has changed in its list of places."""
@@ -398,22 +521,17 @@ class FilterServer(Component):
         entry = None if village is None else node.admission.urgent.find(name)
         if village is None or entry is None:
             return village is None
-        if entry.lane not in node.gossip.scopes.untold(peer):
+        if entry.author in village.devices or node.admission.urgent.is_for_all(entry):
             return True
-        kind = node.registry.find(entry.kind, entry.envelope.kind_version)
-        called, subject = node.registry.called(entry), entry.envelope.subject
-        return (
-            (kind is not None and kind.everywhere)
-            or (
-                bool(called)
-                and (covers(called, village.asked.place) or _is_in(village.asked, called))
-            )
-            or any(
-                lane.author in village.devices
-                for each in (subject, *self._dependants(entry))
-                for lane in node.logs.writing_about(each)
-            )
-        )
+        if not village.is_by_need and entry.lane not in node.gossip.scopes.untold(peer):
+            return True
+        subjects = entry.envelope.subject, *self._dependants(entry)
+        writers = (lane.author for each in subjects for lane in node.logs.writing_about(each))
+        return self._is_called(village, entry) or not village.devices.keys().isdisjoint(writers)
+
+    def _is_called(self, village: _Village, entry: Entry) -> bool:
+        called = self._node.gossip_driver.openings.addressed(self._node.registry.called(entry))
+        return any(_is_in(village.asked, place) for place in called)
 
     def _dependants(self, entry: Entry) -> Iterable[bytes]:
         """The other subjects whose rights an entry may end, such as a guardian's wards."""

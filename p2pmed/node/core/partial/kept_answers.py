@@ -165,7 +165,7 @@ class KeptAnswers:
 
     def _count_lacking(self, kept: Kept) -> int:
         named = (each.id for each in kept.content.entries if each.id not in kept.held)
-        return sum(self._node.logs.place(name) is None for name in named)
+        return sum(not self._node.logs.has(name) for name in named)
 
     def _index(self) -> None:
         """Make again all that is derived from the kept answers, the newest counting last."""
@@ -234,7 +234,7 @@ class KeptAnswers:
         """The question to send now."""
         logs, asked = self._node.logs, kept.asked
         local = logs.about(asked.subject) if asked.subject else ()
-        named = (each.id for each in kept.content.entries if logs.place(each.id))
+        named = (each.id for each in kept.content.entries if logs.has(each.id))
         held = dict.fromkeys((*kept.held, *(each.id for each in local), *named))
         has = b"".join(name[: answers.SHORT_ID_BYTES] for name in islice(held, answers.HAS_MAX))
         known = kept.statement.content if kept.statement else b""
@@ -337,7 +337,7 @@ class KeptAnswers:
 
     def about(self, subject: bytes) -> list[Entry]:
         """A subject's transactions that came with an answer, and are in no log here."""
-        names = (each for each in self._about.get(subject, ()) if not self._node.logs.place(each))
+        names = (each for each in self._about.get(subject, ()) if not self._node.logs.has(each))
         return list(filter(None, map(self.find, list(names))))
 
     def verdict(self, entry_id: bytes) -> tuple[bytes, int, Verdict] | None:
@@ -368,8 +368,8 @@ class KeptAnswers:
         """Work a record's rows out again once a log has a new transaction about it."""
         logs = self._node.logs
         if not self._rows:
-            self._seen = {log.key: log.next_seq for log in logs}
-        for log in logs.grown_since(self._mark):
+            self._seen = {log.key: log.next_seq for log in logs.readable()}
+        for log in (*logs.grown_since(self._mark), logs.copies.lane):
             for entry in logs.undropped(log.key, self._seen.get(log.key, 0), log.next_seq):
                 for kept in self._records.get(entry.envelope.subject, ()):
                     self._rows.pop(kept.slot, None)

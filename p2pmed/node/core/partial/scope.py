@@ -20,7 +20,8 @@ With ``mesh.own_part`` it is not even told of the other logs (``filters.py``). T
 clinic or pharmacy begins, with the place of its credential; while it knows no county, nobody could
 send it a visitor's record, so it holds what its neighbours hold.
 
-Not here: scopes by patient. Records are in logs, which are gapless: whole logs come.
+Once a county sends such a village single entries, it follows other places' logs only while that
+county is out of reach (``by_need.py``).
 """
 
 from __future__ import annotations
@@ -28,10 +29,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.gossip.scopes import NO_END
 from p2pmed.gossip.sources import ASK_FIRST, ASK_NOTHING
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.lane import is_anchor_log
+from p2pmed.ledger.lane import is_anchor_log, is_copy_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.identity import Identity
@@ -119,6 +121,10 @@ class Scope:
         may, _ = self._node.gossip_driver.openings.readers(self._node.overlay.state(), patient)
         return any(covers(self.own_place, place) for place in may)
 
+    def shared_patients(self, first: bytes) -> Iterator[bytes]:
+        """The patients that begin with these bytes, and were ever open at another place too."""
+        return self._node.gossip_driver.openings.shared(self._node.overlay.state(), first)
+
     def answered(self, lane: LaneKey) -> int:
         """Below which seq a county has answered a log's asks, and all that it named is here."""
         return int.from_bytes(self._disk.get(Space.LOCAL, _ANSWERED + lane.to_bytes()) or b"")
@@ -149,19 +155,45 @@ class Scope:
             return reached
         return ASK_NOTHING if reached else ASK_FIRST
 
+    def ceiling(self, lane: LaneKey) -> int:
+        """The seq below which a log is fetched, if it is."""
+        node = self._node
+        if not self.place or not node.by_need.is_served or self._is_villages(lane):
+            return NO_END
+        return node.by_need.ceiling(lane)
+
+    def _is_villages(self, lane: LaneKey) -> bool:
+        """Whether a log is this device's own, a validator's, or a colleague's."""
+        if self._is_own_or_seats(lane):
+            return True
+        author = self._node.moves.author(self._node.logs.entry(lane, 0))
+        return author is not None and covers(self.place, author.place)
+
+    def _is_own_or_seats(self, lane: LaneKey) -> bool:
+        return lane.author == self._node.me or lane.author in self._node.ledgers.validators.seats
+
     def is_needed(self, lane: LaneKey) -> bool:
         """Whether a log is this device's own, a seat's, or ordered further than it is here."""
-        node = self._node
-        is_own = lane.author == node.me or lane.author in node.ledgers.validators.seats
-        return is_own or lane in node.logs.ordered
+        node, ordered = self._node, self._node.logs.ordered
+        if lane in ordered and node.by_need.is_on and ordered[lane] <= node.logs.next_seq(lane):
+            return self._is_own_or_seats(lane)
+        return self._is_own_or_seats(lane) or lane in ordered
 
     def holds(self, lane: LaneKey) -> bool:
         """Whether more of this log is to be fetched than its first entry."""
         node = self._node
+        if node.by_need.is_served:
+            return node.intake.reaches(lane) < self.ceiling(lane)
         if self.is_needed(lane):
             return True
         if node.policy.own_part and is_anchor_log(lane):
             return False
+        if is_copy_log(lane) and node.policy.own_part and not node.by_need.is_possible:
+            return self._is_villages(lane)  # this ledger could not execute it
+        return self._holds_whole(lane)
+
+    def _holds_whole(self, lane: LaneKey) -> bool:
+        node = self._node
         if not self.has_county:
             return True
         if lane not in self._places:

@@ -55,7 +55,7 @@ from p2pmed.gossip.scopes import opened_page
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.lane import is_side_log
+from p2pmed.ledger.lane import is_copy_log, is_side_log
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.asks import ASK, has_asked, sources_asked
@@ -63,6 +63,8 @@ from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import ADMIT, MEMBERS, member
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
+from p2pmed.node.core.partial.by_need import ALL_OF_IT
+from p2pmed.node.core.partial.copy_messages import ListAsk
 from p2pmed.node.core.partial.scope import is_for_all
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Mutable, Value, field
@@ -186,9 +188,17 @@ class SharedLogs(Component):
 
     def begin(self, turn: Turn, peer: bytes) -> None:
         """Tell ``peer`` from now on which other logs concern it."""
+        if self._node.filter_server.is_by_need(peer):
+            return
         self._told.setdefault(peer, {})
         self._walk_at = self._walk_at or turn.now
         self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
+
+    def end(self, turn: Turn, peer: bytes) -> None:
+        """Tell ``peer`` of no further logs: it is sent single entries."""
+        if self._told.get(peer):
+            turn.send(peer, opened_page({}), control=True)
+        self.peer_down(turn, peer)
 
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """Its next channel starts from nothing."""
@@ -210,6 +220,7 @@ class SharedLogs(Component):
                     self.begin(turn, lane.author)  # it may not have left anything out yet
                 if seq == 0 or (entry and entry.kind in (_REVOKE, ADMIT)):  # the list of places
                     self._list_at, self._listed_keys = turn.now, {}
+                    self._node.filter_server.list_soon(turn)
                     self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
                 if entry is not None and entry.kind in _OF_KEYS and self._is_needed:
                     self._note(self._opened, is_awaited=False)
@@ -351,7 +362,9 @@ class SharedLogs(Component):
     def _one_way_to(self, entry: Entry, answered: bytes) -> str:
         """The place of an entry that the author knew only by the county's answer; or empty."""
         kind = self._node.registry.find(entry.kind, entry.envelope.kind_version)
-        is_one_way = kind is not None and kind.one_way and answered not in entry.envelope.refs
+        is_one_way = (
+            kind is not None and kind.concerns.one_way and answered not in entry.envelope.refs
+        )
         at = self._node.logs.place(answered) if is_one_way else None
         return self._opened_at(at[0].author) if at else ""
 
@@ -433,6 +446,10 @@ class SharedLogs(Component):
     def _strangers(self, state: Readable, first: bytes) -> Iterator[bytes]:
         """Subjects that begin with ``first``, ever open at two places or with a withdrawal."""
         yield from self._node.records.withdrawn(state, first)
+        yield from self.shared(state, first)
+
+    def shared(self, state: Readable, first: bytes) -> Iterator[bytes]:
+        """Subjects that begin with ``first``, and were ever open at two places."""
         home: dict[bytes, str] = {}  # by a visitor's card, a place opens a record to itself
         for opening in self._node.registry.openings(state, first, self._now):
             for place in filter(None, (self.place_of(state, e) for e in (opening.by, opening.to))):
@@ -527,13 +544,25 @@ class SharedLogs(Component):
             state, self._node.records.facility_of(state, who) or ""
         )
 
+    @property
+    def _known_logs(self) -> int:
+        """Grows whenever a device may have become known."""
+        return len(self._node.logs) + self._node.logs.copies.lane.next_seq
+
     def home(self, key: bytes) -> str:
         """The place of the device with this key or ``box_id``; or empty."""
-        if key not in self._homes and self._homes_of != len(self._node.logs):
-            self._homes_of = len(self._node.logs)
+        if key not in self._homes and self._homes_of != self._known_logs:
+            self._homes_of = self._known_logs
             for device, row in MEMBERS.scan(self._node.overlay.state()):
                 self._homes[device] = self._homes[box_id(row.box_key)] = row.place
         return self._homes.get(key, "")
+
+    def addressed(self, place: str) -> list[str]:
+        """Where an entry goes that is addressed to ``place``: if no device is there, within it."""
+        if not place or place in (known := self._node.filter_server.all_places()):
+            return [place] if place else []
+        place = self._node.moves.forwarded(place)
+        return [each for each in known if covers(place, each)] or [place]
 
     # --- telling ----------------------------------------------------------------------------
 
@@ -574,6 +603,7 @@ class SharedLogs(Component):
         has: Callable[[LaneKey], int],
         *also: str,
         named: Iterable[tuple[LaneKey, int]] = (),
+        with_copy_logs: bool = False,
     ) -> dict[LaneKey, int]:
         """The logs that concern ``place``, which ``has`` each so far; and those of ``also``."""
         places = {*also}.union(*_within(place, concerns.written_at))
@@ -587,11 +617,41 @@ class SharedLogs(Component):
         _extend(marks, ((lane, 1) for lane in self._node.filter_server.logs_at(sorted(places))))
         for ends in _within(place, concerns.written_in):
             _extend(marks, ends.items())
-        scope, is_whole = self._node.scope, concerns.is_whole and len(marks) <= PAGE_LANES_MAX
+        if not with_copy_logs:  # a ledger before edition 12 would warn of their types
+            marks = {e: end for e, end in marks.items() if not self._is_others_copy_log(e, place)}
+        return self._with_own_ends(marks, place, is_whole=concerns.is_whole)
+
+    def _with_own_ends(
+        self, marks: dict[LaneKey, int], place: str, *, is_whole: bool
+    ) -> dict[LaneKey, int]:
+        """One page of marks; for a place's own logs they say how far all is told."""
+        scope, is_whole = self._node.scope, is_whole and len(marks) <= PAGE_LANES_MAX
         for lane in [lane for lane in marks if covers(place, self.home(lane.author))]:
             sure = min(marks[lane], scope.answered(lane)) if scope.limited else marks[lane]
             marks[lane] = max(1, sure) if is_whole else 1
         return dict(sorted(marks.items())[:PAGE_LANES_MAX])
+
+    def _is_others_copy_log(self, lane: LaneKey, place: str) -> bool:
+        return is_copy_log(lane) and not covers(place, self.home(lane.author))
+
+    def _marks_for(
+        self, turn: Turn, peer: bytes, place: str, concerns: Concerns, *, is_seat: bool
+    ) -> dict[LaneKey, int]:
+        node, own = self._node, self._node.scope.own_place
+        has, is_near = partial(node.gossip.peer_next_seq, peer), is_seat or place == own
+        named = node.by_need.unordered() if node.by_need.is_on else node.scope.named
+        is_new = turn.can_send(peer, ListAsk) and not node.scope.is_county
+        marks = self.marks(
+            concerns,
+            place,
+            has,
+            *([own] if is_seat else []),  # a seat has to order what we write
+            named=named.items() if is_near else (),
+            with_copy_logs=is_new,
+        )
+        if is_new and place != own and (is_seat or not node.sync_times.is_fresh):
+            marks |= {lane: ALL_OF_IT for lane in marks if self.home(lane.author) == own}
+        return marks
 
     def _tell_all(self, turn: Turn) -> None:
         """Tell each peer the logs that concern it, if they are not what it was told."""
@@ -606,10 +666,8 @@ class SharedLogs(Component):
             device = node.moves.peer(peer)
             if device is None or not device.place:
                 continue
-            ours = [node.scope.own_place] * (peer in seats)  # a seat has to order what we write
-            is_near = peer in seats or device.place == node.scope.own_place
-            has, named = partial(node.gossip.peer_next_seq, peer), node.scope.named.items()
-            now = self.marks(concerns, device.place, has, *ours, named=named if is_near else ())
+            has = partial(node.gossip.peer_next_seq, peer)
+            now = self._marks_for(turn, peer, device.place, concerns, is_seat=peer in seats)
             # A page can be lost, so one that is not acted on is said again each minute.
             is_behind = (has(lane) < node.logs.next_seq(lane) for lane in now)
             if now != before or (turn.due(self._list_at) and any(is_behind)):

@@ -138,8 +138,8 @@ class SyncTimes(Component):
         # Up to 0.6.0 a home kept no such time, and dated its charts by the county's last answer.
         self.received = self._stored or Received(node.verdicts.answered_ms)
         self._sources: dict[bytes, _Source] = {}
-        self._asks: dict[bytes, AskMissing] = {}
-        """Questions that wait until their sender has been told which logs concern it."""
+        self._asks: dict[bytes, tuple[AskMissing, Instant]] = {}
+        """Questions that wait until their sender has been told what concerns it, and since when."""
         self._offset_ms = self._clock.wall_ms() - self._clock.now()
         self._awaited_ms = 0
         """The time for which a program waits."""
@@ -262,8 +262,8 @@ class SyncTimes(Component):
 
     def on_deadline(self, turn: Turn) -> None:
         """Answer the questions that waited, note what has arrived, and ask again."""
-        for peer, ask in list(self._asks.items()):
-            self.serve(turn, peer, ask)
+        for peer in list(self._asks):
+            self.serve_waiting(turn, peer)
         if not self._node.watches:
             return
         if self._stored is None:  # from now on no answer of the county is taken for this time
@@ -319,7 +319,8 @@ class SyncTimes(Component):
 
     def _has_all_wanted(self, marks: Iterable[Mark]) -> bool:
         reaches = self._node.scope.reaches
-        return self.has_reached(each for each in marks if reaches(each.lane) != ASK_NOTHING)
+        wanted = (each for each in marks if reaches(each.lane) != ASK_NOTHING)
+        return not self._node.logs.copies.are_coming and self.has_reached(wanted)
 
     def note_arrived(self, turn: Turn) -> None:
         """Take the time of each answer whose entries are all here now."""
@@ -353,13 +354,17 @@ class SyncTimes(Component):
         node.gossip.note_heard(peer, turn.now)
         if ask.is_far:
             node.gossip.note_far(peer)
-        self._asks[peer] = ask
+        _, since = self._asks.get(peer, (ask, turn.now))
+        self._asks[peer] = ask, since
         if node.gossip_driver.openings.owes_word(peer, turn.now):  # its timer brings us back
             return
+        is_by_need = node.filter_server.is_by_need(peer)
+        if is_by_need and not node.copy_server.has_told_all(peer, since):
+            return  # the end of its pass, or the village's next question, brings us back
         del self._asks[peer]
         marks = tuple(islice(self._missing(peer), MISSING_MAX + 1))
         time_ms, now = self.received_ms, self._clock.wall_ms()
-        age_ms = now - time_ms
+        age_ms = now - time_ms + (turn.now - node.copy_server.complete_at if is_by_need else 0)
         has_time = 0 <= age_ms < now and self._holds_part_of(peer)
         home = node.home.ledger if node.home else b""
         county = min(self.counties() if has_time else (), key=lambda e: e != home, default=b"")
@@ -368,6 +373,11 @@ class SyncTimes(Component):
             turn.send(peer, Missing(ask.asked, now, age_ms, county, marks), control=True)
         else:
             turn.send(peer, Missing(ask.asked, now, None, county, ()), control=True)
+
+    def serve_waiting(self, turn: Turn, peer: bytes) -> None:
+        """Answer a peer's question that had to wait, if it no longer has to."""
+        if peer in self._asks:
+            self.serve(turn, peer, self._asks[peer][0])
 
     def _missing(self, peer: bytes) -> Iterator[Mark]:
         node = self._node

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
 import skipping_time
 
 from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
@@ -18,7 +19,13 @@ async def rest(*nodes):
     await asyncio.sleep(20)
 
 
-def test_parties_and_arbiters_get_their_dispute_however_late_its_logs_come(monkeypatch):
+@pytest.mark.parametrize("by_need", [True, False])
+def test_parties_and_arbiters_get_their_dispute_however_late_its_logs_come(
+    monkeypatch, request, by_need
+):
+    if not by_need:
+        request.getfixturevalue("whole_logs")
+
     async def story(move_wall):
         async with local_network() as network:
             nodes = {}
@@ -45,7 +52,7 @@ def test_parties_and_arbiters_get_their_dispute_however_late_its_logs_come(monke
                 slow.setattr(SharedLogs, "_tell_all", lambda logs, turn: None)
                 await it.office.arbitration.seat(dispute, arbiters=tuple(it.people.values()))
                 await rest()
-                assert await stage() == "not_known"
+                assert await stage() == ("votes" if by_need else "not_known")
             await asyncio.sleep(90)
             assert await stage() == "votes"
             async with arbiter(it, ARBITERS[0]) as acts:

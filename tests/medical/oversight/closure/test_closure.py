@@ -97,6 +97,7 @@ async def test_patients_go_without_their_closed_entries_unless_they_object(
         await mu.closure.plan(tam.key)
 
 
+@pytest.mark.usefixtures("whole_logs")
 async def test_two_laptops_of_one_clinic_do_not_count_on_each_other(
     opened_at: Any, meet: Any
 ) -> None:

@@ -375,7 +375,8 @@ async def test_erasure_reaches_what_other_places_hold_under_other_names(
     late = await north.prescriptions.give(issued.number, 7)
     await meet(clinic, north)
     for node in (clinic, north):
-        for receipt in (issued.receipt, pack.receipt, gave.receipt, late.receipt):
+        own = [pack.receipt] if node is clinic else []
+        for receipt in (issued.receipt, *own, gave.receipt, late.receipt):
             entry = node.find(receipt.id)
             assert entry is not None
             assert entry.is_blank

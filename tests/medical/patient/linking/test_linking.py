@@ -95,7 +95,7 @@ async def test_a_village_that_began_its_own_index_finds_the_county_s_duplicates_
     await meet(village, county)
     await village.mesh.fetch("shan")  # this hospital has no seat in the county's ledger
     await meet(village, county)
-    assert village.linking.waiting() == 1  # whom the county registered
+    assert village.linking.waiting() == 0  # the county's patient has not come here
     await county.search.keys.begin(IndexUse.LINKAGE, readers=[village.keys.box_public])
     await meet(village, county)
     for node in (village, county):

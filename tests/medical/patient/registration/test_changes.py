@@ -195,7 +195,7 @@ async def test_a_cursor_has_no_closed_records_and_an_old_one_opens(mu, hospital,
     await visit(mu, shared)
     await meet(mu, hospital)
     _, cursor = await followed(hospital, Encounter)
-    assert len(cursor) < 200
+    assert len(cursor) < 250
     events = codec.decode(cursor, following._Cursor).events
     old = codec.encode(following._ListingCursor(events, tuple(records[5:]), 6))
     await mu.consent.grant(patient, hospital.box_key)

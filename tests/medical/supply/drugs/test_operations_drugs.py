@@ -359,6 +359,7 @@ async def test_a_patients_own_pack_is_genuine(opened: Any, ask: Any, carry: Any)
     assert asked["verified"]  # without the card the place itself knows
 
 
+@pytest.mark.usefixtures("whole_logs")
 async def test_a_refusal_names_the_pack_and_what_is_known_of_it(
     opened: Any, ask: Any, carry: Any
 ) -> None:

@@ -107,7 +107,8 @@ class ChangeFeed(Stream[FeedEvent]):
 
     def _beginning(self, reader: bytes) -> _Cursor:
         desk = self._node.desk
-        final = tuple((log.key.to_bytes(), desk.final_next(log.key)) for log in desk.logs)
+        logs = (log.key for log in desk.logs.readable())
+        final = tuple((log.to_bytes(), desk.final_next(log)) for log in logs)
         return _Cursor(reader, (), b"", b"", final, revision_count(desk.disk), (), NEVER, b"", ())
 
     def _resume(self, at: _Cursor) -> None:
@@ -249,7 +250,7 @@ class ChangeFeed(Stream[FeedEvent]):
         desk = self._node.desk
         for log, end in final.items():
             for entry in desk.logs.entries(log, self._provisional[log], end):
-                self._provisional[log] = entry.seq + 1
+                self._provisional[log] = desk.logs.seq_in(log, entry) + 1
                 # A grant or a registration that is refused in the end leaves no trace in the state.
                 yield _cause_of(entry, must_tell=not desk.verdict_of(entry).applied)
             if end >= desk.logs.next_seq(log):

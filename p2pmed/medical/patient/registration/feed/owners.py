@@ -43,9 +43,10 @@ class Owners:
         node = self._node
         if entry.kind == NOTE and not entry.envelope.refs:
             return b""  # a note aside is in no timeline, so all patients would be searched in vain
-        is_searched = entry.seq < self._searched.get(entry.lane, 0)
+        lane, seq = node.desk.logs.position(entry.id) or (entry.lane, entry.seq)
+        is_searched = seq < self._searched.get(lane, 0)
         if entry.id not in self._found and not (is_searched and node.desk.is_in_logs(entry.id)):
-            reached = dict(node.desk.logs.frontier())
+            reached = dict(node.desk.logs.readable_ends())
             await node.catch_up()
             self._searched, self._unsearched = reached, self._candidates(entry)
         while entry.id not in self._found and (patient := next(self._unsearched, None)):

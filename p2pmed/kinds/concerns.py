@@ -1,0 +1,118 @@
+"""Whom a transaction concerns: the one declaration by which a county decides who is sent it.
+
+Without any declaration, an entry goes to:
+
+* whoever may read its patient; under any other subject, whoever wrote under it or asked for it;
+* the authors and addressees of the entries that it refers to;
+* if it has no subject, as far as ``Reach.FACILITY`` says.
+
+Whoever gets an entry also gets what that refers to. ``spec/copies.md`` has the rules, and
+``node/core/partial/recipients.py`` applies them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.ledger.state import Readable, View
+from p2pmed.values import Value
+from p2pmed.wire.codec import Wire
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.kinds.registry import Act
+
+
+class Opening(Value):
+    """That a patient's record was opened by somebody to somebody, at another place perhaps.
+
+    Each is a place, or a key: a device's, or the ``box_id`` of one that reads. A request to
+    open it has the asker as ``by``, and an empty ``to``.
+    """
+
+    patient: bytes
+    by: str | bytes
+    to: str | bytes
+    holds: bool
+    """Whether it may be read by that now."""
+    may_answer: bool = False
+    """Whether that reader may write about the patient. Some entries, such as a prescription, do not
+    name her, so a village that gets whole logs needs that reader's."""
+
+
+Opens = Callable[[Readable, bytes, int | None], Iterable[Opening]]
+"""From the state: what stands there of patients that begin with these bytes, and whether it holds
+at a moment (``None``: nobody asks)."""
+PlacePairs = Callable[[Readable, int], Iterable[tuple[str, str]]]
+"""From the state: pairs of places that an entry concerns which was written after a moment."""
+
+
+class Reach(Enum):
+    """Who gets an entry besides those whom it involves."""
+
+    FACILITY = auto()
+    """A fact about its author's facility, such as a key or a list. Whoever gets anything else of
+    that facility gets it; everybody does, if the author is an office such as the county."""
+    INVOLVED = auto()
+    """Nobody: it is a facility's daily business, such as a stock movement or a receipt."""
+    LOCAL = auto()
+    """It is sent to no other place, not even to its subject's followers, unless it is cited."""
+
+
+class Concerns(Value, kw_only=True):
+    """Declares which other facilities get the entries of a transaction type."""
+
+    reach: Reach = Reach.FACILITY
+    public_from: frozenset[str] = frozenset()
+    """Roles whose entries of this type everybody gets, whatever ``reach`` says."""
+    is_public: Callable[[Any], bool] | None = None
+    """From the body: whether this entry is a facility's fact, whatever ``reach`` says."""
+    to: Callable[[Any], str | bytes] | None = None
+    """From the body: the place or device that it is addressed to, or the entry that it answers."""
+    topics: Callable[[Any], Iterable[bytes]] | None = None
+    """From the body: what it is about besides its subject, such as a device or another patient.
+    Whoever follows one of these gets it, and its author follows them."""
+    is_about_author: bool = False
+    """It changes what its author may write, so it is sent before that device's later entries."""
+    readers: Callable[[Any, Readable], Iterable[str | bytes]] | None = None
+    """From the body and the state: places, or keys of devices or facilities, that get it and then
+    follow its subject and its ``topics``."""
+    is_traced: bool = False
+    """It is a step in a chain of custody: whoever wrote an earlier step gets it."""
+    opens: Opens | None = None
+    """Where it opens a patient's record to others: how the state shows that."""
+    ends: bool = False
+    """It ends what was opened, or erases: whoever ever had the subject gets it."""
+    is_awaited: bool = False
+    """A person waits for it, so it is sent before any backlog. Urgent types always are."""
+    is_counted: bool = False
+    """It changes a patient's record, so a village must notice if it is left out
+    (``ledger/numbering.py``). A released type never gains or loses this."""
+    extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
+    """If set, it goes into its author's accounts log, and the ledger's rules address it. This is
+    the body in which a village before edition 12 copies it (``mesh/extracts.py``)."""
+    apply_alone: Callable[[Act[Any], View, bytes], None] | None = None
+    """Applies an entry of an accounts log where the rest of that log is not held. The bytes are
+    what a ledger with the whole log has worked out about it."""
+    links: PlacePairs | None = None
+    """Where only the state shows which two places it concerns, such as a pack that is seen at one
+    and held at another."""
+    joint: bool = False
+    """It is a step of a matter between several places, such as a dispute. From edition 10 a
+    village's ledger lets it wait for the earlier steps (``mesh/postponing.py``)."""
+    one_way: bool = False
+    """Where whole logs travel, its author needs none back from the place whose entry it answers."""
+
+
+def topic_of(key: bytes) -> bytes:
+    """The name (16 bytes) of a topic. A subject stands for itself, so it can be one too."""
+    return key if len(key) == 16 else digest("topic", key)[:16]
+
+
+INVOLVED: Final = Concerns(reach=Reach.INVOLVED)
+LOCAL: Final = Concerns(reach=Reach.LOCAL)
+AWAITED: Final = Concerns(is_awaited=True)
+COUNTED: Final = Concerns(is_counted=True)
+ENDING: Final = Concerns(ends=True)

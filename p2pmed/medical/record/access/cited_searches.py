@@ -1,0 +1,51 @@
+"""Send the audit entry of a search to the clinics whose patients it has opened.
+
+A search names nobody (``searches.py``), so a county cannot tell whom it concerns. Its author
+therefore cites it for each patient who was registered at another place.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.searches import SEARCHES, AuditSearch
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+UNWRITTEN_MAX: Final = 4_096
+"""Searches that are remembered until they are written; some are prepared and never are."""
+
+
+class CitedSearches:
+    """Remembers whom a prepared search is about, and cites it once it is written."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._patients: dict[bytes, list[bytes]] = {}
+        """By a search's nonce."""
+
+    def prepared(self, search: AuditSearch, patients: Iterable[bytes]) -> None:
+        """Note whose records a search opens."""
+        if from_elsewhere := sorted(filter(self._is_from_elsewhere, patients)):
+            self._patients[search.nonce] = from_elsewhere
+        if len(self._patients) > UNWRITTEN_MAX:
+            del self._patients[next(iter(self._patients))]
+
+    async def written(self, entries: Iterable[Entry]) -> None:
+        """Cite those of these audit entries that are searches about other places' patients."""
+        for entry in entries if self._patients else ():
+            body = self._node.body(entry) if entry.envelope.subject == SEARCHES else None
+            if isinstance(body, AuditSearch) and body.nonce in self._patients:
+                await self._node.desk.cite(self._patients.pop(body.nonce), [entry.id])
+
+    def _is_from_elsewhere(self, patient: bytes) -> bool:
+        node, state = self._node, self._node.state()
+        if (row := patient_row(state, patient)) is None or row.author == node.key:
+            return False
+        there, here = member(state, row.author), member(state, node.key)
+        return there is not None and here is not None and there.place != here.place

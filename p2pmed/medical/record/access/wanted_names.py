@@ -1,0 +1,161 @@
+"""Ask the county for what stands under a shared patient's names: prescriptions, packs, bookings.
+
+No clear field ties such an entry to its patient (``medicine_names.py``), so a county cannot pick it
+for her clinic. A village that syncs by need works the names out from her keys, also the next unused
+ones, and writes them into an ``entry.want``. It gives them up when it may no longer read her.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import P2pmedError
+from p2pmed.functions.local import LocalTable
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.medicine_names import (
+    medicine_keys,
+    named,
+    naming_keys,
+    secret_aside,
+)
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.record.telling import Use, name_of, names_for
+from p2pmed.mesh.copies import WANTED_MAX, EntryWant
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+    from p2pmed.node.life.news import Unread
+
+WANTED: Final = LocalTable(b"wanted names.", erased="patient")
+"""By pseudonym: the names (16 bytes each) that were wanted for her, to give them up later."""
+SWEEP_S: Final = 3_600.0
+"""Between two looks at all shared patients: a grant may end by its date."""
+LOOKED_AT_ONCE: Final = 256
+log = logging.getLogger("p2pmed.node")
+
+
+def _by_key(node: Records, patient: bytes) -> Iterator[tuple[Use, list[tuple[bytes, list[Entry]]]]]:
+    for use, key in naming_keys(node, patient):
+        yield use, list(named(node, key, patient, partial(names_for, use)))
+
+
+def _names_in(row: bytes) -> set[bytes]:
+    return {row[at : at + 16] for at in range(0, len(row), 16)}
+
+
+def names_to_want(node: Records, patient: bytes) -> set[bytes]:
+    """Each name that a patient's open keys give, up to a round of unused ones."""
+    found: set[bytes] = set()
+    for use, names in _by_key(node, patient):
+        found.update(name for name, _ in names)
+        prescribed = [name for name, entries in names if entries and use is Use.PRESCRIPTION]
+        for key in medicine_keys(node, patient) if prescribed else ():
+            found.update(name_of(secret_aside(key, name)) for name in prescribed)
+    return found
+
+
+def may_lack_names(node: Records, patient: bytes) -> bool:
+    """Whether another place has worked on a patient, and may have used names that have not come.
+
+    That is so until the county's first answer, and when it has used up all the answered ones.
+    """
+    desk = node.desk
+    if not desk.syncs_by_need or next(desk.logs.copies.about(patient), None) is None:
+        return False
+    keys = [names for _, names in _by_key(node, patient)]
+    if keys and not any(desk.wants.is_answered(names[0][0]) for names in keys):
+        return True
+    for names in keys:
+        at, (unused, _) = next(each for each in enumerate(names) if not each[1][1])
+        is_theirs = at > 0 and names[at - 1][1][0].id in desk.logs.copies
+        if is_theirs and not desk.wants.is_answered(unused):
+            return True
+    return False
+
+
+class WantedNames:
+    """Keeps the wants of one device up to date while it is unlocked."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._patients: dict[bytes, bytes] = {}
+        """By wanted name: whose it is."""
+
+    async def keep(self) -> None:
+        """Background task: look at all shared patients, and then at each that gets an entry."""
+        node, changes = self._node, self._node.desk.changes
+        while True:
+            await changes.until(lambda: node.desk.syncs_by_need and node.sessions.unlocked)
+            try:
+                with node.desk.unread(None) as unread:
+                    await self._follow(unread)
+            except P2pmedError as error:  # locked meanwhile, say, or the disk is full
+                log.info("prescriptions elsewhere were not asked for: %s", type(error).__name__)
+                await changes.until(lambda: not node.sessions.unlocked, 60)
+
+    async def _follow(self, unread: Unread) -> None:
+        """Returns when it is time to look at all patients again."""
+        node, desk = self._node, self._node.desk
+        session, until_ms = node.sessions.number, desk.clock.now() + SWEEP_S * 1_000
+        await self.look_at_all()
+        while desk.clock.now() < until_ms and node.sessions.number == session:
+            while entries := list(islice(unread, LOOKED_AT_ONCE)):
+                await desk.catch_up()
+                for patient in dict.fromkeys(filter(None, map(self._changed_by, entries))):
+                    await self._look_at(patient)
+            await desk.changes.until(
+                lambda: unread.has_more or node.sessions.number != session,
+                SWEEP_S,
+            )
+
+    async def look_at_all(self) -> None:
+        """Want the names of the shared patients that this place may read; give up the others."""
+        desk = self._node.desk
+        await desk.catch_up()
+        for patient, _ in list(WANTED.rows(desk.disk)):
+            await self._look_at(patient)
+        for first in range(256):
+            for patient in dict.fromkeys(desk.scope.shared_patients(bytes([first]))):
+                if WANTED.get(desk.disk, patient) is None:
+                    await self._look_at(patient)
+            await desk.give_way()
+
+    def _changed_by(self, entry: Entry) -> bytes:
+        """The patient whose names or readers an entry may have changed; or empty."""
+        desk, subject = self._node.desk, entry.envelope.subject
+        if not subject or subject in self._patients:
+            return self._patients.get(subject, b"")
+        kind = desk.kind(entry.kind, entry.envelope.kind_version)
+        is_of_keys = entry.kind in ("access.rotate", "patient.rekey")
+        is_of_access = kind is not None and (kind.concerns.opens or kind.concerns.ends)
+        return subject if is_of_keys or is_of_access else b""
+
+    async def _look_at(self, patient: bytes) -> None:
+        node, desk = self._node, self._node.desk
+        before = _names_in(WANTED.get(desk.disk, patient) or b"")
+        if not (before or any(desk.scope.shared_patients(patient))):
+            return
+        node.sessions.must_be_open()  # a lock must not look like the end of a grant
+        state = node.state()
+        is_open = patient_row(state, patient) and not is_erased(state, patient)
+        # Names stay while she is followed: this user's keys may open less than a colleague's.
+        is_followed = is_open and desk.scope.follows(patient)
+        now = before | names_to_want(node, patient) if is_followed else set()
+        await self._write([e for e in now if not desk.wants.is_wanted(e)], is_wanted=True)
+        await self._write([e for e in before - now if desk.wants.is_wanted(e)], is_wanted=False)
+        if now != before:
+            WANTED.put(desk.disk, patient, b"".join(sorted(now)) or None)
+        self._patients |= dict.fromkeys(now, patient)
+        await desk.give_way()
+
+    async def _write(self, names: list[bytes], *, is_wanted: bool) -> None:
+        names.sort()  # their order must not tell their uses
+        for at in range(0, len(names), WANTED_MAX):
+            body = EntryWant(tuple(names[at : at + WANTED_MAX]), is_wanted)
+            await self._node.desk.write_by_itself([Draft(body=body)])

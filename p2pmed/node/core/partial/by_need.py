@@ -1,0 +1,110 @@
+"""Whether a village syncs by need, and how much of other places' logs it then still fetches.
+
+A village changes over when its ledger has edition 12, which needs all its working devices, and a
+county first says that it lists (``copy_server.py``). From then on another place's log is fetched
+only as far as one of these needs it:
+
+* a block of the village's own ledger, which a new laptop has to execute;
+* a colleague, who holds entries that are not ordered yet;
+* a neighbour that cannot reach the county, or that writes for this village's ledger.
+
+While no county is in reach, the village follows whole logs as ``scope.py`` says, so two places that
+meet can complete a referral. Implements ``spec/copies.md``, section 6.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.gossip.scopes import NO_END
+from p2pmed.identity.credentials import covers
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.mesh.copies import has_copies
+from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.seats import nodes_of
+from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
+from p2pmed.node.core.partial.copy_messages import ListAsk
+from p2pmed.node.core.step import Turn
+from p2pmed.world import Disk, Space
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.replica import Replica
+
+ALL_OF_IT: Final = NO_END - 1
+"""As a peer's mark for a log of its own place: no county will pass that log's entries on."""
+_CHANGED_OVER: Final = b"syncs by need"
+"""Empty row of ``Space.LOCAL``: a county has listed for this device."""
+
+
+class ByNeed:
+    """``core.by_need``."""
+
+    def __init__(self, node: Replica, disk: Disk) -> None:
+        self._node, self._disk = node, disk
+        self._has_changed_over = disk.get(Space.LOCAL, _CHANGED_OVER) is not None
+        self._ledger: tuple[object, bool] = None, False
+        """The epoch that was looked at last, and whether its ledger can take copies."""
+
+    @property
+    def is_possible(self) -> bool:
+        """Whether this device holds only its own part, and its ledger can execute copies."""
+        node, home = self._node, self._node.home
+        if not (node.policy.own_part and node.scope.limited):
+            return False
+        if home is not None and self._ledger[0] is not home.epoch:
+            state, rules = home.chain.state, registry_under(node.registry, home.chain.rules)
+            seats = filter(None, (member(state, each) for each in nodes_of(home.epoch)))
+            # A hospital that is a validator here orders all that it holds.
+            is_villages = all(COUNTY_ROLES.isdisjoint(each.roles) for each in seats)
+            is_known = home.chain.height > 0
+            self._ledger = home.epoch if is_known else None, has_copies(rules) and is_villages
+        return home is None or (self._ledger[1] and home.ledger not in node.watches)
+
+    @property
+    def is_on(self) -> bool:
+        """Whether a county sends this village single entries, and not whole logs."""
+        has_begun = self._has_changed_over or self._node.logs.copies.lane.next_seq > 0
+        return has_begun and self.is_possible
+
+    def begin(self, turn: Turn) -> None:
+        """A county lists for this device, by a line or a drive."""
+        if not self._has_changed_over:
+            self._has_changed_over = turn.staged = True
+            self._disk.stage(Space.LOCAL, _CHANGED_OVER, b"")
+
+    @property
+    def is_served(self) -> bool:
+        """Whether a county that lists is in reach, of this device or of a colleague."""
+        node = self._node
+        if not self.is_on:
+            return False
+        answers = node.filter_client.listing_counties()
+        return any(answers) if answers else node.sync_times.is_fresh
+
+    def ceiling(self, lane: LaneKey) -> int:
+        """The seq below which a log of another place is fetched while ``is_served``."""
+        node = self._node
+        ends = [node.villages.ordered_next(e, lane) for e in node.filter_client.ledgers()]
+        ends.append(node.logs.ordered.get(lane, 0))  # by a block that is only proposed
+        for peer, marks in node.gossip.scopes.opened.items():
+            if lane in marks and peer in node.links:
+                ends.append(self._asked_by(peer, lane, marks[lane]))
+        return max(ends)
+
+    def _asked_by(self, peer: bytes, lane: LaneKey, mark: int) -> int:
+        node = self._node
+        if (known := node.moves.peer(peer)) is None or not COUNTY_ROLES.isdisjoint(known.roles):
+            return 0
+        if covers(node.scope.place, known.place) or peer in node.ledgers.validators.seats:
+            return mark
+        # A program before 0.9.0 cannot say whether it reaches the county.
+        is_alone = mark == ALL_OF_IT or not node.dispatcher.can_send(peer, ListAsk)
+        is_its_own = node.gossip_driver.openings.home(lane.author) == known.place
+        return NO_END if is_alone and is_its_own else 0
+
+    def unordered(self) -> dict[LaneKey, int]:
+        """The ends of the logs of which this device holds more than its ledger has ordered."""
+        node = self._node
+        ordered = node.overlay.ordered_next
+        return {log.key: end for log in node.logs if (end := log.durable_next) > ordered(log.key)}

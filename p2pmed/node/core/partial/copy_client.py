@@ -1,0 +1,275 @@
+"""The village's side of sync by need: ask the county what concerns this place, and take it.
+
+A device keeps one question open with each connected county device. It fetches the listed entries
+that it lacks, and names them in an ``entry.take``. Byte-exact: ``spec/copies.md``.
+
+Rule: a list's position moves in the commit that stores its entries and their take. So a power cut
+or a restore loses both together, and the county lists them again. A copy that is here and that the
+ledger has not executed, because its take was refused or came too early, is taken again.
+
+Failure table: a listing that was not asked for is forgotten; one whose entries do not come, or that
+cannot be written for a full disk, is asked for again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.engine import Instant, earliest
+from p2pmed.errors import DecodeError, OutOfReach, RottenRow
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.lane import is_accounts_log, is_copy_log
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.limits import REFS_MAX
+from p2pmed.mesh.copies import TAKEN_MAX, WANT, EntryTake, copy_verdict, is_to_take, waiting_copies
+from p2pmed.mesh.extracts import Addressed, extracted
+from p2pmed.node.core.component import Component, Message
+from p2pmed.node.core.ordering.provisional import TakingMachine
+from p2pmed.node.core.partial.copy_messages import BY_NEED, CopyAsk, ListAsk, Listing
+from p2pmed.node.core.partial.extracts import LOGS_MAX, ExtractsFrom
+from p2pmed.node.core.step import Turn
+from p2pmed.values import Mutable
+from p2pmed.world import Disk, Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.events import Final as FinalBlock
+    from p2pmed.node.core.replica import Replica
+
+ASK_MS: Final = 60_000
+AGAIN_MS: Final = 5_000
+REVIEW_MS: Final = 1_000
+"""Between a block and a look for copies that the ledger has not executed."""
+RETAKE_MS: Final = 30_000
+"""At least between two takes of such copies, so that a refused device does not fill its log."""
+REVIEWED_AT_ONCE: Final = 256
+_POSITION: Final = b"listed to "
+"""Row of ``Space.LOCAL``, before a list (48): the first number that has not come (8)."""
+_FINAL: Final = b"copies final"
+"""Row of ``Space.LOCAL``: how many copies in a row (8) have a verdict of which ledger (32)."""
+
+
+class _Source(Mutable):
+    """A connected county device that lists."""
+
+    due: Instant
+    listing: Listing | None = None
+    """Its last answer, while entries of that are being fetched."""
+
+
+class CopyClient(Component):
+    """Takes what a county lists for this place."""
+
+    messages = (Message(Listing, price=32, since=BY_NEED),)
+
+    def __init__(self, node: Replica, disk: Disk) -> None:
+        self._node, self._disk = node, disk
+        rows = rows_under(disk, Space.LOCAL, _POSITION)
+        self._positions = {LaneKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
+        self._sources: dict[bytes, _Source] = {}
+        final = disk.get(Space.LOCAL, _FINAL) or bytes(8)
+        self._final, self._final_in = int.from_bytes(final[:8]), final[8:]
+        self._review_at: Instant | None = Instant(0) if node.logs.copies.lane.next_seq else None
+        self._retake_at = Instant(0)
+
+    @property
+    def deadline(self) -> Instant | None:
+        """When to ask again, or to look for copies that the ledger has not executed."""
+        return earliest(self._review_at, *(each.due for each in self._sources.values()))
+
+    @property
+    def final_count(self) -> int:
+        """How many copies, from the first on, have their final verdict."""
+        home = self._node.home
+        return self._final if home and home.ledger == self._final_in else 0
+
+    @property
+    def can_take(self) -> bool:
+        """Whether this device may write a take now."""
+        node = self._node
+        if node.own.frozen or node.is_placing or getattr(self._disk, "low", False):
+            return False
+        # A laptop that is about to join its village's ledger does not know yet what that has.
+        is_joining = node.home is None and any(e not in node.watches for e in node.chains.ledgers)
+        return node.by_need.is_possible and not is_joining and not node.trust.is_revoked(node.me)
+
+    def positions(self) -> tuple[ExtractsFrom, ...]:
+        """From where this device lacks each list."""
+        node = self._node
+        known = extracted(node.overlay.state(), node.scope.place) | self._positions
+        return tuple(ExtractsFrom(*each, number) for each, number in known.items())[-LOGS_MAX:]
+
+    # --- by line ----------------------------------------------------------------------------
+
+    def set_source(self, turn: Turn, peer: bytes, *, is_listing: bool) -> None:
+        """A county device has said whether it lists for this village."""
+        self._sources.pop(peer, None)
+        if is_listing:
+            self._sources[peer] = _Source(due=turn.now)
+
+    def peer_down(self, turn: Turn, peer: bytes) -> None:
+        """The question ended with the channel."""
+        self._sources.pop(peer, None)
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Repeat a question that has been open for long, and look for copies to take again."""
+        for peer, source in self._sources.items():
+            if turn.due(source.due):
+                self._ask(turn, peer)
+        if turn.due(self._review_at):
+            self._review_at = None
+            with suppress(OutOfReach, RottenRow):
+                self._review(turn)
+
+    def _ask(self, turn: Turn, peer: bytes) -> None:
+        source = self._sources[peer]
+        source.listing, source.due = None, Instant(turn.now + AGAIN_MS // 5)
+        if self.can_take:
+            source.due = Instant(turn.now + self._node.filter_client.patience_ms(ASK_MS))
+            turn.send(peer, ListAsk(self.positions()), control=True)
+
+    def receive(self, turn: Turn, peer: bytes, listing: Listing) -> None:
+        """Fetch what is new of a listing."""
+        source = self._sources.get(peer)
+        if source is not None and source.listing is None:
+            source.listing = listing
+            self.go_on(turn, peer, has_progressed=True)
+
+    def awaited_from(self, peer: bytes) -> set[bytes]:
+        """The ids that ``peer`` has listed, and that are being fetched."""
+        listing = self._sources[peer].listing if peer in self._sources else None
+        return {each.id for each in listing.entries} if listing else set()
+
+    def go_on(self, turn: Turn, peer: bytes, *, has_progressed: bool) -> None:
+        """Ask for what a listing still lacks; or take it, and ask for the next."""
+        source, keeper = self._sources[peer], self._node.copy_keeper
+        assert source.listing is not None
+        lacking = [each.id for each in source.listing.entries if keeper.lacks(each.id)]
+        if lacking and has_progressed:
+            source.due = Instant(turn.now + ASK_MS)
+            turn.send(peer, CopyAsk(tuple(lacking)), control=False)
+        elif not lacking and self.take(turn, source.listing):
+            self._ask(turn, peer)
+        else:
+            source.listing, source.due = None, Instant(turn.now + AGAIN_MS)
+
+    # --- taking -----------------------------------------------------------------------------
+
+    def take_brought(self, turn: Turn, listing: Listing, entries: Sequence[Entry]) -> bool:
+        """As ``take``, with the entries that a drive has brought. Raises ``DecodeError``."""
+        keeper = self._node.copy_keeper
+        for entry in entries:
+            if keeper.lacks(entry.id):
+                keeper.accept(turn, entry)
+        if any(keeper.lacks(each.id) for each in listing.entries):
+            raise DecodeError("a list of entries that the drive does not have")
+        return self.take(turn, listing)
+
+    def take(self, turn: Turn, listing: Listing) -> bool:
+        """Name a listing's entries in a take, and move on; ``False`` if that cannot be done now."""
+        node, start = self._node, listing.start
+        series = LaneKey(start.author, start.incarnation)
+        known = self._positions.get(series, start.number if is_accounts_log(series) else 0)
+        if start.number > known or not self.can_take:
+            return False
+        if new := [each for each in listing.entries if self._is_to_name(each.id)]:
+            self._write(turn, new)
+        for each in listing.entries:
+            node.copy_keeper.arrived.pop(each.id, None)
+        self._positions[series] = end = max(known, listing.end)
+        self._disk.stage(Space.LOCAL, _POSITION + series.to_bytes(), end.to_bytes(8))
+        turn.staged = True
+        return True
+
+    def _find(self, entry_id: bytes) -> Entry | None:
+        return self._node.copy_keeper.arrived.get(entry_id) or self._node.logs.find(entry_id)
+
+    def _is_to_name(self, entry_id: bytes) -> bool:
+        node, entry = self._node, self._find(entry_id)
+        assert entry is not None  # the listing is complete
+        if entry.kind == WANT:  # naming it tells the colleagues that it is answered
+            return not node.copy_keeper.wants.has_answer(entry_id)
+        if node.home is not None and entry.envelope.ledger == node.home.ledger:
+            return False
+        is_ordered = node.home is not None and node.home.chain.height_of(entry) is not None
+        return is_to_take(node.overlay.state(), entry_id, is_ordered=is_ordered)
+
+    def _write(self, turn: Turn, named: Sequence[Addressed]) -> None:
+        node = self._node
+        entries = list(filter(None, (self._find(each.id) for each in named)))
+        node.admission.observe(entries)
+        draft = Draft(body=EntryTake(tuple(named)), refs=self._follows(entries))
+        node.admission.write(turn, (draft,))
+        node.copy_keeper.advance(turn)
+        self._review_at = earliest(self._review_at, Instant(turn.now + REVIEW_MS))
+
+    def _follows(self, entries: Sequence[Entry]) -> tuple[bytes, ...]:
+        """Of each log the last entry that these copies rest on, unless it is final already."""
+        node, ends = self._node, dict[LaneKey, int]()
+        refs = (ref for each in entries for ref in each.envelope.refs)
+        for lane, seq in filter(None, map(node.logs.place, refs)):
+            ends[lane] = max(seq + 1, ends.get(lane, 0))
+        for log in node.logs:
+            is_others = is_copy_log(log.key) and log.key.author != node.me
+            if is_others and not log.frozen and not node.trust.is_revoked(log.key.author):
+                ends[log.key] = node.copy_keeper.kept_to(log.key)
+        ordered = node.home.chain.ordered_next if node.home else lambda lane: 0
+        last = (node.logs.id_at(lane, end - 1) for lane, end in ends.items() if end > ordered(lane))
+        return tuple(filter(None, last))[:REFS_MAX]
+
+    # --- copies that the ledger has not executed --------------------------------------------
+
+    def on_final(self, turn: Turn, final: FinalBlock) -> None:
+        """Look soon at what the block has done to the copies."""
+        self._node.filter_client.renew_if_changed(turn)
+        if self._node.logs.copies.lane.next_seq:
+            self._review_at = earliest(self._review_at, Instant(turn.now + REVIEW_MS))
+
+    def _review(self, turn: Turn) -> None:
+        self._count_final(turn)
+        if not self.can_take or self._node.logs.copies.are_coming:
+            return
+        if not (due := list(islice(self._unexecuted(), TAKEN_MAX))):
+            return
+        if turn.due(self._retake_at):
+            self._write(turn, due)
+            is_helped = copy_verdict(self._node.overlay.state(), due[0].id) is not None
+            self._retake_at = Instant(turn.now + (REVIEW_MS if is_helped else RETAKE_MS))
+        self._review_at = earliest(self._review_at, self._retake_at)
+
+    def _count_final(self, turn: Turn) -> None:
+        home, copies = self._node.home, self._node.logs.copies
+        start = count = self.final_count
+        while home and count < min(copies.lane.durable_next, start + REVIEWED_AT_ONCE):
+            if not self._has_verdict(count, is_final=True):
+                break
+            count += 1
+        if home and count > start:
+            self._final, self._final_in = count, home.ledger
+            self._disk.stage(Space.LOCAL, _FINAL, count.to_bytes(8) + home.ledger)
+            self._review_at = Instant(turn.now + 1) if count < copies.lane.durable_next else None
+
+    def _has_verdict(self, position: int, *, is_final: bool) -> bool:
+        node = self._node
+        name = node.logs.copies.id_at(position)
+        state = node.home.chain.state if is_final and node.home else node.overlay.state()
+        if name is None or copy_verdict(state, name) is not None or node.logs.place(name):
+            return True
+        entry = node.logs.find(name)
+        return entry is None or (
+            node.home is not None and entry.envelope.ledger == node.home.ledger
+        )
+
+    def _unexecuted(self) -> Iterator[Addressed]:
+        node, state = self._node, self._node.overlay.state()
+        copies, start = node.logs.copies, self.final_count
+        for position in range(start, min(copies.lane.next_seq, start + REVIEWED_AT_ONCE)):
+            if not self._has_verdict(position, is_final=False):
+                yield node.copy_keeper.named_as(copies.id_at(position) or b"")
+        if not isinstance(machine := node.overlay.machine, TakingMachine):
+            return
+        for each in waiting_copies(state):
+            if (entry := node.logs.find(each.id)) and machine.taker.is_due(entry, state):
+                yield each

@@ -1,0 +1,105 @@
+"""What a drive brings a village that syncs by need: its listings, with their entries.
+
+They stand where a county puts an older village's extracts, so that older programs can still read
+the rest of the file. Byte-exact: ``spec/copies.md``, section 7.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.ledger.lane import is_copy_log
+from p2pmed.ledger.logs import Logs
+from p2pmed.ledger.transaction import LaneKey, open_entry
+from p2pmed.mesh.copies import named_by
+from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract
+from p2pmed.node.core import events
+from p2pmed.node.core.partial.copy_client import CopyClient
+from p2pmed.node.core.partial.copy_messages import Listing
+from p2pmed.node.core.partial.copy_server import CopyServer
+from p2pmed.node.core.partial.extracts import ExtractsFrom
+from p2pmed.node.core.step import Turn
+from p2pmed.node.stick.quota import Quota
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Operator
+
+_MARK: Final = b"syncs by need".ljust(16, b"\0")
+BY_NEED: Final = ExtractsFrom(bytes(32), _MARK, 0)
+"""Among a note's positions: its writer can take listings."""
+LISTING_S: Final = 600.0
+"""How long a county waits for its lists to be up to date; the first time, it has to make them."""
+_BEGIN, _END = b"\x00", b"\x01"
+_BYTES_MAX: Final = 256 * 1024
+
+
+class _Brought(Wire):
+    listing: Listing
+    entries: tuple[bytes, ...]
+
+
+def is_listed(extracts: Sequence[Extract]) -> bool:
+    """Whether a county has written listings for a place, and not extracts."""
+    return bool(extracts) and extracts[0].incarnation == _MARK
+
+
+async def update_lists(node: Operator) -> bool:
+    """Bring a county's lists up to date with all that it holds; whether that was done in time."""
+    server, began = node.inner.core.component(CopyServer), node.desk.clock.now()
+    await node.inner.ask(lambda request: events.FromDrive(request, server.begin))
+    is_done = await node.inner.until(lambda: server.complete_at >= began, LISTING_S)
+    await node.desk.flush()  # a position is told only once it is on the disk
+    return is_done
+
+
+def listed_for(
+    node: Operator, place: str, known: dict[LaneKey, int], quota: Quota, *, is_whole: bool
+) -> Iterator[Extract]:
+    """A place's listings from these positions on, as far as there is room; then the end mark."""
+    server = node.inner.core.component(CopyServer)
+    yield Extract(place, _MARK, 0, b"", _BEGIN)
+    for listing, entries in server.listings(place, known):
+        brought = _Brought(listing, tuple(each.raw for each in entries))
+        if not list(quota.take([brought])):
+            return
+        raw = codec.encode(brought)
+        starts = range(0, len(raw), EXTRACTED_BYTES_MAX)
+        for number, at in enumerate(starts):  # its number: how many pieces are left, with itself
+            piece = raw[at : at + EXTRACTED_BYTES_MAX]
+            yield Extract(place, _MARK, len(starts) - number, b"", piece)
+    if is_whole:
+        yield Extract(place, _MARK, 0, b"", _END)
+
+
+async def take_listed(node: Operator, extracts: Sequence[Extract]) -> bool:
+    """Take a place's listings; whether all has come that the county had. Raises ``DecodeError``."""
+    core, taken = node.inner.core, list[bool]()
+
+    def take(brought: _Brought, turn: Turn) -> None:
+        entries = [open_entry(raw, network=node.network) for raw in brought.entries]
+        taken.append(core.component(CopyClient).take_brought(turn, brought.listing, entries))
+
+    await node.inner.ask(partial(events.FromDrive, take=core.by_need.begin))
+    for brought in _joined(extracts):
+        await node.inner.ask(partial(events.FromDrive, take=partial(take, brought)))
+    return all(taken) and extracts[-1].entry == _END
+
+
+def _joined(extracts: Iterable[Extract]) -> Iterator[_Brought]:
+    raw = b""
+    for each in extracts:
+        raw += each.entry if each.number else b""
+        if each.number == 1:
+            yield codec.decode(raw, _Brought, limit=_BYTES_MAX)
+            raw = b""
+
+
+def copies_behind(logs: Logs, lane: LaneKey, start: int, end: int) -> Iterator[bytes]:
+    """The signed bytes of what a stretch of a copy log names; a bundle carries them behind it."""
+    takes = logs.entries(lane, start, end) if is_copy_log(lane) else ()
+    named = (each.id for take in takes for each in named_by(take))
+    return (each.raw for each in map(logs.find_intact, named) if each is not None)
