@@ -33,7 +33,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from errno import ENOSPC
-from typing import Any, Final, Self
+from functools import cache
+from typing import Any, Final, Self, TypeVar, cast
 
 from p2pmed.sentences import Sentence, error_text, say
 
@@ -60,8 +61,11 @@ __all__ = [
     "StorageError",
     "counted",
     "from_system",
+    "not_found",
     "places_of",
 ]
+
+E = TypeVar("E", bound=Exception)
 
 PLACES: Final = 3
 """Of the code, innermost last, that a log line names."""
@@ -87,6 +91,8 @@ class P2pmedError(Exception):
     """The cause, such as ``too-long``; the category if nothing finer is known."""
     written: tuple[bytes, ...] = ()
     """The ids of the entries that the operation had saved before it failed; as a rule, none."""
+    _for_people: tuple[str, str] | None = None
+    """The hint for Python, and the one with commands of which it was made."""
 
     def __init__(
         self,
@@ -123,12 +129,22 @@ class P2pmedError(Exception):
         written = {"written": [each.hex() for each in self.written]} if self.written else {}
         return {"class": self.category, "code": self.code, "field": self.field, **written}
 
+    def reword_hint(self, hint: str) -> None:
+        """Internal: give a program another hint; ``command_hint`` stays."""
+        self._for_people, self.hint = (hint, self.command_hint), hint
+
+    @property
+    def command_hint(self) -> str:
+        """The hint as commands and pages show it; in Python, ``hint`` names calls instead."""
+        is_reworded = self._for_people is not None and self._for_people[0] is self.hint
+        return self._for_people[1] if self._for_people and is_reworded else self.hint
+
     @property
     def with_hint(self) -> str:
         """The message and the hint as one translatable text."""
         if not self.hint:
             return error_text(say("{0}.", self.sentence))
-        return error_text(say("{0}. {1}", self.sentence, error_text(self.hint)))
+        return error_text(say("{0}. {1}", self.sentence, error_text(self.command_hint)))
 
 
 class LocalProtocolError(P2pmedError):
@@ -262,6 +278,19 @@ class RottenRow(StorageError):
 
 class InvariantError(P2pmedError):
     """A promise of our own does not hold; the node stops rather than guess."""
+
+
+def not_found(earlier: type[E], *, is_unknown: bool = True) -> type[E]:
+    """The class to raise for an unknown id where an earlier release raised ``earlier``.
+
+    It is both, so older programs still catch it. Unless ``is_unknown``, it is only ``earlier``.
+    """
+    return cast("type[E]", _also_not_found(cast("type", earlier))) if is_unknown else earlier
+
+
+@cache
+def _also_not_found(earlier: type[Exception]) -> type[NotFound]:
+    return type("NotFound", (NotFound, earlier), {"__module__": __name__, "earlier": earlier})
 
 
 def counted(count: int, noun: str, several: str = "") -> str:

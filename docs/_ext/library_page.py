@@ -122,13 +122,14 @@ def _members(node: ast.ClassDef) -> Iterator[tuple[str, str]]:
     """Public fields, and public methods that have a docstring."""
     for each, after in pairwise([*node.body, None]):
         if isinstance(each, Definition) and not each.name.startswith("_"):
-            if about := ast.get_docstring(each):
+            if (about := ast.get_docstring(each)) and not about.startswith("Internal"):
                 yield _signature(each), about.partition("\n\n")[0]
         elif isinstance(each, ast.AnnAssign | ast.Assign):
             written = ast.unparse(each)
             told = after.value if isinstance(after, ast.Expr) else None
-            if not written.startswith("_") and len(written) < 120:
-                yield written, str(told.value) if isinstance(told, ast.Constant) else ""
+            about = str(told.value) if isinstance(told, ast.Constant) else ""
+            if not (written.startswith("_") or about.startswith("Internal")) and len(written) < 120:
+                yield written, about
 
 
 def _signature(node: Definition) -> str:

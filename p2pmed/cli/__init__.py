@@ -243,7 +243,7 @@ def _say_who(parsed: argparse.Namespace, patients: Sequence[bytes]) -> None:
 
 
 def _fail(error: P2pmedError, parsed: argparse.Namespace) -> int:
-    text, hint = error.sentence, error.hint
+    text, hint = error.sentence, error.command_hint
     if getattr(parsed, "json", False):
         answer = {"ok": False, "error": text, "hint": hint, **error.values()}
         print(harmless(json.dumps(answer, ensure_ascii=False)))

@@ -52,7 +52,7 @@ def ask_with_files(
         try:
             answer = asking(asked)
         except LocalProtocolError as error:
-            parts = [to_parts(error.sentence), to_parts(error.hint)]
+            parts = [to_parts(error.sentence), to_parts(error.command_hint)]
             says, hint = map(from_parts, _as_named(parts, back))
             raise LocalProtocolError(says, hint=hint, patients=error.patients) from None
         for (form, path), written in copies.items():

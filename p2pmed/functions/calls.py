@@ -30,6 +30,7 @@ from p2pmed.request import (
     PYTHON,
     OperationCall,
     Shown,
+    WayIn,
     calling,
     changed,
     current,
@@ -179,10 +180,10 @@ class _CheckedMethod:
         )
         return changed(shown=Shown.ORDINARY if names_role else Shown.IDENTITY)
 
-    def _counts_as_done(self, way: object) -> bool:
+    def _counts_as_done(self, way: WayIn) -> bool:
         """Whether it is a change without a transaction. A built-in page keeps track itself."""
         is_change = self._marked.does and not self._declared.writes
-        return bool(is_change) and (way is PYTHON or not self.is_built_in)
+        return bool(is_change) and (way.name == PYTHON.name or not self.is_built_in)
 
     def _check_limits(self, given: Mapping[str, Any], call: OperationCall) -> None:
         for each in self._declared.parameters:

@@ -65,8 +65,11 @@ class RequestNotes(Mutable, kw_only=True):
 
 def notes_on(answer: object) -> RequestNotes:
     """Return the warnings and notes that are attached to an operation's result."""
-    found: RequestNotes | None = vars(answer).get(_KEPT_AS)
-    return RequestNotes() if found is None else found
+    found: RequestNotes = vars(answer).get(_KEPT_AS) or RequestNotes()
+    # A chart or a timeline gets no note, since it has a field that says so.
+    if getattr(answer, "awaited", False) is True:
+        return replace(found, record_incomplete=True)
+    return found
 
 
 class NotedAnswer(Value, dict=True):
@@ -80,8 +83,7 @@ class NotedAnswer(Value, dict=True):
     @property
     def record_incomplete(self) -> bool:
         """Whether the patient's record may lack entries, so an empty result proves nothing."""
-        # A chart or a timeline gets no note, since it has a field that says so.
-        return notes_on(self).record_incomplete or getattr(self, "awaited", False) is True
+        return notes_on(self).record_incomplete
 
 
 def has_field(answer: object, name: str) -> bool:

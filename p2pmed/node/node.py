@@ -21,7 +21,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontext
 from functools import cached_property, partial
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread
@@ -41,7 +41,7 @@ from p2pmed.functions.upkeep import Upkeep
 from p2pmed.identity import stretching
 from p2pmed.kinds.registry import Kind
 from p2pmed.ledger.drafts import Draft
-from p2pmed.node.access.sessions import Sessions
+from p2pmed.node.access.sessions import Sessions, SignedIn
 from p2pmed.node.admin.findings import Findings
 from p2pmed.node.admin.neighbours import Neighbours
 from p2pmed.node.admin.status import Status, discrepancies_at, status_of
@@ -104,6 +104,14 @@ if TYPE_CHECKING:
 __all__ = ["Happening", "Node", "open_node"]
 
 M = TypeVar("M", bound="Machine[Any]")
+INTERNAL: Final = frozenset(
+    {
+        *("ask_files", "call_queues", "context_of", "inner", "lazy", "services", "root_news"),
+        *("on_close", "on_notice", "on_renewed", "on_reply", "on_stopped"),
+        *("hooks", "opener", "reader", "people", "owed_audits"),
+    }
+)
+"""Members that only p2pmed itself uses. They work, but ``dir`` and the reference leave them out."""
 
 
 class Node(Reading, Orders):
@@ -241,7 +249,7 @@ class Node(Reading, Orders):
         resources = cached_property(lambda self: self.__getattr__("resources"))
 
         def __dir__(self) -> Iterable[str]:
-            return {*super().__dir__(), *self.services.attribute_names()}
+            return {*super().__dir__(), *self.services.attribute_names()} - INTERNAL
 
         def __getattr__(self, name: str) -> Any:
             return missing_attribute(self, name)
@@ -249,16 +257,18 @@ class Node(Reading, Orders):
     # --- writing --------------------------------------------------------------------------------
 
     def request(
-        self, *, once_key: str = "", hide_patient: bool = False
+        self, *, once_key: str = "", hide_patient: bool = False, by: SignedIn | None = None
     ) -> AbstractAsyncContextManager[RequestNotes]:
         """Treat the API calls in a ``with`` block as one request, and collect their warnings.
 
         A command is one request in the same way.
         With ``once_key``, a block that has changed something under this key in the last week raises
-        ``Conflict`` (code ``repeated``) instead of running again. With ``hide_patient``, its audit
-        entries name no patient, and it may not write a public entry beside a pseudonym.
+        ``Conflict`` (code ``repeated``) instead of running again; the code is ``unfinished`` if
+        that block failed half-way. With ``hide_patient``, its audit entries name no patient, and it
+        may not write a public entry beside a pseudonym. With ``by``, from ``sessions.sign_in``,
+        roles, audit and authorship follow that person; it raises ``Locked`` once she has left.
         """
-        return program_request(self, once_key, hide_patient=hide_patient)
+        return program_request(self, once_key, hide_patient=hide_patient, by=by)
 
     @checks_arguments
     async def submit(

@@ -21,15 +21,27 @@ from contextlib import (
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.errors import P2pmedError
+from p2pmed.errors import InvalidArgument, Locked, P2pmedError
 from p2pmed.functions.calls import HOSTS
 from p2pmed.functions.function import Act, Function, act, mark_of
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.partly_saved import naming_what_is_saved
-from p2pmed.functions.roles import StaffRoles
-from p2pmed.node.access.staff_roles import built_in_act, has_role
+from p2pmed.functions.roles import CARE, StaffRoles
+from p2pmed.node.access.sessions import SignedIn
+from p2pmed.node.access.staff_roles import built_in_act, has_role, require_role
+from p2pmed.node.python_hints import python_hints
 from p2pmed.node.writing.repeats import Repeats, note_change
-from p2pmed.request import PYTHON, OpenRequest, OperationCall, calling, opening, running_call
+from p2pmed.request import (
+    PYTHON,
+    OpenRequest,
+    OperationCall,
+    Shown,
+    calling,
+    changed,
+    opening,
+    running_call,
+    way_in,
+)
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -88,25 +100,51 @@ async def only_once(node: Node, name: str, key: str) -> AsyncIterator[None]:
     """
     repeats = Repeats(node)
     digest = repeats.digest(name.encode(), key.encode(errors="replace"))
-    async with repeats.first(digest, digest):
+    async with repeats.first(digest, digest) as attempt, repeats.to_the_end(attempt):
         yield
 
 
 @asynccontextmanager
 async def program_request(
-    node: Node, once_key: str, *, hide_patient: bool
+    node: Node, once_key: str, *, hide_patient: bool, by: SignedIn | None = None
 ) -> AsyncIterator[RequestNotes]:
     """Treat the API calls in a ``with`` block as one request, and collect their warnings."""
     node.inner.changes.must_be_own_loop()
     notes, own = RequestNotes(), OperationCall(is_built_in=True)
-    way = replace(PYTHON, hides_patient=True) if hide_patient else PYTHON
+    is_personal = by is not None or _is_personal()  # an inner block must not lift her roles
+    way = replace(PYTHON, hides_patient=hide_patient, checks_roles=is_personal)
     request = OpenRequest(way=way, notes=notes, note_change=partial(note_change, node))
-    async with only_once(node, "request", once_key) if once_key else nullcontext():
-        with opening(request), node.desk.noting(None, own):
-            yield notes
-        notes.add(own)
-        if once_key:
-            await node.desk.flush()
+    if is_personal:
+        request.require = partial(require_role, node.sessions)
+    with python_hints(), nullcontext() if by is None else _working_for(node, by):
+        async with only_once(node, "request", once_key) if once_key else nullcontext():
+            with opening(request), node.desk.noting(None, own):
+                yield notes
+            notes.add(own)
+
+
+def _is_personal() -> bool:
+    """Whether the running request is a program's, for a person who has signed in."""
+    way = way_in()
+    return way.name == PYTHON.name and way.checks_roles
+
+
+@contextmanager
+def _working_for(node: Node, who: SignedIn) -> Iterator[None]:
+    """Roles, audit and authorship follow ``who`` within the block."""
+    if not isinstance(who, SignedIn):
+        raise InvalidArgument.of("by", "not a sign-in", hint="`await node.sessions.sign_in(...)`")
+    sessions = node.sessions
+    if not sessions.is_here(who):
+        raise Locked(
+            "the person in whose name this is done has not unlocked it",
+            hint="`await node.sessions.sign_in(passphrase, name)`",
+        )
+    with changed(served=who, acting=None):
+        sessions.touch()
+        # Methods that are no operations name no roles, so what they decrypt is limited instead.
+        with changed(shown=None if has_role(sessions, CARE) else Shown.IDENTITY):
+            yield
 
 
 class ServiceHost:
@@ -158,10 +196,21 @@ class ServiceHost:
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         self._node.desk.refuse_anothers(argument, record, patient)
 
-    def around_awaited(self, marked: act, call: OperationCall) -> AbstractAsyncContextManager[None]:
+    def _require_roles(self, operation: Act | None) -> None:
+        """Commands and pages have checked them before; a program's request for a person has not."""
+        if operation and _is_personal():
+            require_role(self._node.sessions, operation.roles)
+
+    @asynccontextmanager
+    async def around_awaited(self, marked: act, call: OperationCall) -> AsyncIterator[None]:
         self._node.inner.changes.must_be_own_loop()
         operation, call.must_flush = self._operations.get(id(marked)), self.must_flush(marked)
-        return around_operation(self._node, operation, call) if operation else nullcontext()
+        with python_hints():
+            self._require_roles(operation)
+            async with (
+                around_operation(self._node, operation, call) if operation else nullcontext()
+            ):
+                yield
 
     @contextmanager
     def around(self, marked: act, call: OperationCall) -> Iterator[None]:
@@ -173,7 +222,8 @@ class ServiceHost:
         if operation is None or not self._node.sessions.is_attended:
             yield
             return
-        with self._node.desk.noting(operation, call):
+        with python_hints(), self._node.desk.noting(operation, call):
+            self._require_roles(operation)
             yield
         _warn_of_limits(operation, call)
         if call.must_flush:

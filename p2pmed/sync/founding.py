@@ -23,7 +23,7 @@ from typing import Annotated, Final, Literal, TypeAlias
 import msgspec
 
 from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
-from p2pmed.errors import CredentialError, LocalProtocolError
+from p2pmed.errors import CredentialError, LocalProtocolError, NotFound
 from p2pmed.ledger.genesis import Founding, Genesis, check_signature, ledger_id
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX, HLC_AHEAD_MS_MAX, VALIDATORS_MAX, VILLAGES_MAX
 from p2pmed.quorum.certificate import Validator
@@ -530,7 +530,7 @@ class Formation:
         if self.founded and (offered is None or not self._may_sign(offered)):
             raise LocalProtocolError("this node lives in a ledger already", hint=LIVES)
         if offered is None:
-            raise LocalProtocolError("no such offer stands", hint="see `p2pmed mesh offers`")
+            raise NotFound("no such offer stands", hint="see `p2pmed mesh offers`")
         effects = self._agree(proposer, now)
         if not effects:
             raise LocalProtocolError(

@@ -264,7 +264,9 @@ def _leaves(answer: Any) -> Iterator[Any]:
 
 def _failed(error: P2pmedError) -> dict[str, Any]:
     # Released programs know these three by their base class; ``class`` tells them apart.
-    kind = ConfigError if type(error) in (Invalid, NotFound, Conflict) else type(error)
-    told: dict[str, Any] = {"error": str(error), "hint": error.hint, "type": kind.__name__}
-    told["parts"] = [to_parts(error.sentence), to_parts(error.hint)]
+    kind = getattr(error, "earlier", type(error))  # see ``not_found``
+    if kind in (Invalid, NotFound, Conflict) or not issubclass(kind, P2pmedError):
+        kind = ConfigError
+    told: dict[str, Any] = {"error": str(error), "hint": error.command_hint, "type": kind.__name__}
+    told["parts"] = [to_parts(error.sentence), to_parts(error.command_hint)]
     return {**told, **error.values(), "patients": [patient.hex() for patient in error.patients]}

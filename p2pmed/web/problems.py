@@ -55,4 +55,4 @@ def problem(status: int, title: str, hint: str = "", **values: object) -> web.Re
 def refused(error: P2pmedError) -> web.Response:
     """What an error of ours says, with its status."""
     status = next(status for kind, status in STATUSES if isinstance(error, kind))
-    return problem(status, str(error), error.hint, **error.values())
+    return problem(status, str(error), error.command_hint, **error.values())

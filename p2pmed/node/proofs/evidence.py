@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, not_found
 from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.finding import find_one
@@ -184,6 +184,8 @@ class Evidence:
     ) -> Receipt:
         """Decide, as a supervisor, on evidence that a device violated the protocol."""
         named = _named(self._desk, case)
+        if device is None and not named:
+            raise not_found(IndexError)("no such case is here")
         if device is None and len(named) > 1:
             raise ConfigError("the case names several devices", hint="say whose: --device")
         body = EvidenceSettle(

@@ -6,6 +6,8 @@ the note without it. A request that booked nothing leaves no note and may be tri
 
 Rows of ``Space.LOCAL``: ``once.`` + name (16) + variant (0 or 16) -> when (8), the digest of the
 request (16) and the id of its last transaction (32); ``answer.`` + the same -> the sealed answer.
+Of a program's block also: ``once-ids.`` + name + a number (4) -> the ids of one submission, and
+``once-open.`` + name while the block has booked and not ended.
 Names and digests are keyed by the device's secret.
 """
 
@@ -17,7 +19,7 @@ from collections.abc import AsyncIterator, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import Conflict, DecodeError, Denied
+from p2pmed.errors import Conflict, DecodeError, Denied, P2pmedError, StorageError
 from p2pmed.identity.sealing import derive, open_sealed, seal, wrap
 from p2pmed.request import changed, current
 from p2pmed.sentences import say
@@ -31,6 +33,9 @@ if TYPE_CHECKING:
 
 NOTES: Final = b"once."
 ANSWERS: Final = b"answer."
+WRITTEN: Final = b"once-ids."
+UNFINISHED: Final = b"once-open."
+ID_BYTES: Final = 32
 KEPT_MS: Final = 7 * 86_400_000
 SWEEP_MS: Final = 3_600_000
 DOMAIN: Final = "answer to a request"
@@ -58,6 +63,17 @@ class Repeated(Conflict):
         self.written = (last,) if last else ()
 
 
+class Unfinished(Repeated):
+    """A request under this key has booked a part, and then failed or was refused."""
+
+    code = "unfinished"
+
+    def __init__(self, written: Sequence[bytes]) -> None:
+        super().__init__(say("this was begun before, and did not finish"))
+        self.written = tuple(written)
+        self.hint = say("look at what is saved, and enter only the rest")
+
+
 class Attempt:
     """One request while it is served."""
 
@@ -68,6 +84,8 @@ class Attempt:
         self.is_over = False
         self.subjects: dict[bytes, None] = {}
         """Whom or what it wrote about, and whose records it opened."""
+        self.submissions: int | None = None
+        """How many it has made; ``None`` unless ``Repeats.to_the_end`` follows it."""
 
     def concerns(self, subject: bytes) -> None:
         """Note a subject, if the calling task works for this request."""
@@ -78,6 +96,15 @@ class Attempt:
         """The row that says that it has booked."""
         now = self.node.desk.clock.wall_ms().to_bytes(8, "big")
         return NOTES + self.key, now + self.digest + last
+
+    def rows(self, ids: Sequence[bytes]) -> list[tuple[bytes, bytes]]:
+        """The rows that are committed with one more submission."""
+        rows = [self.note(ids[-1] if ids else b"")]
+        if self.submissions is not None:
+            self.submissions += 1
+            name = WRITTEN + self.key + self.submissions.to_bytes(4, "big")
+            rows += ((name, b"".join(ids)), (UNFINISHED + self.key, b"1"))
+        return rows
 
     @property
     def has_booked(self) -> bool:
@@ -98,7 +125,7 @@ def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> L
         attempt.concerns(each.subject)
     return lambda ids: [
         *(local(ids) if local else ()),
-        attempt.note(ids[-1]),
+        *attempt.rows(ids),
         *((key, None) for key in attempt.ends),
     ]
 
@@ -113,7 +140,8 @@ def note_change(node: Machine) -> None:
     """Count the request as booked, though it has changed something without a transaction."""
     attempt = current().attempt
     if attempt and attempt.node is node and not (attempt.is_over or attempt.has_booked):
-        node.desk.disk.stage(Space.LOCAL, *attempt.note(b""))
+        for row in attempt.rows(()):
+            node.desk.disk.stage(Space.LOCAL, *row)
 
 
 def _is_by_the_way(node: Machine, draft: Draft) -> bool:
@@ -178,11 +206,39 @@ class Repeats:
         while running := self.running(key):
             await running[1].wait()
         if before := self.before(key, digest):
+            saved, has_refused = self._written(key)
+            if has_refused or self._node.desk.disk.get(Space.LOCAL, UNFINISHED + key):
+                raise Unfinished(saved)
             raise Repeated(
                 say("this was done before, as {0}", (before.last or key).hex()), last=before.last
             )
         async with self.attempt(key, digest) as attempt:
             yield attempt
+
+    @contextlib.asynccontextmanager
+    async def to_the_end(self, attempt: Attempt) -> AsyncIterator[None]:
+        """Note whether the block ends. An error that leaves it names all that it has saved."""
+        attempt.submissions, desk = 0, self._node.desk
+        try:
+            yield
+        except P2pmedError as error:
+            is_readable = not (desk.is_stopped or isinstance(error, StorageError))
+            saved = self._written(attempt.key)[0] if is_readable else ()
+            if set(saved) - set(error.written):
+                raise error.after_saving(saved, error.sentence, error.command_hint) from error
+            raise
+        if attempt.submissions:
+            desk.disk.stage(Space.LOCAL, UNFINISHED + attempt.key, None)
+        await desk.flush()
+
+    def _written(self, key: bytes) -> tuple[tuple[bytes, ...], bool]:
+        """The ids that count of those written under ``key``, and whether the rules refuse any."""
+        desk = self._node.desk
+        raw = b"".join(ids for _, ids in rows_under(desk.disk, Space.LOCAL, WRITTEN + key))
+        ids = (raw[at : at + ID_BYTES] for at in range(0, len(raw), ID_BYTES))
+        entries = [*filter(None, map(desk.find, ids))]
+        saved = tuple(each.id for each in entries if not desk.verdict_of(each).is_refused)
+        return saved, len(saved) < len(entries)
 
     def keep_answer(self, attempt: Attempt, answer: bytes) -> None:
         """Durable with the next write. What was answered while unlocked opens only then."""
@@ -218,3 +274,6 @@ class Repeats:
             if now - int.from_bytes(raw[:8], "big") > KEPT_MS:
                 disk.stage(Space.LOCAL, NOTES + key, None)
                 disk.stage(Space.LOCAL, ANSWERS + key, None)
+                disk.stage(Space.LOCAL, UNFINISHED + key, None)
+                for number, _ in list(rows_under(disk, Space.LOCAL, WRITTEN + key)):
+                    disk.stage(Space.LOCAL, WRITTEN + key + number, None)

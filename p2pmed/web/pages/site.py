@@ -457,7 +457,7 @@ class Site(Generic[NodeT_co]):
                     raise web.HTTPSeeOther("/signin") from None
                 except P2pmedError as error:
                     return self.show(
-                        request, "sorry.html", 400, title=error.sentence, hint=error.hint
+                        request, "sorry.html", 400, title=error.sentence, hint=error.command_hint
                     )
 
             return answered
@@ -675,7 +675,7 @@ class Site(Generic[NodeT_co]):
             except P2pmedError as error:
                 status = 404 if isinstance(error, UnknownHandle) else 400
                 return self.show(
-                    request, "sorry.html", status, title=error.sentence, hint=error.hint
+                    request, "sorry.html", status, title=error.sentence, hint=error.command_hint
                 )
 
         return served

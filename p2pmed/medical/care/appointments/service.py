@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import Conflict, Denied, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid, not_found
 from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
@@ -399,7 +399,8 @@ class Appointments:
         is_ours = found.row is not None and _books_for(self._node, desk.key, found.owner)
         no = refused(desk.state(), found, desk.key, is_colleague=is_ours)
         if no is not None:
-            raise Conflict(no.meaning, hint="see `p2pmed appointment free`")
+            error = not_found(Conflict, is_unknown=found.row is None)
+            raise error(no.meaning, hint="see `p2pmed appointment free`")
 
     async def _note(
         self, slot: bytes, what: Note, about: bytes = b"", *, reason: str = "as-planned"

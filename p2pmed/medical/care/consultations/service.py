@@ -16,7 +16,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, cas
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, LocalProtocolError
+from p2pmed.errors import (
+    Conflict,
+    DecodeError,
+    Denied,
+    Invalid,
+    LocalProtocolError,
+    NotFound,
+    not_found,
+)
 from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.finding import by_digits, moment_text
@@ -351,7 +359,7 @@ class Consultations:
         items = await self._node.timelines.of(patient, person=True, bundles=True, only=(record,))
         item = next((each for each in items if each.id == record), None)
         if item is None:
-            raise LocalProtocolError("no such record of this patient is here")
+            raise NotFound("no such record of this patient is here")
         if item.resource is None:
             raise Denied("this device cannot open what it would copy")
         return Attachment(name=item.kind, type=FHIR_TYPE, content=item.resource)
@@ -429,7 +437,9 @@ class Consultations:
         body = node.body(entry) if entry and not entry.is_blank else None
         is_ours = entry is not None and is_of_this_place(node.desk, entry.author)
         if entry is None or not is_ours or not isinstance(body, ConsultReply):
-            raise Denied("only the place that answered can withdraw an answer")
+            raise not_found(Denied, is_unknown=entry is None)(
+                "only the place that answered can withdraw an answer"
+            )
         patient, consult = entry.envelope.subject, body.consult
         self._must_stand(consult)
         if answer in dict(withdrawals(node.state(), consult)):
@@ -561,7 +571,7 @@ class Consultations:
         for each in self.all(patient=self._asked(consult)[0].envelope.subject):
             if each.id == consult:
                 return each
-        raise LocalProtocolError("no such case is here")
+        raise NotFound("no such case is here")
 
     def _row(self, each: Consultation) -> dict[str, Any]:
         row = each.row
@@ -671,7 +681,7 @@ class Consultations:
         """Raises ``Denied`` if the case is closed and this device is not where it was asked."""
         row = consult_row(self._node.state(), patient, consult)
         if row is None:
-            raise Denied("no such consultation counts here")
+            raise not_found(Denied)("no such consultation counts here")
         own = self._node.opener.secrets(patient)
         is_asked = not own.keys().isdisjoint(asked_of(self._node.state(), consult, row))
         if is_asked and not acts_as(self._node.state(), self._node.key, row.author):

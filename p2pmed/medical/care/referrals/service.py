@@ -24,6 +24,7 @@ from p2pmed.errors import (
     Invalid,
     InvalidTransaction,
     LocalProtocolError,
+    not_found,
 )
 from p2pmed.functions.asked import Day
 from p2pmed.functions.dated import IdOrHex, OneOrMore
@@ -328,7 +329,7 @@ class Referrals:
     def _refuse_ended(self, patient: bytes, referral: bytes) -> None:
         row = referral_row(self._node.state(), patient, referral)
         if row is None:
-            raise Denied("no such referral counts here")
+            raise not_found(Denied)("no such referral counts here")
         refuse_closed(row.closed, row.until, self._node.opener.now_ms())
 
     async def _lent(self, key: RecordKey, entry: Entry) -> Result | None:
@@ -750,7 +751,7 @@ class Referrals:
         sent = [e for e in self.all(patient=patient) if is_of_this_place(node.desk, e.row.author)]
         meant = [e for e in sent if (e.id == referral if referral else not e.row.closed)]
         if referral and not meant:
-            raise Invalid.of("referral", "no such referral counts here")
+            raise not_found(Invalid).of("referral", "no such referral counts here")
         found = meant[0] if len(meant) == 1 and (referral or not hospital.strip()) else None
         if not (name := hospital.strip() or (found.row.to if found else "")):
             raise Invalid.of("hospital", "which hospital?", hint="write its name")
@@ -791,7 +792,8 @@ class Referrals:
     @act(CARE, example="77c0", words=shown, reads_to="show")
     async def show(self, referral: ReferralId) -> ReferralCase:
         """Show a referral: the letter, the records that came along, results."""
-        (found,) = filter(None, [self.by_id(referral)])
+        if (found := self.by_id(referral)) is None:
+            raise not_found(ValueError)("no such case is here")
         letter, records, refusal = None, list[Result](), ""
         try:
             letter = await self.letter(referral)

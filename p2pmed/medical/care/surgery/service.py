@@ -27,6 +27,7 @@ from p2pmed.errors import (
     Invalid,
     InvalidTransaction,
     LocalProtocolError,
+    NotFound,
     counted,
 )
 from p2pmed.functions.asked import Hidden, Patient, Resource, When
@@ -452,7 +453,7 @@ class Surgery:
     def _patient(self, surgery: bytes) -> bytes:
         row = surgery_row(self._node.state(), surgery)
         if row is None:
-            raise LocalProtocolError("no such operation is known here")
+            raise NotFound("no such operation is known here")
         return row.patient
 
     # --- writing ------------------------------------------------------------------------------

@@ -14,7 +14,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, Conflict, DecodeError, Denied, Invalid, LocalProtocolError
+from p2pmed.errors import (
+    ConfigError,
+    Conflict,
+    DecodeError,
+    Denied,
+    Invalid,
+    LocalProtocolError,
+    not_found,
+)
 from p2pmed.functions.asked import Card, LeaveEnd, ReaderKey
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
@@ -407,7 +415,9 @@ class Teaching:
             node.state(), patient, case, node.opener.now_ms()
         )
         if entry is None or not stands or not isinstance(body, TeachingCase):
-            raise Denied("this case was taken back, or its consent has ended")
+            raise not_found(Denied, is_unknown=entry is None)(
+                "this case was taken back, or its consent has ended"
+            )
         self._refuse_withdrawn(body.consult)
         if not {*self._last_withdrawal(body.consult)} <= {*entry.envelope.refs}:
             raise Denied("an answer was withdrawn after this case was made")

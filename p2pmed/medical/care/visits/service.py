@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Denied, Invalid, InvalidArgument
+from p2pmed.errors import Denied, Invalid, InvalidArgument, not_found
 from p2pmed.functions.asked import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.dated import OneOrMore
@@ -277,7 +277,9 @@ class Visits:
         entry = self._node.find(record)
         opened = await self._node.patients.opened(entry)
         if entry is None or opened is None or opened[0] != "Observation":
-            raise Invalid("that is no number that was measured", hint="`p2pmed record show`")
+            raise not_found(Invalid, is_unknown=entry is None)(
+                "that is no number that was measured", hint="`p2pmed record show`"
+            )
         return entry.envelope.subject, await parsed(opened[1])
 
     @act(DESK, example="3f2a 'May I take the tablets before food?'",
@@ -305,7 +307,8 @@ class Visits:
     ) -> Receipt:
         """Answer a question that a patient left; both stand in the record."""
         entry = self._node.find(question)
-        assert entry is not None  # it was found here
+        if entry is None:
+            raise not_found(AssertionError)("no such record is here")
         return await self._tell(entry.envelope.subject, words, answers=question)
 
     @act(DESK, example="3f2a comes --until 2027-03-31", partly=True, reads_to="decide")
@@ -345,7 +348,7 @@ class Visits:
         whose = [node.inbox.patient_of(entry) for entry in filter(None, map(node.find, items))]
         patient = patient or next(filter(None, whose), b"")
         if not patient or len(whose) < len(items):
-            raise Invalid("no such record is here", hint="`p2pmed visits inbox`")
+            raise not_found(Invalid)("no such record is here", hint="`p2pmed visits inbox`")
         if not {b"", *node.linking.person(patient)}.issuperset(whose):
             is_first = whose[0] not in (b"", *node.linking.person(patient))
             field, hint = "record" if is_first else "also", "`p2pmed visits inbox`"

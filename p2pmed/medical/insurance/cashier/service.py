@@ -11,7 +11,7 @@ from functools import wraps
 from itertools import chain, groupby, repeat
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, get_args
 
-from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, not_found
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH, month_days, month_of
@@ -918,7 +918,9 @@ class Cashier:
     def _judged(self, claim: bytes) -> Judged:
         judged = self._book.claim(claim)
         if judged is None:
-            raise Denied("this claim is closed to this device")
+            raise not_found(Denied, is_unknown=not self._node.find(claim))(
+                "this claim is closed to this device"
+            )
         return judged
 
     def _share(

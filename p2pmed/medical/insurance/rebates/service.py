@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from decimal import Decimal
 from typing import Annotated, Any, Final, TypeAlias
 
-from p2pmed.errors import Conflict, Denied, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid, not_found
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, DeviceKey
 from p2pmed.functions.columns import DECIMALS, money
@@ -261,7 +261,9 @@ class Rebates:
         row = CONTRACTS.get(self._desk.state(), contract)
         opened = await self._open(contract, row) if row else None
         if opened is None:
-            raise Denied("this contract is closed to this device")
+            raise not_found(Denied, is_unknown=row is None)(
+                "this contract is closed to this device"
+            )
         if pays not in (None, opened.pays):
             raise Invalid("the other party of the contract does that", hint=SEE)
         if accepted and not opened.contract.accepted:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Annotated, Final
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import Conflict, Denied, Invalid, NotFound
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, not_found
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Facility, Patient, PatientRecord
 from p2pmed.functions.dated import OneOrMore
@@ -585,7 +585,9 @@ class Scheme:
     def _withdrawal(self, claim: bytes) -> SchemeWithdraw:
         head, found = rules.claim_head(self._desk.state(), claim), self.book.claim(claim)
         if head is None or not is_own_place(self._desk, head.provider):
-            raise Invalid(say("only the facility that made a claim takes it back"))
+            raise not_found(Invalid, is_unknown=head is None)(
+                say("only the facility that made a claim takes it back")
+            )
         if found and found.status in (Status.WITHDRAWN, Status.REVERSED):
             raise Conflict("this claim was taken back before")
         self._must_not_be_arbitrated(head.family, claim)
@@ -761,7 +763,8 @@ class Scheme:
     def _shown(self, claim: bytes) -> Judged:
         found = self.book.claim(claim)
         if found is None:
-            raise Invalid("this claim is closed to this device")
+            is_unknown = rules.claim_head(self._desk.state(), claim) is None
+            raise not_found(Invalid, is_unknown=is_unknown)("this claim is closed to this device")
         if not stands_for(self._desk, found.insurer):
             self.audit([claim])
         return self.veiled(found)

@@ -280,7 +280,7 @@ class Attachments:
         state, files = self._node.state(), link.layout.files
         rows = [(file, *found) for file in files for found in FILES.scan(state, file)]
         if not rows:
-            raise LocalProtocolError("no such attachment is known here")
+            raise NotFound("no such attachment is known here")
         for file, device, row in rows:
             if not row.dropped:
                 await self._node.submit(AttachmentDrop(file=file, added_by=device))

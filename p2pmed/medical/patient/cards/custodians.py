@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, NotFound
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import Role, covers
 from p2pmed.identity.persons import PersonKeys
@@ -141,7 +141,7 @@ class Custodians:
         keys = patient_keys(self._node.state(), patient)
         holding = self._holding(keys[-1].entry) if keys else None
         if holding is None:
-            raise LocalProtocolError("no such patient's key is known here")
+            raise NotFound("no such patient's key is known here")
         return keys[-1].entry, holding
 
     def _holding(self, entry: bytes) -> Holding | None:
@@ -188,7 +188,7 @@ class Custodians:
         row = card_request_row(self._node.state(), patient, request)
         holding = self._holding(row.custody) if row else None
         if row is None or holding is None:
-            raise LocalProtocolError("no such request is known here")
+            raise NotFound("no such request is known here")
         self._node.sessions.people.note_unknown([person.person])
         network = self._node.network
         given = list(secrets)
@@ -221,7 +221,7 @@ class Custodians:
         row = card_request_row(state, patient, request)
         holding = self._holding(row.custody) if row else None
         if row is None or holding is None:
-            raise LocalProtocolError("no such request is known here")
+            raise NotFound("no such request is known here")
         own = self._node.opener.secrets().get(sealing.box_id(row.requester_key))
         if own is None:
             raise Denied("that request was made by another device")

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.write_turns import asking_once
-from p2pmed.errors import Denied, Invalid, LocalProtocolError
+from p2pmed.errors import Denied, Invalid, LocalProtocolError, NotFound
 from p2pmed.functions.asked import Card as PresentedCard
 from p2pmed.functions.asked import Patient, People, ReaderKey
 from p2pmed.functions.dated import IdOrHex, OneOrMore
@@ -519,7 +519,7 @@ class Cards:
         """Revoke the card with the id ``card``. Raises ``LocalProtocolError``."""
         row = card_row(self._node.state(), card)
         if row is None:
-            raise LocalProtocolError("no such card is known here", hint="see `p2pmed card list`")
+            raise NotFound("no such card is known here", hint="see `p2pmed card list`")
         draft = self._revocation(row.patient, card, row, reason)
         return (await self._node.submit_drafts([draft]))[-1]
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import ConfigError, Denied, Invalid
+from p2pmed.errors import ConfigError, Denied, Invalid, not_found
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import own_place
@@ -513,7 +513,7 @@ class Closing:
 
     async def _resource(self, patient: bytes, record: bytes) -> bytes:
         if (why_not := self._why_not(record)) and not self.can_keep_off(record, patient):
-            raise Invalid(why_not)
+            raise not_found(Invalid, is_unknown=not self._node.find(record))(why_not)
         for item in await self._node.timelines.of(patient, person=True, only=(record,)):
             if item.resource is not None:
                 return item.resource

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from p2pmed.errors import DecodeError, LocalProtocolError
+from p2pmed.errors import DecodeError, LocalProtocolError, NotFound
 from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.patient_keys import Hand
@@ -78,7 +78,7 @@ class Requests:
         state, network = self._node.state(), self._node.network
         row = patient_row(state, patient)
         if row is None:
-            raise LocalProtocolError("no such patient is known here")
+            raise NotFound("no such patient is known here")
         content = _Content(tuple(dict.fromkeys(categories)), words)
         codec.convert(codec.plain(content), _Content)
         registrar = member(state, row.author)
@@ -142,7 +142,7 @@ class Requests:
         """
         asked = next((each for each in self.of(patient) if each.request == request), None)
         if asked is None:
-            raise LocalProtocolError("no such request is known here")
+            raise NotFound("no such request is known here")
         if asked.categories is None and categories is None:
             raise LocalProtocolError(
                 "what it asks for is sealed to the patient and the clinic that registered",

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Denied, Invalid, LocalProtocolError
+from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import CardHolder, UncheckedCard
 from p2pmed.functions.dated import IdOrHex, OneOrMore
@@ -400,7 +400,7 @@ class Consent:
         state = self._node.state()
         found = next((g for g in grants(state, patient) if g.id == grant), None)
         if found is None or found.row.revoked or patient_row(state, patient) is None:
-            raise LocalProtocolError("no such grant in force", hint="see `patient readers`")
+            raise NotFound("no such grant in force", hint="see `patient readers`")
         self._must_not_be_put_out(patient, found)
         wraps: tuple[Wrapped, ...]
         try:

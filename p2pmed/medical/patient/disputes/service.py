@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Invalid, LocalProtocolError
+from p2pmed.errors import Invalid, LocalProtocolError, NotFound
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.finding import by_digits, find_one
@@ -164,7 +164,7 @@ class Disputes:
         await self._node.catch_up()
         row = record_row(self._node.state(), record)
         if row is None or row.subject != by.patient:
-            raise LocalProtocolError(
+            raise NotFound(
                 "no such record of this patient is known here", hint="see `patient timeline`"
             )
         with self._node.opener.lent(by.patient, by.secrets):
@@ -199,7 +199,7 @@ class Disputes:
         patient = entry.envelope.subject if entry else b""
         row = dispute_row(self._node.state(), patient, dispute) if entry else None
         if row is None:
-            raise LocalProtocolError("no such dispute is known here", hint="see `patient disputes`")
+            raise NotFound("no such dispute is known here", hint="see `patient disputes`")
         return patient, row
 
     async def of(self, patient: bytes) -> list[Dispute]:

@@ -13,7 +13,7 @@ import asyncio
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final, Protocol
 
-from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.errors import Denied, LocalProtocolError, NotFound, not_found
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import Countersignature, PersonKeys
 from p2pmed.ledger.drafts import Draft
@@ -221,7 +221,7 @@ class EmergencyAsks:
         for name, row in ASKS.scan(self._node.state()):
             if name[16:] == ask:
                 return Asked(ask=ask, patient=name[:16], row=row)
-        raise LocalProtocolError("no such request is known here", hint="see `emergency asked`")
+        raise NotFound("no such request is known here", hint="see `emergency asked`")
 
     def _word(self, by: PersonKeys | None, message: bytes) -> Countersignature:
         if by is not None:
@@ -231,7 +231,8 @@ class EmergencyAsks:
     async def _written(self, *drafts: Draft) -> Receipt:
         receipt = (await self._node.submit_drafts(drafts))[-1]
         if not receipt.verdict.applied:
-            raise Denied(say("refused: {0}", receipt.verdict.code), hint="it stays on record")
+            error = not_found(Denied, is_unknown=receipt.verdict.code == "patient_unknown")
+            raise error(say("refused: {0}", receipt.verdict.code), hint="it stays on record")
         return receipt
 
     def _given(self, patient: bytes, lent: tuple[bytes, ...]) -> Iterator[Given]:

@@ -23,6 +23,7 @@ from p2pmed.errors import (
     InvalidTransaction,
     LocalProtocolError,
     Locked,
+    NotFound,
     P2pmedError,
 )
 from p2pmed.functions.dated import IdOrHex, OneOrMore
@@ -415,7 +416,7 @@ class Emergencies:
         for event in self.known():
             if event.opening == opening:
                 return event
-        raise LocalProtocolError("no such emergency is known here", hint="see `emergency list`")
+        raise NotFound("no such emergency is known here", hint="see `emergency list`")
 
     def known(self, patient: bytes = b"") -> list[EmergencyEvent]:
         """List emergency accesses, of all patients or of one, the newest first."""

@@ -16,7 +16,13 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import Denied, Invalid, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import (
+    Denied,
+    Invalid,
+    InvalidTransaction,
+    LocalProtocolError,
+    not_found,
+)
 from p2pmed.functions.asked import Patient, People
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.finding import by_digits, moment_text
@@ -197,7 +203,10 @@ class Erasure:
         rows = [record_row(self._node.state(), record) for record in records]
         patients = {row.subject for row in rows if row is not None}
         if len(patients) != 1:
-            raise Invalid("records of one patient are needed", hint=WHICH)
+            is_unknown = not all(map(self._node.find, records))
+            raise not_found(Invalid, is_unknown=is_unknown)(
+                "records of one patient are needed", hint=WHICH
+            )
         return await self._erase(patients.pop(), records, reason, for_good, by, people)
 
     async def _erase(

@@ -16,7 +16,15 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import Conflict, DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.errors import (
+    Conflict,
+    DecodeError,
+    Denied,
+    LocalProtocolError,
+    NotFound,
+    P2pmedError,
+    not_found,
+)
 from p2pmed.functions.asked import Card, Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -162,7 +170,8 @@ class Linking:
         state = self._node.state()
         rows = [patient_row(state, patient) for patient in (one, other)]
         if None in rows or one == other:
-            raise LocalProtocolError("two patients that are registered are needed")
+            error = NotFound if None in rows else LocalProtocolError
+            raise error("two patients that are registered are needed")
         if other in person_of(state, one):
             raise LocalProtocolError("these are linked already", hint="see `p2pmed link show`")
         refs = tuple(dict.fromkeys((*self._refs(one), *self._refs(other))))
@@ -183,7 +192,9 @@ class Linking:
         A replacement laptop names them if it registered her before its records had come.
         """
         if not await earlier_namesakes(self._node, patient):
-            raise Conflict("this patient's chart names no earlier record")
+            raise not_found(Conflict, is_unknown=not self._node.patients.is_known(patient))(
+                "this patient's chart names no earlier record"
+            )
         UNCOMPARED.put(self._node.desk.disk, patient, None)
         await self._node.desk.flush()
         return self.show(patient)
@@ -271,7 +282,7 @@ class Linking:
         await self._node.catch_up()
         row = LINKS.get(self._node.state(), link)
         if row is None or row.undone_by:
-            raise LocalProtocolError("no such link in force", hint="see `p2pmed link show`")
+            raise NotFound("no such link in force", hint="see `p2pmed link show`")
         refs = tuple(dict.fromkeys((*self._refs(row.one), link)))
         draft = Draft(body=PatientUnlink(link=link, reason=reason), subject=row.one, refs=refs)
         return (await self._node.submit_drafts([draft]))[-1]

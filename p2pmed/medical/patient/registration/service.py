@@ -18,6 +18,7 @@ from p2pmed.errors import (
     Denied,
     Invalid,
     LocalProtocolError,
+    NotFound,
 )
 from p2pmed.functions.answers import notes_of
 from p2pmed.functions.as_of import NOT_CHECKED
@@ -373,7 +374,7 @@ class Registration:
         people = self._node.people
         known = await people.known(patient)
         if patient_row(self._node.state(), patient) is None:
-            raise LocalProtocolError(
+            raise NotFound(
                 "this patient is not registered",
                 hint="node.patients.register(...) does that",
                 code="unknown-patient",
@@ -493,7 +494,7 @@ class Registration:
         if entry is None or not (
             entry.kind in (SENT_BACK, PLANNED) or self._node.people.is_about(entry)
         ):
-            raise LocalProtocolError("no such record is known here")
+            raise NotFound("no such record is known here")
         return entry.envelope.subject
 
     # --- reading ----------------------------------------------------------------------------

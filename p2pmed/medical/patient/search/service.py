@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import Denied, Invalid
+from p2pmed.errors import Denied, Invalid, not_found
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.calendars import typed_date
 from p2pmed.functions.dated import OneOrMore, TextOrDate
@@ -513,7 +513,8 @@ class Search:
 
     def _reader(self, device: bytes) -> bytes:
         known = member(self._node.state(), device)
-        assert known is not None  # it was found among the members
+        if known is None:
+            raise not_found(AssertionError)("no such device is known here")
         return known.box_key
 
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, cast
 
 from p2pmed.aio.threads import MANY, by_count, by_size
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import Denied
+from p2pmed.errors import Denied, not_found
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.asked import Patient, PatientRecord, Until
 from p2pmed.functions.finding import moment_text
@@ -512,6 +512,8 @@ class Timelines:
         """Show one record in full."""
         node = self._node
         items = await self.of(patient, person=True, only={record})
+        if not items:
+            raise not_found(ValueError)("no such record of this patient is here")
         [item] = items
         if item.resource is None and record in self.keyless(patient):
             raise Denied(

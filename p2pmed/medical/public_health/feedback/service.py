@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError, not_found
 from p2pmed.functions.asked import NamedFacility
 from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Receipt
@@ -152,7 +152,7 @@ class Feedback:
         """Give a box back to the council, and say what became of its slips."""
         row = BOXES.get(self._desk.state(), box)
         if row is None or row.place != own_place(self._desk):
-            raise Denied(say("this box is another facility's"))
+            raise not_found(Denied, is_unknown=row is None)(say("this box is another facility's"))
         if row.answers and self._account(row):
             raise Conflict("this box has results, so its numbers can no longer be changed")
         if drawn + void > row.slips:
@@ -289,7 +289,9 @@ class Feedback:
     def _own(self, box: bytes) -> BoxRow:
         row = BOXES.get(self._desk.state(), box)
         if row is None or not stands_for(self._desk, row.council):
-            raise Denied(say("only the council that printed this box can do that"))
+            raise not_found(Denied, is_unknown=row is None)(
+                say("only the council that printed this box can do that")
+            )
         return row
 
     def _account(self, row: BoxRow) -> rules.FeedbackAccount | None:

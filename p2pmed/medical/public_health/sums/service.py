@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.write_turns import WorkLock
-from p2pmed.errors import ConfigError, Conflict, Denied, Invalid
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, not_found
 from p2pmed.functions.dated import IdOrHex
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, by_digits, own_place
@@ -308,7 +308,7 @@ class Sums:
 
     def _asked(self, question: bytes) -> QuestionRow:
         if (row := QUESTIONS.get(self._node.state(), question)) is None:
-            raise Conflict(say("not all that the other clinics wrote has come here yet"))
+            raise not_found(Conflict)(say("not all that the other clinics wrote has come here yet"))
         return row
 
     def _spend(self, asked: QuestionRow, board: steps.Board) -> steps.Spent:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.errors import Denied, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
@@ -110,7 +110,7 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
     if me and me.place == place and is_only_pharmacy(me):  # it reads what it writes for its place
         found = list(dict.fromkeys((*pharmacy_keys_at(desk, place), *found)))
     if not found:
-        raise LocalProtocolError(
+        raise NotFound(
             "no clinic, hospital or pharmacy of that place is known here",
             hint=_hospitals_under(desk, place)
             or "its log must have been here once, by link, van or stick; "
@@ -200,7 +200,7 @@ class Islands:
         """
         patients = patient_keys(self._node.state(), patient)
         if not patients:
-            raise LocalProtocolError("no such patient is known here")
+            raise NotFound("no such patient is known here")
         opener, own = self._node.opener, lookups.own_key(self._node)
         shared = (each for each in opener.grants(patient) if each.row.grantee == box_id(own))
         is_shared = not secret or any(secret in opener.categories_of(patient, e) for e in shared)
@@ -304,7 +304,7 @@ class Islands:
         entry = self._node.find(name) or next(early, None)
         body = self._node.body(entry) if entry else None
         if entry is None or not isinstance(body, kind):
-            raise LocalProtocolError("no such case is here")
+            raise NotFound("no such case is here")
         return entry, body
 
 

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, NotFound
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import lookups
@@ -225,7 +225,7 @@ def record_keys(node: Records, patient: bytes, records: Iterable[bytes]) -> tupl
         entry = node.find(name)
         body = node.body(entry) if entry else None
         if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
-            raise LocalProtocolError("no such record is here")
+            raise NotFound("no such record is here")
         if entry is None or entry.envelope.subject != patient:
             raise LocalProtocolError("a record of another patient")
         found.append(record_key(name, body.sealed, ring.find(body.sealed.key_id)))

@@ -32,6 +32,7 @@ from p2pmed.errors import (
     Locked,
     RottenRow,
     StorageError,
+    not_found,
 )
 from p2pmed.functions.local import LocalTable
 from p2pmed.identity.sealing import BoxSecret, box_id, box_public
@@ -452,7 +453,7 @@ class Opener:
                 "with `p2pmed patient treat`",
                 code="records-awaited",
             )
-        return Denied(
+        return not_found(Denied)(
             "no such patient is registered here",
             hint="register the patient",
             code="unknown-patient",

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import LONG_BYTES, by_size
-from p2pmed.errors import Conflict, LocalProtocolError
+from p2pmed.errors import Conflict, NotFound
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.resources import without_files
@@ -116,7 +116,7 @@ class People:
         """
         standing = [each.id for each, _ in self.versions(patient) if not each.retracted]
         if not standing:
-            raise LocalProtocolError("no such patient is registered here")
+            raise NotFound("no such patient is registered here")
         return standing[-1]
 
     def can_be_corrected(self) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Final
 
-from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, not_found
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.dated import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.functions.desk import Desk, Receipt
@@ -524,7 +524,7 @@ class Stockbook:
         if known is None and RECORDS.get(self._desk.state(), entry) is not None:
             return await self._node.medicines.undo(entry)
         if known is None or known.undone:
-            raise Invalid(
+            raise not_found(Invalid, is_unknown=known is None)(
                 "entry: it was taken back before" if known else "entry: unknown here", field="entry"
             )
         body: Wire = StockUndo(moved=entry, reason="mistake")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated, Final
 
-from p2pmed.errors import Conflict, Invalid, NotFound
+from p2pmed.errors import Conflict, Invalid, NotFound, not_found
 from p2pmed.functions.asked import When
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Receipt
@@ -153,7 +153,8 @@ class Waste:
     ) -> HandedOver:
         """Receive bags; the second signature must be another person's."""
         desk, row = self._desk, GIVEN.get(self._desk.state(), hand_over)
-        assert row is not None  # it was found
+        if row is None:
+            raise not_found(AssertionError)("no such transaction is here")
         rows = [(bag, found) for bag in row.give.bags if (found := BAGS.get(desk.state(), bag))]
         lacking = {self._one(each, rows) for each in missing}
         grams = {}

@@ -23,7 +23,7 @@ from typing import Any, Final
 
 from p2pmed.consensus.interface import Resumed
 from p2pmed.engine import Instant
-from p2pmed.errors import InvariantError, LocalProtocolError
+from p2pmed.errors import InvariantError, LocalProtocolError, NotFound
 from p2pmed.ledger.chain import Decided
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding, ledger_id
@@ -351,7 +351,7 @@ class Ledgers(Component):
         """Live in a known ledger without a seat. Raises ``LocalProtocolError``."""
         founding = self.chains.founding(ledger)
         if founding is None:
-            raise LocalProtocolError("no such ledger is known here", hint="see `p2pmed status`")
+            raise NotFound("no such ledger is known here", hint="see `p2pmed status`")
         if self.restoring.may_leave_for(founding):
             self.restoring.leave_for(turn, founding)
         else:
