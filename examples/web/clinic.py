@@ -2,22 +2,24 @@
 
     FOLDER=... INVITATION=... P2PMED_PASSPHRASE=... uvicorn clinic:app
 
-Add a sign-in and encrypt the disk before real patients come: the table has names in the clear.
+It uses only what docs/library/start.md teaches. Add staff with `p2pmed staff add`.
+Before real patients come, serve it over TLS and encrypt the disk: the table is in the clear.
 """
 
 import asyncio
 import os
+import secrets
 import sqlite3
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from typing import Annotated, Any
 
-from fastapi import Body, Depends, FastAPI, Request
+from fastapi import Body, Depends, FastAPI, Header, HTTPException, Request
 from fastapi.responses import JSONResponse
 
 import p2pmed
 from p2pmed import from_json, to_json
-from p2pmed.medical import ClinicVisit, Demographics, Encounter, PatientChanged, StartOver
+from p2pmed.medical import ClinicVisit, Encounter, PatientChanged, StartOver
 
 SCHEMA = """
 PRAGMA secure_delete = ON;
@@ -30,7 +32,8 @@ STATUS = {"invalid": 422, "not-found": 404, "conflict": 409, "denied": 403, "loc
 async def keep_table(node: p2pmed.Node, db: sqlite3.Connection) -> None:
     """Keep the table equal to the records, whichever laptop writes, corrects or erases them."""
     (cursor,) = db.execute("SELECT max(cursor) FROM feed").fetchone()
-    async for event in node.patients.changes(Demographics, Encounter, cursor=cursor):
+    feed = node.patients.changes(Encounter, cursor=cursor, chart=True, wait_for_unlock=True)
+    async for event in feed:
         with db:  # rows and cursor in one transaction, so the program may be killed at any time
             if isinstance(event, StartOver):
                 db.execute("DELETE FROM patient")
@@ -40,15 +43,12 @@ async def keep_table(node: p2pmed.Node, db: sqlite3.Connection) -> None:
 
 
 def replace_patient(db: sqlite3.Connection, event: PatientChanged) -> None:
-    """A patient who is erased, or no longer shared with this clinic, has no records."""
+    """A patient who is erased, or no longer shared with this clinic, has no chart."""
     db.execute("DELETE FROM patient WHERE id = ?", (event.patient.hex(),))
-    values = [record.typed for record in event.records]
-    visits = sum(isinstance(value, Encounter) for value in values)
-    for who in values:
-        if isinstance(who, Demographics):
-            names = (name.text or " ".join((name.family, *name.given)) for name in who.names)
-            row = event.patient.hex(), next(names, ""), who.birth_date, visits
-            db.execute("REPLACE INTO patient VALUES (?, ?, ?, ?)", row)
+    if chart := event.chart:
+        visits = {record.visit for record in event.records}
+        row = event.patient.hex(), chart.name, chart.birth_date, len(visits)
+        db.execute("INSERT INTO patient VALUES (?, ?, ?, ?)", row)
 
 
 @asynccontextmanager
@@ -63,16 +63,24 @@ async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Any]]:
             asyncio.TaskGroup() as tasks,
         ):
             feed = tasks.create_task(keep_table(node, db))
-            yield {"node": node, "db": db}
+            yield {"node": node, "db": db, "people": {}}
             feed.cancel()
 
 
-async def the_node(request: Request) -> Any:
-    """The node, for the routes."""
-    return request.state.node
+async def for_the_person(
+    request: Request,
+    authorization: Annotated[str, Header()] = "",
+    idempotency_key: Annotated[str, Header()] = "",
+) -> AsyncIterator[Any]:
+    """The node, working for whoever sent this request: her roles hold, and her name is on it."""
+    node, who = request.state.node, request.state.people.get(authorization.removeprefix("Bearer "))
+    if who is None:
+        raise HTTPException(401, "sign in first")
+    async with node.request(by=who, once_key=idempotency_key):
+        yield node
 
 
-Node = Annotated[p2pmed.Node, Depends(the_node)]
+Node = Annotated[p2pmed.Node, Depends(for_the_person)]
 Text = Annotated[str, Body()]
 app = FastAPI(lifespan=lifespan)
 
@@ -80,12 +88,19 @@ app = FastAPI(lifespan=lifespan)
 @app.exception_handler(p2pmed.P2pmedError)
 async def refused(request: Request, error: p2pmed.P2pmedError) -> JSONResponse:
     """Say what was wrong, and which field."""
-    status = 404 if error.code == "unknown-patient" else STATUS.get(error.category, 500)
-    return JSONResponse(to_json(error), status)
+    return JSONResponse(to_json(error), STATUS.get(error.category, 500))
+
+
+@app.post("/unlock")
+async def unlock(request: Request, name: Text, passphrase: Text) -> Any:
+    """Sign a person in; colleagues stay signed in. After the laptop's sleep everybody must."""
+    who, token = await request.state.node.sessions.sign_in(passphrase, name), secrets.token_hex()
+    request.state.people[token] = who
+    return {"token": token}
 
 
 @app.get("/patients")
-async def patients(request: Request) -> Any:
+async def patients(request: Request, _: Node) -> Any:
     """List the patients, from the application's own table."""
     return [dict(row) for row in request.state.db.execute("SELECT * FROM patient ORDER BY name")]
 

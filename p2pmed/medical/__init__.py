@@ -65,7 +65,13 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.fraud.signs import Rule as FraudRule
     from p2pmed.medical.insurance.payments.books import Account as BookAccount
     from p2pmed.medical.insurance.scheme.rules import SchemeClaim
-    from p2pmed.medical.patient.registration.feed.events import CaughtUp, PatientChanged, StartOver
+    from p2pmed.medical.patient.chart.standings import Standing
+    from p2pmed.medical.patient.registration.feed.events import (
+        CaughtUp,
+        CurrentRecord,
+        PatientChanged,
+        StartOver,
+    )
     from p2pmed.medical.patient.registration.following import Followed
     from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Records
@@ -219,6 +225,7 @@ __all__ = [
     "Correction",
     "Coverage",
     "CredentialOpener",
+    "CurrentRecord",
     "DangerHandled",
     "DateOrder",
     "DatedClaim",
@@ -331,6 +338,7 @@ __all__ = [
     "ShredReason",
     "Signer",
     "SkinTest",
+    "Standing",
     "StartOver",
     "StarterPart",
     "StockReason",

@@ -11,15 +11,18 @@ from typing import TYPE_CHECKING
 from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
+    from p2pmed.testing.clinics import LocalClinic, local_clinic
     from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, local_network, run, until
     from p2pmed.testing.simulation import LinkFaults, SimNode, Simulation
 
 __all__ = [
     "PASSPHRASE",
     "LinkFaults",
+    "LocalClinic",
     "LocalNetwork",
     "SimNode",
     "Simulation",
+    "local_clinic",
     "local_network",
     "run",
     "until",

@@ -59,7 +59,21 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
             client.portal.call(asyncio.sleep, 0.05)
         assert found == rows
 
+    def sign_in(client, name):
+        answer = client.post("/unlock", json={"name": name, "passphrase": words})
+        client.headers["Authorization"] = f"Bearer {answer.json()['token']}"
+
     with TestClient(example("clinic").app) as client:
+        node = client.app_state["node"]
+        for name, role in (("Li", "nurse"), ("Zhao", "cashier")):
+            client.portal.call(partial(node.service("staff").add, name, words=words, roles=[role]))
+        assert client.get("/patients").status_code == 401
+        sign_in(client, "Li")
+        client.portal.call(node.sessions.lock, "the machine was asleep")
+        assert client.get("/patients").status_code == 423
+        sign_in(client, "Zhao")
+        assert client.post(f"/patients/{'00' * 16}/visits", json={}).status_code == 403
+        sign_in(client, "Li")
         who = {"family": "Wang", "given": "Mei", "born": "1985-03-12"}
         assert client.post("/patients", json=who | {"born": "x"}).json()["field"] == "birth_date"
         patient = client.post("/patients", json=who).json()["id"]
@@ -79,6 +93,7 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
         )
     with TestClient(example("clinic").app) as client:
         node = client.app_state["node"]
+        sign_in(client, "Li")
         client.portal.call(partial(node.patients.put_right, patient, birth_date="1958-03-12"))
         lists(client, [row | {"born": "1958-03-12"}])
 

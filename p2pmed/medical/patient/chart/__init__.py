@@ -44,10 +44,12 @@ if TYPE_CHECKING:  # what other functions may import
         days_of,
         moment_of,
     )
+    from p2pmed.medical.patient.chart.standings import CHARTED, Standing, unlisted_standing
     from p2pmed.medical.patient.chart.weight import Weight
 
 __all__ = [
     "ALLERGY",
+    "CHARTED",
     "FUNCTION",
     "GONE",
     "HANDED_OUT",
@@ -69,6 +71,7 @@ __all__ = [
     "Pregnancy",
     "Relative",
     "Source",
+    "Standing",
     "State",
     "Weight",
     "age_of",
@@ -84,6 +87,7 @@ __all__ = [
     "origins_of",
     "problems_of",
     "spoken_age",
+    "unlisted_standing",
     "with_restriction",
     "with_warnings",
 ]

@@ -51,6 +51,7 @@ from p2pmed.medical.patient.chart.sources import (
     first_day,
 )
 from p2pmed.medical.patient.chart.weight import Weight, weight_of
+from p2pmed.medical.patient.chart.writing_order import number_of
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet, field, replace
 
@@ -156,7 +157,8 @@ def chart_of(
     the person says that they ``died``. ``codes`` resolves the words of medicines without a code.
     """
     closed, catalogue = closed or partial, catalogue or starter()
-    every = sorted(records, key=lambda each: each[0])  # ties never follow the order of arrival
+    # Ties follow the order of writing, and never that of arrival.
+    every = sorted(records, key=lambda each: (number_of(each[0]), each[0]))
     own = [each for each in every if _counts(each[1])]
     observations, inner = _observations(own)
     age = age_of(plain(person.get("birthDate")), today)

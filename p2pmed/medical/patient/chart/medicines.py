@@ -143,20 +143,33 @@ def medicines_of(
     for each in found:  # a refill is as old as its prescription
         begun = next((orders[n].day for n in orders_of(each.resource) if n in orders), each.day)
         same.setdefault(medicine_of(each), []).append((begun, each))
-    kept, replaced = list[Item](), list[Item]()
+    kept, replaced, outdated = list[Item](), list[Item](), list[Item]()
     for group in same.values():
         standing = _not_replaced(group, today)
         kept += _last_supply(standing)
         replaced += _replaced_supplies([each for _, each in group], standing, ends)
+        outdated += _outdated([each for _, each in group], standing)
     kept = [
-        replace(each, state=State.NONE, ended=Ended.RECORD)
-        if any(_is_stopped_by(each, end, found) for end in ends)
+        replace(each, state=State.NONE, ended=Ended.RECORD, ended_on=min(days))
+        if (days := [end.day for end in ends if _is_stopped_by(each, end, found)])
         else _after(each, (one for one in barred if bars(one.product, each.product)))
         for each in kept
     ]
     current = (each for each in kept if each.state is not State.NONE)
     past = (each for each in kept if each.state is State.NONE)
-    return replace(listed(current, past, closed=closed), replaced=tuple(replaced))
+    medicines = listed(current, past, closed=closed)
+    return replace(medicines, replaced=tuple(replaced), outdated=tuple(outdated))
+
+
+def _outdated(group: Sequence[Item], standing: Sequence[Item]) -> Iterator[Item]:
+    """Yield the records of one medicine that another dose replaced, with the day of that dose."""
+    if len(group) == len(standing):  # the usual case
+        return
+    standing_ids, doses = {*map(id, standing)}, {(begins_on(e), _dose_of(e)) for e in group}
+    for each in (e for e in group if id(e) not in standing_ids):
+        own = _dose_of(each)
+        changes = (day for day, dose in doses if day > each.day and dose != own)
+        yield replace(each, state=State.NONE, ended=Ended.RECORD, ended_on=min(changes, default=""))
 
 
 def _is_listed(members: Mapping[str, Any]) -> bool:
@@ -510,8 +523,8 @@ def _after(item: Item, barring: Iterable[Item]) -> Item:
     if item.state is State.NONE or not (barred := list(barring)):
         return item
     sure = (each for each in barred if not item.product.only_mentions(each.product.suspects))
-    if any(each.day and item.is_before(each, if_unsure=True) for each in sure):
-        return replace(item, state=State.NONE, ended=Ended.ALLERGY)
+    if days := [each.day for each in sure if each.day and item.is_before(each, if_unsure=True)]:
+        return replace(item, state=State.NONE, ended=Ended.ALLERGY, ended_on=min(days))
     return replace(item, state=State.CONFLICT)
 
 

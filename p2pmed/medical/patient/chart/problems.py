@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from datetime import date
+from datetime import date, timedelta
 from typing import Any
 
 from p2pmed.medical.catalogue import (
@@ -50,17 +50,18 @@ def problems_of(
     items, past = list[Item](), list[Item]()
     denials = [(e, it) for e, it in meant if it.certainty is Certainty.RULED_OUT and it.codes]
     for item, it in (each for each in meant if each[1].certainty is not Certainty.RULED_OUT):
-        is_ruled_out = it.certainty is Certainty.SUSPECTED and any(
-            it.codes == no.codes and item.is_before(each, if_unsure=False) for each, no in denials
-        )
-        if is_over(item.resource) or _has_passed(item, _days(catalogue, it), today):
+        ends = [_day_of_cure(e) for e in cures if _is_cured_by(item, e, found, catalogue)]
+        if it.certainty is Certainty.SUSPECTED:
+            same = (each for each, no in denials if it.codes == no.codes)
+            ends += (each.day for each in same if item.is_before(each, if_unsure=False))
+        if is_over(item.resource):
             past.append(item)
-        elif (
-            is_ruled_out
-            or any(_is_cured_by(item, each, found, catalogue) for each in cures)
-            or (not pregnant and item.day <= str(today) and is_pregnancy(item.resource, catalogue))
+        elif passed := _passed_on(item, _days(catalogue, it), today):
+            past.append(replace(item, ended_on=min(ends, default=passed), is_assumed=not ends))
+        elif ends or (
+            not pregnant and item.day <= str(today) and is_pregnancy(item.resource, catalogue)
         ):
-            past.append(replace(item, ended=Ended.RECORD))
+            past.append(replace(item, ended=Ended.RECORD, ended_on=min(ends, default="")))
         else:
             items.append(item)
     return listed(items, past, closed=closed)
@@ -93,16 +94,21 @@ def _illness_of(item: Item, catalogue: Catalogue) -> tuple[object, ...]:
 def _is_cured_by(item: Item, cure: Item, among: Iterable[Item], catalogue: Catalogue) -> bool:
     if _illness_of(item, catalogue) != _illness_of(cure, catalogue):
         return False
-    ended = replace(cure, day=plain(cure.resource["abatementDateTime"])[:10])
+    ended = replace(cure, day=_day_of_cure(cure))
     return item.is_before(ended, if_unsure=could_mean(cure, item, among))
 
 
-def _has_passed(item: Item, days: int, today: date) -> bool:
+def _day_of_cure(cure: Item) -> str:
+    return plain(cure.resource["abatementDateTime"])[:10]
+
+
+def _passed_on(item: Item, days: int, today: date) -> str:
+    """The first day on which an acute illness no longer counted; empty if it still does."""
     if not days:
-        return False
+        return ""
     told = (days_of(text) for text in (item.day, plain(item.resource.get("recordedDate"))))
     last = max((each[1] for each in told if each), default=today)
-    return (today - last).days > days
+    return str(last + timedelta(days + 1)) if (today - last).days > days else ""
 
 
 def _days(catalogue: Catalogue, illness: Diagnosis) -> int:

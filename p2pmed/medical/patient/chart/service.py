@@ -40,7 +40,9 @@ from p2pmed.medical.patient.chart import (
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
 from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of, with_other_parts
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
+from p2pmed.medical.patient.chart.standings import Standing, listed_standings, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
+from p2pmed.medical.patient.chart.writing_order import positions_of, written_in
 from p2pmed.medical.patient.search.uncompared import earlier_namesakes
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, said_of
@@ -126,8 +128,25 @@ class Charts:
     @act(CARE, example="3f2a", words=words.chart, reads=True, partly=True, reads_to="show")
     async def show(self, patient: Patient) -> PatientChart:
         """Show a patient's current chart."""
-        opened, day = await self.open(patient), today(self._node)
+        opened = await self.open(patient)
         self._note_if_unknown(patient)
+        return await self.shown(patient, opened)
+
+    async def standings(self, opened: Opened) -> dict[bytes, Standing]:
+        """Whether each open record holds today. One that was corrected or withdrawn has ended."""
+        chart, members = await self.build(opened), opened.said.members
+        found = listed_standings(chart)
+        return {
+            item.id: found.get(item.id) or unlisted_standing(members[item.id], chart.day)
+            if GONE.isdisjoint(item.marks)
+            else Standing("ended", "")
+            for item in opened.items
+            if item.id in members
+        }
+
+    async def shown(self, patient: bytes, opened: Opened) -> PatientChart:
+        """Internal: what ``show`` answers, of a record that is open already."""
+        day = today(self._node)
         who, chart = describe_person(opened.registration, day.isoformat()), await self.build(opened)
         age, pregnancy, weight = chart.age, chart.pregnancy, chart.weight
         registered = (i for i in opened.items if i.kind == "Patient" and GONE.isdisjoint(i.marks))
@@ -323,16 +342,17 @@ def _chart(
     catalogue: Catalogue,
 ) -> Chart:
     person = parse(opened.registration, "Patient")
-    chart = chart_of(
-        person,
-        [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
-        day,
-        closed=opened.has_closed,
-        partial=opened.is_partial,
-        died=opened.died,
-        codes=codes,
-        catalogue=catalogue,
-    )
+    with written_in(positions_of(opened.items, opened.said.members)):
+        chart = chart_of(
+            person,
+            [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
+            day,
+            closed=opened.has_closed,
+            partial=opened.is_partial,
+            died=opened.died,
+            codes=codes,
+            catalogue=catalogue,
+        )
     chart = replace(chart, has_earlier_namesake=bool(opened.earlier_namesakes))
     if opened.missing or not opened.awaited:
         return chart

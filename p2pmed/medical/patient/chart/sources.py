@@ -15,6 +15,7 @@ from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
+from p2pmed.medical.patient.chart.writing_order import is_written_before
 from p2pmed.values import Discreet
 
 Source: TypeAlias = tuple[bytes, Mapping[str, Any]]
@@ -84,6 +85,10 @@ class Item(Discreet, kw_only=True):
     """Of a past order whose last day nobody has told: the latest day on which it may end."""
     ended: Ended | None = None
     """Of what is past: what ended it, if it was neither time nor the record itself."""
+    ended_on: str = ""
+    """Of what is past: the day of the record that ended it, or on which an illness passed."""
+    is_assumed: bool = False
+    """Of a past illness: only time has ended it."""
     product: ProductCode = ProductCode(base="")
     """Of a medicine: its codes."""
     ground: BarReason | None = None
@@ -103,11 +108,21 @@ class Item(Discreet, kw_only=True):
         return self.resource.get("resourceType") == "MedicationRequest"
 
     def is_before(self, end: Item, *, if_unsure: bool) -> bool:
-        """Whether it was recorded for an earlier time than ``end``; an undated one was."""
+        """Whether it was recorded for an earlier time than ``end``; an undated one was.
+
+        Of equal times the order in one laptop's log decides, and else ``if_unsure``.
+        """
         own, other = (moment_of(each.resource) // 1_000 for each in (self, end))
-        if own and other and end.day == occurred_day(end.resource):
-            return own < other or (own == other and if_unsure)
-        return self.day < end.day or (self.day == end.day and if_unsure)
+        is_timed = own and other and end.day == occurred_day(end.resource)
+        if is_timed and own != other:
+            return own < other
+        if not is_timed and self.day != end.day:
+            return self.day < end.day
+        # A day and a moment of it are not equal, and an end that names its records means no other.
+        named = named_by(end)
+        is_meant = not named or self.record.hex() in named
+        is_earlier = is_written_before(self.record, end.record) if own == other else None
+        return if_unsure if is_earlier is None or not is_meant else is_earlier
 
 
 class Listed(Discreet, kw_only=True):
@@ -119,6 +134,8 @@ class Listed(Discreet, kw_only=True):
     past: tuple[Item, ...]
     replaced: tuple[Item, ...] = ()
     """Of medicines: supplies that another dose followed. Each has ``ended`` if it was cut short."""
+    outdated: tuple[Item, ...] = ()
+    """Of medicines: all records that another dose followed, each with its ``ended_on``."""
     denials: tuple[Item, ...] = ()
     """Records that say that there is none, of all kinds or of one."""
     doubts: tuple[Item, ...] = ()

@@ -17,6 +17,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
 from p2pmed.medical.patient.chart.measurements import SAME, WEIGHT, is_impossible
 from p2pmed.medical.patient.chart.sources import Source, State, first_day, moment_of
+from p2pmed.medical.patient.chart.writing_order import is_written_before
 from p2pmed.values import Discreet
 
 CODES: Final = frozenset({WEIGHT, *(code for code, ours in SAME.items() if ours == WEIGHT)})
@@ -46,7 +47,7 @@ class Weight(Discreet, kw_only=True):
 
 
 def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
-    """Of two at one moment the confirmed one counts, and then the lighter."""
+    """Of two at one moment the confirmed one counts, then the later written, then the lighter."""
     weighed = [(first_day(occurred_day(e[1])) or date.min, *e) for e in records if _is_weight(e[1])]
     found, last_sure = [], date.min
     for day, record, members in sorted(weighed, key=itemgetter(0), reverse=True):
@@ -58,6 +59,11 @@ def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
             last_sure = day if sure else last_sure
     if not found:
         return Weight()
+    found = [
+        each
+        for each in found
+        if not any(e[:3] == each[:3] and is_written_before(each[4], e[4]) for e in found)
+    ]
     newest = max(found)
     used = max((each for each in found if each[2]), default=newest)
     day, _, sure, lighter, record, text = used

@@ -25,7 +25,7 @@ FUNCTION: Final = Function(
     aliases=("patients",),
     context="records",
     hooks=("begin_visit",),
-    needs=("linking", "search", "service", "timelines"),
+    needs=("charts", "linking", "search", "service", "timelines"),
     pages=(
         "p2pmed.medical.patient.registration.pages:add_registration",
         "p2pmed.medical.patient.registration.identity_pages:add_identity",

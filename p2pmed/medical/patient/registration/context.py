@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from p2pmed.medical.context import Records
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.linking.service import Linking
     from p2pmed.medical.patient.registration.service import Registration
     from p2pmed.medical.patient.search.service import Search
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 class RegistrationContext(Records, Protocol):
     """``Records``, with the service ``registration`` and what its ``needs`` name."""
 
+    charts: Charts
     linking: Linking
     registration: Registration
     search: Search

@@ -100,9 +100,14 @@ class Follower(Stream[Followed[T]]):
     """One reader. Raises ``ConfigError`` or ``LocalProtocolError`` for a wrong type or cursor."""
 
     def __init__(
-        self, node: RegistrationContext, wanted: type[T], cursor: bytes | str | None
+        self,
+        node: RegistrationContext,
+        wanted: type[T],
+        cursor: bytes | str | None,
+        *,
+        waits: bool = False,
     ) -> None:
-        super().__init__(node)
+        super().__init__(node, waits=waits)
         self._wanted, self._resource = wanted, resource_type(wanted)
         at = (
             decode_cursor(cursor, *CURSOR_FORMS)

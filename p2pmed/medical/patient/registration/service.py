@@ -105,6 +105,7 @@ from p2pmed.medical.record.scopes import seal_told
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed import Demographics
+from p2pmed.medical.record.typed_corrections import corrected, is_correctable
 from p2pmed.medical.record.typed_fields import PatientName, check_patient
 from p2pmed.request import running_call
 from p2pmed.sentences import say
@@ -383,6 +384,8 @@ class Registration:
             raise lookups.unreadable(self._node, patient)
         if isinstance(change, Correction):
             raw = await by_size(len(known), change.applied, known)
+        elif is_correctable(change):
+            raw = await by_size(len(known), corrected, known, change)
         else:
             raw = known if change is None else (await read_record(change)).raw
         notes: list[bytes] = []
@@ -429,10 +432,14 @@ class Registration:
     ) -> Receipt:
         """Replace the record ``target`` (its transaction id) with a new version.
 
+        A typed value changes only the fields in which it differs; FHIR replaces all of it.
         ``answers`` is the dispute that it settles; ``same_person`` and ``clock_behind`` as in
         ``add``.
         """
-        patient, resource = self._subject_of(target), await read_record(record)
+        patient = self._subject_of(target)
+        if is_correctable(record) and (before := await self._stored(target)):
+            record = await by_size(len(before), corrected, before, record)
+        resource = await read_record(record)
         await check_record(self._node, patient, resource, sure, amends=True)
         [resource] = await decide(self._node, patient, [resource])
         target = target if answers else as_refiled(self._node, target)
@@ -443,6 +450,12 @@ class Registration:
         receipt = (await self._node.submit_drafts(drafts))[-1]
         await self._node.hooks.close_pregnancies(patient, [resource])
         return receipt
+
+    @reads_to("select")
+    async def _stored(self, record: bytes) -> bytes:
+        """A record's FHIR; empty if it is closed here."""
+        found = await self.opened(self._node.find(record))
+        return found[1] if found else b""
 
     @counts_as("take_back")
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
@@ -536,26 +549,32 @@ class Registration:
         return await self._node.timelines.of(patient, as_of_ms=as_of_ms)
 
     def follow(
-        self, kind: type[T], *, cursor: bytes | str | None = None
+        self, kind: type[T], *, cursor: bytes | str | None = None, wait_for_unlock: bool = False
     ) -> AsyncGenerator[Followed[T], None]:
         """Iterate over the records of one type, such as ``Encounter``, until the node closes.
 
         It begins after ``cursor``, or with the oldest record. An amendment comes as a new record,
         and a retracted one comes again, marked; ``changes`` also has cancellations and erasures.
-        Raises ``Locked`` while nobody is signed in.
+        Raises ``Locked`` while nobody is signed in, unless it is to ``wait_for_unlock``.
         """
-        return Follower(self._node, kind, cursor)
+        return Follower(self._node, kind, cursor, waits=wait_for_unlock)
 
     def changes(
-        self, *kinds: type, cursor: bytes | str | None = None
+        self,
+        *kinds: type,
+        cursor: bytes | str | None = None,
+        chart: bool = False,
+        wait_for_unlock: bool = False,
     ) -> AsyncGenerator[FeedEvent, None]:
         """Keep a table of your own equal to the records of some types, or of all.
 
         ``PatientChanged`` has a patient's current records whenever they change, ``CaughtUp`` says
         that nothing more is known, and ``StartOver`` that ``cursor`` no longer fits. Without a
-        cursor it begins with every patient. Raises ``Locked`` while nobody is signed in.
+        cursor it begins with every patient. With ``chart`` each event has her chart, and one comes
+        when time changes that or a record's standing. Raises ``Locked`` while nobody is signed in,
+        unless it is to ``wait_for_unlock``.
         """
-        return ChangeFeed(self._node, kinds, cursor)
+        return ChangeFeed(self._node, kinds, cursor, with_chart=chart, waits=wait_for_unlock)
 
     async def opened(
         self, entry: Entry | None, *, purpose: Purpose = Purpose.TREATMENT

@@ -134,6 +134,8 @@ class TimelineItem(Discreet, kw_only=True):
     """What everybody must know of it even if it is closed, as FHIR JSON; usually empty."""
     restriction: Category | None = NARROWEST
     """Its restricted category; ``None`` only if it is known to be unrestricted."""
+    actor: bytes = b""
+    """The key of the staff member who wrote it; empty if the device ``author`` did by itself."""
 
     @property
     def is_restricted(self) -> bool:
@@ -647,6 +649,7 @@ class _Items:
             occurred_ms=occurred,
             recorded_ms=recorded,
             author=entry.author,
+            actor=entry.envelope.actor,
             final=final,
             retracted=retracted,
             superseded=superseded,

@@ -18,9 +18,10 @@ from p2pmed.medical.patient.chart.assembling import GONE
 from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.shredding import ShredReason, is_erased
-from p2pmed.testing import local_network
+from p2pmed.testing import PASSPHRASE, local_network
 
 KINDS = (Demographics, Observation, medical.MedicationRequest, medical.ServiceRequest)
+KINDS += (medical.Condition, medical.MedicationStatement)
 HOUR_MS = 3_600_000
 CURSOR_BYTES = 1_200
 
@@ -36,31 +37,59 @@ class Table:
 
     def __init__(self, device):
         self.device, self.cursor, self.feed, self.node = device, None, None, None
-        self.rows, self.persons = {}, {}
+        self.rows, self.persons, self.events = {}, {}, {}
 
     async def read(self, dice, most):
         """The reader is killed at random, also while it waits, and before it has stored."""
         for _ in range(most):
             if self.node is not self.device.node or dice.random() < 0.2:
                 self.node = self.device.node
-                self.feed = self.node.patients.changes(*KINDS, cursor=self.cursor)
+                self.feed = self.node.patients.changes(
+                    *KINDS, cursor=self.cursor, chart=True, wait_for_unlock=True
+                )
+            locking = asyncio.create_task(self.lock(dice)) if dice.random() < 0.05 else None
             try:
                 change = await asyncio.wait_for(anext(self.feed), dice.choice([1e-6, 1, 1]))
             except TimeoutError:
                 continue
+            finally:
+                if locking:
+                    await locking
             if dice.random() < 0.1:
                 self.node = None
             elif self.store(change):
                 return
+
+    async def lock(self, dice):
+        """The lid is closed at some step of the reading."""
+        for _ in range(dice.randrange(8)):
+            await asyncio.sleep(0)
+        self.device.node.sessions.lock("the machine was asleep")
+        assert await self.device.node.sessions.unlock_default(PASSPHRASE)
+
+    async def judge_chart(self, patient):
+        """The table's chart is the node's, and what it calls current is what that lists."""
+        if not any(e.kind == "Patient" for e in getattr(self.events.get(patient), "records", ())):
+            return
+        event, chart = self.events[patient], await self.device.node.charts.show(patient)
+        for name in ("birth_date", "grams", "problems", "medicines", "must_not_have"):
+            kept, true = getattr(event.chart, name), getattr(chart, name)
+            assert getattr(kept, "lines", kept) == getattr(true, "lines", true), name
+        lines = (*chart.problems.lines, *chart.medicines.lines)
+        listed = {record for each in lines for record in each.records}
+        for each in (e for e in event.records if e.kind.startswith(("Condition", "Medication"))):
+            assert (each.standing.state == "current") == (each.id in listed)
 
     def store(self, change):
         assert len(change.cursor) < CURSOR_BYTES
         self.cursor = change.cursor
         if isinstance(change, medical.StartOver):
             self.rows.clear()
+            self.events.clear()
         elif isinstance(change, medical.PatientChanged):
             self.rows[change.patient] = {each.id: row_of(each) for each in change.records}
             self.persons[change.patient] = change.person
+            self.events[change.patient] = change
         return isinstance(change, medical.CaughtUp)
 
     def judge(self, patient, expected):
@@ -109,7 +138,12 @@ class Story:
         self.tables, self.loops = [*map(Table, readers)], [*map(Loop, readers)]
 
     def weighed(self):
-        return ClinicVisit(measurements=Measurements(weight=self.dice.randint(600, 640) / 10))
+        certainty = self.dice.choice(["suspected", "ruled-out"])
+        return ClinicVisit(
+            measurements=Measurements(weight=self.dice.randint(600, 640) / 10),
+            diagnoses=(medical.VisitDiagnosis("Anaemia", certainty=certainty),),
+            takes=(f"Warfarin {self.dice.choice([3, 5])} mg",),
+        )
 
     def any_of(self, some):
         return some.pop(self.dice.randrange(len(some)))
@@ -280,6 +314,7 @@ class Story:
             for patient, items in truth.items():
                 loop.judge(items, may_repeat=patient in self.interrupted)
                 table.judge(patient, await rows_of(table.device, patient, items))
+                await table.judge_chart(patient)
 
 
 async def standing(node, patient):

@@ -67,6 +67,7 @@ async def case_item(node: RegistrationContext, entry: Entry) -> TimelineItem | N
         occurred_ms=wall,
         recorded_ms=entry.envelope.hlc >> 16,
         author=entry.author,
+        actor=entry.envelope.actor,
         final=receipt.final_place is not None,
         retracted=False,
         superseded=False,

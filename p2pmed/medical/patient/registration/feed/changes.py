@@ -10,14 +10,16 @@ reads a patient at most once:
 - entries that came, went or lost their key behind the cursor (``ledger/revisions.py``);
 - transactions that are in no log yet, such as an urgent revocation;
 - grants and referrals that run out;
-- all patients, at the start and when this device's keys or its trust in others change.
+- all patients, at the start and when this device's keys or its trust in others change;
+- for a reader of charts also all patients on each new day, and with new clinical tables.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from functools import partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 import msgspec
 
@@ -51,11 +53,15 @@ from p2pmed.wire.codec import Count, Wire
 if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.context import RegistrationContext
 
+T = TypeVar("T")
+
 STEPS_AT_ONCE: Final = 16
 STEPS_UNSAVED_MAX: Final = 256
 """After so many transactions without an event, ``CaughtUp`` comes again for its newer cursor."""
 REMEMBERED_MAX: Final = 16_384
 """Patients whose last event is remembered by its hash, so that an equal one is left out."""
+TABLES: Final = ("catalogue.", "medicine.list", "medicine.facts")
+"""The types of the transactions that change how a chart reads illnesses and medicines."""
 NEVER: Final = (2**52, b"")
 
 
@@ -96,11 +102,18 @@ class ChangeFeed(Stream[FeedEvent]):
     """One reader. Raises ``Invalid`` or ``LocalProtocolError`` for a wrong type or cursor."""
 
     def __init__(
-        self, node: RegistrationContext, kinds: Iterable[type], cursor: bytes | str | None
+        self,
+        node: RegistrationContext,
+        kinds: Iterable[type],
+        cursor: bytes | str | None,
+        *,
+        with_chart: bool = False,
+        waits: bool = False,
     ) -> None:
-        super().__init__(node)
+        super().__init__(node, waits=waits)
+        self._with_chart = with_chart
         self._types = sorted({*map(resource_type, kinds)} or CLASSES)
-        self._records = CurrentRecords(node, self._types)
+        self._records = CurrentRecords(node, self._types, with_chart=with_chart)
         self._has_rows = bool(cursor)
         start = decode_cursor(cursor, _Cursor, *CURSOR_FORMS) if cursor else None
         self._resume(start if isinstance(start, _Cursor) else self._beginning(b""))
@@ -188,7 +201,10 @@ class ChangeFeed(Stream[FeedEvent]):
             if cause is None:
                 return None
             if not cause.kind.startswith(QUIET):
-                patients = await self._records.concerned(cause.kind, cause.subject, cause.entry)
+                if self._with_chart and cause.kind.startswith(TABLES):
+                    self._swept = b""
+                find = partial(self._records.concerned, cause.kind, cause.subject, cause.entry)
+                patients = await self._unbroken(find)
                 self._due = dict.fromkeys(patients, cause.must_tell)
             self._cause, self._unsaved = None, self._unsaved + 1
             if not self._unsaved % STEPS_AT_ONCE:
@@ -199,18 +215,28 @@ class ChangeFeed(Stream[FeedEvent]):
         if patient in self._read and (self._read[patient] or not must_tell):
             return None
         desk, now = self._node.desk, self._node.desk.now_ms()
-        event = await self._records.of(patient, even_empty=must_tell)
+        with self._node.reader.once():
+            event = await self._unbroken(partial(self._records.of, patient, even_empty=must_tell))
         if event is None:
             self._read[patient] = False
             return None
         await desk.flush()  # else a power cut could take from the node what the table has
-        self._node.sessions.must_be_open()  # a lock meanwhile would look like the end of a grant
+        self._node.sessions.must_be_open()
         self._set_timer(patient, after=now)
         self._read[patient] = True
         if len(self._given) > REMEMBERED_MAX:
             self._given.clear()
         before, self._given[patient] = self._given.get(patient), _hash(event)
         return None if before == self._given[patient] else event
+
+    async def _unbroken(self, read: Callable[[], Awaitable[T]]) -> T:
+        """Read again if the node was locked meanwhile: that would look like the end of a grant."""
+        sessions = self._node.sessions
+        while True:
+            number, found = sessions.number, await read()
+            sessions.must_be_open()
+            if number == sessions.number:
+                return found
 
     def _set_timer(self, patient: bytes, *, after: int) -> None:
         self._timers.pop(patient, None)
@@ -243,6 +269,8 @@ class ChangeFeed(Stream[FeedEvent]):
         revoked = [*map(sorted, (lost.dead, lost.distrusted, lost.succeeded))]
         forked = [log.key.to_bytes() for log in node.desk.logs if log.frozen]
         trust = _hash(self._keys, shared_key(node), own_places(node), node.ledger, revoked, forked)
+        if self._with_chart:
+            trust = _hash(trust, node.desk.days.this_day())
         if trust != self._trust:
             self._trust, self._swept = trust, b""
 

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Denied
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient import chart
 from p2pmed.medical.patient.registration.feed import cases
-from p2pmed.medical.patient.registration.feed.events import PatientChanged
+from p2pmed.medical.patient.registration.feed.events import CurrentRecord, PatientChanged
 from p2pmed.medical.patient.registration.feed.owners import Owners, undone_by
 from p2pmed.medical.patient.registration.feed.stream import own_places
 from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -21,17 +23,21 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.values import replace
+from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.patient.registration.context import RegistrationContext
 
 
 class CurrentRecords:
     """Patients' records of some FHIR ``types``, as they stand now."""
 
-    def __init__(self, node: RegistrationContext, types: Collection[str]) -> None:
-        self._node, self._types = node, types
+    def __init__(
+        self, node: RegistrationContext, types: Collection[str], *, with_chart: bool
+    ) -> None:
+        self._node, self._types, self._with_chart = node, types, with_chart
+        self._needs_chart = with_chart or not chart.CHARTED.isdisjoint(types)
         self._owners = Owners(node)
 
     async def of(self, patient: bytes, *, even_empty: bool) -> PatientChanged | None:
@@ -45,13 +51,44 @@ class CurrentRecords:
             return None
         wanted = (each for each in items if each.kind in self._types and each.resource)
         records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
+        is_partial, opened = self._lacks(patient, items), None
+        is_open = any(each.resource and each.kind not in cases.KINDS.values() for each in items)
+        if is_open and (self._with_chart or any(each.kind != "Patient" for each in records)):
+            opened = await node.charts.open(patient)
+        shown = await node.charts.shown(patient, opened) if opened and self._with_chart else None
         return PatientChanged(
             patient=patient,
-            records=tuple(records),
+            records=await self._with_standings(records, opened),
             person=person_of(state := node.state(), patient),
             is_erased=is_erased(state, patient),
-            is_partial=self._lacks(patient, items),
+            is_partial=is_partial or (was_open and node.timelines.as_of(patient).is_set_by_gap),
             cursor=b"",
+            chart=shown,
+        )
+
+    async def _with_standings(
+        self, items: Sequence[TimelineItem], opened: Opened | None
+    ) -> tuple[CurrentRecord, ...]:
+        node, day = self._node, today(self._node)
+        standings = await node.charts.standings(opened) if opened and self._needs_chart else {}
+        visits = dict[bytes, bytes]()
+        if opened:
+            origins = chart.origins_of(opened)
+            visits = origins.visit
+            # Of a visit that two laptops corrected apart, ``visits.read`` gives one version.
+            versions = (each.id for each in items if each.kind == "Encounter")
+            others = (each for each in versions if origins.event.get(each, each) != each)
+            standings |= dict.fromkeys(others, chart.Standing("ended", ""))
+        names = node.sessions.names() if any(each.actor for each in items) else {}
+        return tuple(
+            CurrentRecord(
+                **asdict(each),
+                standing=standings.get(each.id)
+                or chart.unlisted_standing(parse(each.resource or b"{}", "record"), day),
+                visit=visits.get(each.id, b""),
+                written_by=names.get(each.actor, ""),
+            )
+            for each in items
         )
 
     def _lacks(self, patient: bytes, items: Iterable[TimelineItem]) -> bool:
@@ -95,9 +132,16 @@ class CurrentRecords:
         node = self._node
         # A refused registration has no row, and neither has a visitor whose record is gone.
         if kind in ("patient.register", "") or (subject and patient_row(node.state(), subject)):
-            return self._linked(subject) if kind.endswith("link") else [subject]
+            return self._linked(subject) if kind.endswith("link") else self._sharing([subject])
         owners = [await self._owner(each) for each in self._affected(subject, entry)]
-        return [*dict.fromkeys(filter(None, owners))]
+        return self._sharing([*dict.fromkeys(filter(None, owners))])
+
+    def _sharing(self, patients: list[bytes]) -> list[bytes]:
+        """With those who share their charts: a stop under one registration ends another's order."""
+        if not self._needs_chart:
+            return patients
+        linked = (each for one in patients for each in person_of(self._node.state(), one))
+        return [*dict.fromkeys((*patients, *linked))]
 
     def _linked(self, patient: bytes) -> list[bytes]:
         """All who are one person with ``patient``, or were."""

@@ -4,8 +4,21 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from p2pmed.medical.patient.chart import Standing
+from p2pmed.medical.patient.chart.answers import PatientChart
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.values import Discreet
+
+
+class CurrentRecord(TimelineItem, kw_only=True):
+    """A record of the feed: a timeline's item, and what the other records say of it."""
+
+    standing: Standing
+    """Whether it holds today. The status in ``typed`` is the one with which it was written."""
+    visit: bytes
+    """The id of its visit, for ``visits.read``; empty if it belongs to none."""
+    written_by: str
+    """The name of its ``actor``; empty unless that is one of this clinic's staff."""
 
 
 class PatientChanged(Discreet, kw_only=True):
@@ -13,7 +26,7 @@ class PatientChanged(Discreet, kw_only=True):
 
     patient: bytes
     """The pseudonym."""
-    records: tuple[TimelineItem, ...]
+    records: tuple[CurrentRecord, ...]
     """Those of the wanted types that this device may read, without the corrected, withdrawn and
     refused ones. Empty once she is erased, or this device's access has ended."""
     person: tuple[bytes, ...]
@@ -24,6 +37,8 @@ class PatientChanged(Discreet, kw_only=True):
     """Whether she may have entries here that this device cannot read, of whichever type."""
     cursor: bytes
     """Pass it to ``changes`` to go on after this event."""
+    chart: PatientChart | None = None
+    """Her chart today, if ``changes`` was asked for it and anything of hers is open here."""
 
 
 class CaughtUp(Discreet, kw_only=True):

@@ -9,11 +9,13 @@ from contextlib import ExitStack, suppress
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from p2pmed.errors import DecodeError, Invalid, LocalProtocolError
+from p2pmed.errors import DecodeError, Invalid, LocalProtocolError, Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.record.facilities import shared_wrap_entries
 from p2pmed.medical.record.typed_reading import CLASSES
 from p2pmed.mesh.colleagues import places_of
+from p2pmed.node.python_hints import python_hints
+from p2pmed.request import changed, open_request
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -37,14 +39,25 @@ class Stream(AsyncGenerator[T, None]):
     So ``_next`` keeps its progress in attributes, and drops a piece of work only once it is done.
     """
 
-    def __init__(self, node: RegistrationContext) -> None:
-        self._node = node
+    def __init__(self, node: RegistrationContext, *, waits: bool = False) -> None:
+        self._node, self._waits = node, waits
         self._stack = ExitStack()
         self._is_closed = self._is_running = False
 
     @abstractmethod
     async def _next(self) -> T | None:
         """The next event; ``None`` if there is none yet."""
+
+    async def _next_if_open(self) -> T | None:
+        """As ``_next``. A feed that waits has no event while the node is locked."""
+        # Within somebody's request it reads as that person, and so it ends when she leaves.
+        if not self._waits or open_request():
+            with python_hints():
+                return await self._next()
+        # Otherwise it is the program's own, whoever has unlocked the node.
+        with suppress(Locked), changed(served=None, acting=b""):
+            return await self._next()
+        return None
 
     async def asend(self, value: None) -> T:
         """Wait for the next event."""
@@ -55,7 +68,7 @@ class Stream(AsyncGenerator[T, None]):
         try:
             while not (self._is_closed or self._node.desk.is_stopped):
                 heard = self._node.heard  # taken first: what happens meanwhile is not lost
-                if (event := await self._next()) is not None:
+                if (event := await self._next_if_open()) is not None:
                     return event
                 with suppress(TimeoutError):
                     async with asyncio.timeout(LOOK_S):

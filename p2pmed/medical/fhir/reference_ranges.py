@@ -1,0 +1,101 @@
+"""Compares a result with its sender's reference range, and flags a corrected one. Pure."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.json import decimal_of
+from p2pmed.medical.fhir.observations import number_in
+
+Members = Mapping[str, Any]
+
+INTERPRETATION: Final = "http://terminology.hl7.org/CodeSystem/v3-ObservationInterpretation"
+CRITICAL: Final = re.compile(r"^(AA|HH|LL|↑↑+|↓↓+|!+)$|危|CRIT|PANIC")
+"""HL7's codes, and the words and arrows that laboratories send instead."""
+_NUMBER: Final = r"([+-]?(?:\d{1,12}(?:\.\d{1,20}|,\d\d?(?!\d))?|\.\d{1,20}))"
+_UNIT: Final = r"\s*([^\d\s.,:/+-].*)?"
+_BOUND: Final = re.compile(rf"([<>≤≥]=?|)\s*{_NUMBER}{_UNIT}")
+_BETWEEN: Final = re.compile(rf"{_NUMBER}\s*(?:-{{1,2}}|[~〜–—至]|to)\s*{_NUMBER}{_UNIT}")
+_ENDLESS: Final = Decimal("Infinity")
+
+
+def normalised(text: object) -> str:
+    """A laboratory's text without wide characters and outer spaces."""
+    return unicodedata.normalize("NFKC", plain(text)).strip()
+
+
+def words_of(flag: Members) -> list[str]:
+    """The codes and the text of one ``interpretation``, in capitals."""
+    return [normalised(each).upper() for each in (*codes_in(flag), concept_text(flag)) if each]
+
+
+def flags_after_correction(new: Members, old: Members) -> list[Members]:
+    """The ``interpretation`` of a result whose value was corrected, by its reference range.
+
+    No record has the laboratory's alarm limits, so only a value further out is known to be beyond.
+    """
+    is_out, number = is_out_of_range(new), number_in(new)
+    if is_out is None or number is None:
+        return [{"text": "not compared"}]
+    limits = _limits(objects(new["referenceRange"])[0], number.quantity)
+    is_high = limits is not None and number.value >= limits[1]
+    code = ("H" if is_high else "L") if is_out else "N"
+    flag = {"coding": [{"system": INTERPRETATION, "code": code}]}
+    if not is_out:
+        return [flag]
+    flags, before = objects(old.get("interpretation")), number_in(old)
+    if before and limits and is_out_of_range(old):
+        outer = (limits[1], before.value, number.value)
+        inner = (number.value, before.value, limits[0])
+        is_further = [*outer] == sorted(outer) or [*inner] == sorted(inner)
+        if is_further and any(CRITICAL.search(e) for one in flags for e in words_of(one)):
+            return [*flags]
+    return [flag, {"text": "not compared with alarm limits"}]
+
+
+def is_out_of_range(part: Members) -> bool | None:
+    """Of the sender's one reference range. A value such as ``>50`` stands for all above that."""
+    ranges = objects(part.get("referenceRange"))
+    if number := number_in(part):
+        sign, value, quantity = number.comparator, number.value, number.quantity
+    elif found := _BOUND.fullmatch(normalised(part.get("valueString"))):
+        sign, value, quantity = found[1], _decimal(found[2]), {"unit": found[3] or ""}
+    else:
+        return None
+    if len(ranges) != 1 or (limits := _limits(ranges[0], quantity)) is None:
+        return None
+    low, high = limits
+    if sign[:1] in (">", "≥"):
+        return True if value >= high else False if value >= low and high == _ENDLESS else None
+    if sign[:1] in ("<", "≤"):
+        return True if value <= low else False if value <= high and low <= 0 else None
+    return not low <= value <= high
+
+
+def _limits(limits: Members, quantity: Members) -> tuple[Decimal, Decimal] | None:
+    """The ends of a range, if it has one and is in the unit of ``quantity``."""
+    ends = [next(iter(objects([limits.get(name)])), {}) for name in ("low", "high")]
+    low, high = (decimal_of(each.get("value")) for each in ends)
+    if low is None and high is None:
+        text = normalised(limits.get("text")).strip("()[]")
+        if found := _BETWEEN.fullmatch(text):
+            low, high = _decimal(found[1]), _decimal(found[2])
+        elif (found := _BOUND.fullmatch(text)) and found[1]:
+            low, high = (None, _decimal(found[2]))[:: 1 if found[1][0] in "<≤" else -1]
+        else:
+            return None
+        ends = [{"unit": found[3]} if found[3] else {}]
+    named = ((end, key) for end in ends for key in ("code", "unit") if key in end.keys() & quantity)
+    if any(normalised(end[key]) != normalised(quantity[key]) for end, key in named):
+        return None
+    return -_ENDLESS if low is None else low, _ENDLESS if high is None else high
+
+
+def _decimal(text: str) -> Decimal:
+    return Decimal(text.replace(",", "."))

@@ -1,0 +1,122 @@
+"""Whether each record still holds, by the chart: current, ended, assumed over or not begun. Pure.
+
+A stored resource keeps the status with which it was written; its end is often another record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from datetime import date
+from typing import Any, Final, Literal
+
+from p2pmed.medical.fhir.display.no_allergy import none_of
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.standing import is_only_planned, is_over, stands_in_summary
+from p2pmed.medical.fhir.reading import status_of
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart.allergies import ALLERGY
+from p2pmed.medical.patient.chart.assembling import Chart
+from p2pmed.medical.patient.chart.medicines import MEDICINES, begins_on, dosages_of
+from p2pmed.medical.patient.chart.order_ends import told_end
+from p2pmed.medical.patient.chart.sources import Item, Listed, State, days_of
+from p2pmed.medical.patient.chart.treatments import supply_days
+from p2pmed.values import Discreet
+
+CHARTED: Final = frozenset({"Condition", ALLERGY, *MEDICINES})
+"""The types whose standing depends on other records, and so needs a chart."""
+_PLANNED: Final = frozenset({"intended", "planned", "proposed", "draft", "preparation"})
+_LASTING: Final = frozenset({"CarePlan", "Coverage", "Flag", "RelatedPerson"})
+"""Types that hold for their ``period``; that of an Encounter only says when it took place."""
+
+
+class Standing(Discreet):
+    """Whether a record holds today, whatever status it was written with."""
+
+    state: Literal["current", "ended", "assumed-over", "not-begun"]
+    """``ended``: a record says so. ``assumed-over``: only time has passed, or it is in doubt."""
+    day: str
+    """A FHIR date: since when it has that state, or when it begins. Empty if nothing says."""
+    is_sure: bool = True
+    """False for what is suspected, contradicted or assumed, and for a medicine that has run out."""
+
+
+def listed_standings(chart: Chart) -> dict[bytes, Standing]:
+    """The standings of the illnesses, medicines and allergies in a chart's lists, by record."""
+    today = str(chart.day)
+    return {
+        **dict(_of_allergies(chart.must_not_have)),
+        **{each.record: _current(each) for each in chart.problems.items},
+        **{each.record: _past_illness(each) for each in chart.problems.past},
+        **{e.record: _past_medicine(e, today) for e in chart.medicines.outdated},
+        **{e.record: _past_medicine(e, today) for e in chart.medicines.past},
+        **{e.record: _taken(e, today) for e in chart.medicines.items},
+    }
+
+
+def unlisted_standing(members: Mapping[str, Any], today: date) -> Standing:
+    """The standing of a record that is in none of the chart's lists, by what it says itself."""
+    kind, day = members.get("resourceType"), occurred_day(members)
+    if status_of(members) in _PLANNED:
+        return Standing("not-begun", day if day > str(today) else "")
+    if kind == ALLERGY and none_of(members) and stands_in_summary(members):
+        return Standing("assumed-over", "", is_sure=False)  # a partial chart trusts no denial
+    last = _period_end(members) if kind in _LASTING else None
+    if last and last < today:
+        return Standing("ended", str(last))
+    if kind in CHARTED:  # such as a diagnosis that is ruled out, a stop, or one dose
+        return Standing("ended", _period_text(members, "effectivePeriod") or day)
+    if is_over(members) or not stands_in_summary(members):
+        return Standing("ended", str(last or ""))
+    is_ahead = day > str(today) and kind in (*_LASTING, "Appointment")
+    return Standing("not-begun" if is_ahead else "current", day)
+
+
+def _period_text(members: Mapping[str, Any], name: str) -> str:
+    return next((plain(each.get("end"))[:10] for each in objects([members.get(name)])), "")
+
+
+def _period_end(members: Mapping[str, Any]) -> date | None:
+    return days[1] if (days := days_of(_period_text(members, "period"))) else None
+
+
+def _current(item: Item) -> Standing:
+    return Standing("current", item.day, is_sure=item.state is State.KNOWN)
+
+
+def _of_allergies(barred: Listed) -> Iterator[tuple[bytes, Standing]]:
+    yield from ((each.record, Standing("ended", "")) for each in barred.past)
+    yield from ((each.record, _current(each)) for each in (*barred.denials, *barred.items))
+    for denial in barred.overruled:
+        first = min(each.day for each in barred.items or barred.doubts)
+        state: Any = "ended" if barred.items else "assumed-over"
+        yield denial.record, Standing(state, max(first, denial.day), is_sure=bool(barred.items))
+
+
+def _past_illness(item: Item) -> Standing:
+    if item.is_assumed:
+        return Standing("assumed-over", item.ended_on, is_sure=False)
+    return Standing("ended", item.ended_on or plain(item.resource.get("abatementDateTime"))[:10])
+
+
+def _taken(item: Item, today: str) -> Standing:
+    begins = begins_on(item)
+    if item.is_order and begins > max(item.day, today):
+        return Standing("not-begun", begins)
+    return Standing("not-begun", "") if is_only_planned(item.resource) else _current(item)
+
+
+def _past_medicine(item: Item, today: str) -> Standing:
+    members = item.resource
+    used_up = str(item.covers[1]) if item.covers else item.until
+    if item.ended:
+        return Standing("ended", min(filter(None, (item.ended_on, used_up)), default=""))
+    if status_of(members) in _PLANNED:
+        return Standing("not-begun", item.day if item.day > today else "")
+    if item.guessed_end:  # the latest day that fits; it may not have come yet
+        day = item.guessed_end if item.guessed_end < today else ""
+        return Standing("assumed-over", day, is_sure=False)
+    if item.is_supply and status_of(members) == "completed" and supply_days(members) is None:
+        return Standing("assumed-over", "", is_sure=False)
+    told = told_end(members, dosages_of(members))
+    day = str(told.day) if told else used_up
+    return Standing("ended", day if day <= today else "")

@@ -1,0 +1,121 @@
+"""The feed says what is true now, also through locks and as days pass."""
+
+import asyncio
+import json
+from datetime import UTC, date, datetime, timedelta
+
+import pytest
+import skipping_time
+
+from p2pmed import Locked, medical
+from p2pmed.medical import CaughtUp, ClinicVisit, Measurements, MedicationOrder, VisitDiagnosis
+from p2pmed.testing import PASSPHRASE, local_network
+
+DAY_MS = 86_400_000
+
+
+def story(test):
+    """Runs ``test(node, patient, move_wall)`` in time that skips."""
+
+    async def play(move_wall):
+        async with local_network("clinic") as network:
+            [node] = network.nodes
+            await node.medicines.adopt()
+            patient, _ = await node.patients.register(family="Wang", birth_date="1975-03-04")
+            await test(node, patient, move_wall)
+
+    def wrapper():
+        skipping_time.run(play, 1)
+
+    return wrapper
+
+
+def states(event, kind):
+    return [each.standing.state for each in event.records if each.kind == kind]
+
+
+async def latest(feed):
+    found = None
+    while not isinstance(event := await asyncio.wait_for(anext(feed), 30), CaughtUp):
+        found = event
+    return found
+
+
+@story
+async def test_a_later_visit_of_the_same_second_ends_what_the_first_began(node, patient, move_wall):
+    at, ids = datetime.fromtimestamp(node.desk.now_ms() // 1_000, UTC), []
+    for certainty, weight, more in (
+        ("suspected", 60, {"takes": ("Warfarin 5 mg",), "no_known_allergy": True}),
+        ("ruled-out", 61, {"stopped": ("Warfarin 5 mg",)}),
+    ):
+        illness = VisitDiagnosis("Tuberculosis", certainty=certainty)
+        measured = Measurements(weight=weight)
+        visit = ClinicVisit(diagnoses=(illness,), measurements=measured, at=at, **more)
+        ids.append((await node.visits.save(patient, visit)).receipt.id)
+    # A correction does not make the first visit the later one.
+    first = await node.visits.read(ids[0])
+    ids[0] = (await node.visits.amend(ids[0], medical.replace(first.visit, note="x"))).receipt.id
+    await node.submit(medical.AllergyIntolerance(patient=patient, substance="Egg"))
+    event = await latest(node.patients.changes(chart=True))
+    assert states(event, "Condition") == states(event, "MedicationStatement") == ["ended"] * 2
+    assert states(event, "AllergyIntolerance") == ["ended", "current"]
+    assert (event.chart.problems.lines, event.chart.grams) == ((), 61_000)
+    illnesses = [each for each in event.records if each.kind == "Condition"]
+    assert [each.visit for each in illnesses] == ids
+    assert illnesses[0].typed.clinical_status == "active"
+    assert illnesses[0].standing.day == event.chart.weighed
+    again = VisitDiagnosis("Tuberculosis", certainty="suspected")
+    await node.visits.save(patient, ClinicVisit(diagnoses=(again,), at=at))
+    assert len((await node.charts.show(patient)).problems.lines) == 1
+
+
+@story
+async def test_time_changes_the_standings_for_a_reader_of_charts(node, patient, move_wall):
+    zinc = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=1, days=10)
+    illnesses = VisitDiagnosis("Common cold"), VisitDiagnosis("Hypertension")
+    await node.visits.save(patient, ClinicVisit(diagnoses=illnesses, orders=(zinc,)))
+    today = date.fromordinal(date(1970, 1, 1).toordinal() + node.desk.days.this_day())
+    begins = str(today + timedelta(20))
+    order = medical.MedicationRequest(patient=patient, medication="Warfarin", authored=str(today))
+    later = {"dosageInstruction": [{"timing": {"repeat": {"boundsPeriod": {"start": begins}}}}]}
+    await node.patients.add(
+        json.dumps(json.loads(order.to_fhir()) | later).encode(), patient=patient
+    )
+    feed, released = node.patients.changes(chart=True), node.patients.changes()
+    await asyncio.sleep(5)
+    event, plain = await latest(feed), await latest(released)
+    assert (plain.records, plain.chart) == (event.records, None)
+    assert event.records[-1].standing == medical.Standing("not-begun", begins)
+    assert states(event, "MedicationDispense") == ["current"]
+    move_wall(60 * DAY_MS)
+    for each in (feed, node.patients.changes(chart=True, cursor=event.cursor)):
+        now = await latest(each)
+        assert states(now, "Condition") == ["assumed-over", "current"]
+        assert states(now, "MedicationRequest") == ["current"]
+        [given] = (e.standing for e in now.records if e.kind == "MedicationDispense")
+        assert given == medical.Standing("ended", str(today + timedelta(10)))
+
+
+@story
+async def test_a_feed_waits_through_a_lock_and_a_change_of_user(node, patient, move_wall):
+    await node.sessions.add("Li", "six other words open this")
+    feed, released = node.patients.changes(wait_for_unlock=True), node.patients.changes()
+    await node.visits.save(patient, ClinicVisit(complaints=("Cough",)))
+    node.sessions.lock("the machine was asleep")
+    with pytest.raises(Locked) as raised:
+        await anext(released)
+    assert "node.sessions.unlock" in raised.value.hint
+    assert "p2pmed unlock" in raised.value.command_hint
+    waiting = asyncio.create_task(latest(feed))
+    await asyncio.sleep(20)
+    assert not waiting.done()
+    await node.sessions.unlock_default(PASSPHRASE)
+    assert states(await waiting, "Encounter") == ["current"]
+    first, li = (
+        node.sessions.current,
+        await node.sessions.sign_in("six other words open this", "Li"),
+    )
+    node.sessions.sign_out(first)
+    async with node.request(by=li):
+        await node.visits.save(patient, ClinicVisit(complaints=("Fever",)))
+    assert [each.written_by for each in (await latest(feed)).records] == ["", "", "Li"]

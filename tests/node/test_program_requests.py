@@ -1,0 +1,163 @@
+"""A program's requests: for several people, under a key, and with unknown ids."""
+
+import asyncio
+import enum
+import inspect
+import re
+from pathlib import Path
+
+import pytest
+
+import p2pmed
+from p2pmed import Conflict, Denied, Locked, NotFound, P2pmedError
+from p2pmed.medical import AllergyIntolerance, ClinicVisit
+from p2pmed.node.functions import all_functions
+from p2pmed.node.node import INTERNAL
+from p2pmed.testing import local_network, run
+
+ROOT = Path(__file__).parents[2]
+WORDS = "six other words open this"
+COUGH = ClinicVisit(complaints=("Cough",))
+
+
+def with_a_patient(test):
+    async def play():
+        async with local_network("clinic") as network:
+            await network.found_mesh()
+            [node] = network.nodes
+            patient, _ = await node.patients.register(family="Wang", birth_date="1975-03-04")
+            await test(node, patient)
+
+    def wrapper():
+        run(play())
+
+    return wrapper
+
+
+@with_a_patient
+async def test_roles_and_authorship_follow_the_person_of_each_request(node, patient):
+    people = {}
+    for name, role in (("Li", "nurse"), ("Wu", "doctor"), ("Zhao", "cashier")):
+        await node.service("staff").add(name, words=WORDS, roles=[role])
+        people[name] = await node.sessions.sign_in(WORDS, name)
+
+    async def save(name):
+        async with node.request(by=people[name]):
+            await asyncio.sleep(0)
+            return (await node.visits.save(patient, COUGH)).receipt.id
+
+    saved = await asyncio.gather(save("Li"), save("Wu"))
+    items = {each.id: each for each in await node.patients.timeline(patient)}
+    assert [node.sessions.names()[items[each].actor] for each in saved] == ["Li", "Wu"]
+    async with node.request(by=people["Zhao"]), node.request():
+        allergy = AllergyIntolerance(patient=patient, substance="Egg")
+        for call in (
+            node.charts.show(patient),
+            node.visits.save(patient, COUGH),
+            node.submit(allergy),
+        ):
+            with pytest.raises(Denied, match="roles"):
+                await call
+        assert {e.kind for e in await node.patients.timeline(patient) if e.resource} == {"Patient"}
+    node.sessions.sign_out(people["Li"])
+    with pytest.raises(Locked):
+        await save("Li")
+    assert await save("Wu")
+
+
+@with_a_patient
+async def test_half_a_request_is_told_from_a_finished_one(node, patient):
+    async def intake(key, fault=None, substances=("Egg", "Nuts")):
+        async with node.request(once_key=key):
+            for each in substances:
+                allergy = AllergyIntolerance(patient=patient, substance=each)
+                ids.append((await node.submit(allergy)).id)
+            if fault:
+                raise fault
+
+    for key, fault in (
+        ("a", p2pmed.Invalid("wrong")),
+        ("b", asyncio.CancelledError()),
+        ("c", None),
+    ):
+        ids = []
+        try:
+            await intake(key, fault)
+        except P2pmedError as error:
+            first = error.written
+        except asyncio.CancelledError:
+            first = None
+        with pytest.raises(Conflict) as again:
+            await intake(key)
+        expected = ("unfinished", tuple(ids)) if fault else ("repeated", (ids[-1],))
+        assert (again.value.code, again.value.written) == expected
+        assert key != "a" or first == tuple(ids)
+    with pytest.raises(ValueError, match="early"):
+        await intake("d", ValueError("early"), ())
+    await intake("d")
+
+
+def _arguments(operation, unknown, patient):
+    def value(each):
+        if each.type is bytes and each.argument == "patient":
+            return b"\xab" * 16 if each is unknown else patient
+        if each.says.choices:
+            return next(iter(each.says.choices.values()))
+        if isinstance(each.type, type) and issubclass(each.type, enum.Enum):
+            return next(iter(each.type))
+        return {bytes: b"\xab" * 32, str: "other", int: 1, bool: True}.get(each.type)
+
+    needed = (each for each in operation.parameters if each.needed)
+    return {each.argument: (value(each),) if each.many else value(each) for each in needed}
+
+
+REFUSED_BEFORE = set(
+    """
+    EXEMPT
+    """.split()
+)
+"""These refuse a made-up argument, or this clinic's role, before they look at the id."""
+
+
+@with_a_patient
+async def test_every_operation_answers_or_raises_not_found_for_an_unknown_id(node, patient):
+    others, count = set(), 0
+    for function, operation in ((f, each) for f in all_functions() for each in f.acts()):
+        ids = [e for e in operation.parameters if e.type is bytes and e.needed and not e.says.form]
+        for unknown in ids:
+            method = getattr(node.service(function.attribute), operation.method)
+            try:
+                if inspect.isawaitable(answer := method(**_arguments(operation, unknown, patient))):
+                    await answer
+            except NotFound as error:
+                count += error.category == "not-found"
+            except (P2pmedError, TypeError, AttributeError):
+                others.add(operation.operation)
+    assert not others - REFUSED_BEFORE, sorted(others - REFUSED_BEFORE)
+    assert count > 150
+    for earlier, call in (
+        (ValueError, node.referrals.show(b"\xab" * 32)),
+        (Denied, node.visits.save(b"\xab" * 16, COUGH)),
+    ):
+        with pytest.raises(earlier) as raised:
+            await call
+        assert isinstance(raised.value, NotFound)
+    with pytest.raises(NotFound) as raised:
+        await node.cards.report_lost(patient, b"\xab" * 32, reason="lost")
+    assert "`node.cards." in raised.value.hint
+    assert all(hasattr(node, each) and each not in dir(node) for each in INTERNAL)
+
+
+def names_in(text):
+    imported = re.findall(r"from p2pmed[.a-z]* import (.*)", text)
+    calls = re.findall(r"\b(?:node|clinic)\.((?!east|west|settle|py)[a-z]+(?:\.[a-z_]+)?)\(", text)
+    own = re.findall(r"\bp2pmed\.(?!medical|testing)(\w+)", text)
+    return {*calls, *own, *(name for each in imported for name in each.split(", "))}
+
+
+def test_the_front_door_has_thirty_names_and_is_enough():
+    page = (ROOT / "docs/library/start.md").read_text()
+    taught = names_in(page) | set(re.findall(r"`([A-Z]\w+|from_json)[`(]", page)) | {"Encounter"}
+    assert len(taught) <= 30, sorted(taught)
+    for path in ("README.md", "examples/web/clinic.py"):
+        assert names_in((ROOT / path).read_text()) <= taught
