@@ -19,7 +19,7 @@ from fastapi.responses import JSONResponse
 
 import p2pmed
 from p2pmed import from_json, to_json
-from p2pmed.medical import ClinicVisit, Encounter, PatientChanged, StartOver
+from p2pmed.medical import ClinicVisit, PatientChanged, StartOver
 
 SCHEMA = """
 PRAGMA secure_delete = ON;
@@ -32,7 +32,7 @@ STATUS = {"invalid": 422, "not-found": 404, "conflict": 409, "denied": 403, "loc
 async def keep_table(node: p2pmed.Node, db: sqlite3.Connection) -> None:
     """Keep the table equal to the records, whichever laptop writes, corrects or erases them."""
     (cursor,) = db.execute("SELECT max(cursor) FROM feed").fetchone()
-    feed = node.patients.changes(Encounter, cursor=cursor, chart=True, wait_for_unlock=True)
+    feed = node.patients.changes(cursor=cursor, chart=True, wait_for_unlock=True)
     async for event in feed:
         with db:  # rows and cursor in one transaction, so the program may be killed at any time
             if isinstance(event, StartOver):
@@ -46,7 +46,7 @@ def replace_patient(db: sqlite3.Connection, event: PatientChanged) -> None:
     """A patient who is erased, or no longer shared with this clinic, has no chart."""
     db.execute("DELETE FROM patient WHERE id = ?", (event.patient.hex(),))
     if chart := event.chart:
-        visits = {record.visit for record in event.records}
+        visits = {record.visit for record in event.records if record.visit}
         row = event.patient.hex(), chart.name, chart.birth_date, len(visits)
         db.execute("INSERT INTO patient VALUES (?, ?, ?, ?)", row)
 

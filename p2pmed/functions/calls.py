@@ -157,6 +157,8 @@ class _CheckedMethod:
                     own.notes |= {"record_incomplete": True, "out_of_reach": True}
         except LocalProtocolError as error:
             error.field = self._declared.argument_at_fault(error, given) or error.field
+            if way_in().name == PYTHON.name and error.field not in given:
+                error.field = _as_given(error.field, given)
             raise
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
@@ -205,6 +207,12 @@ class _CheckedMethod:
         for each in self._declared.parameters if isinstance(patient, bytes) else ():
             if each.says.of == "patient" and isinstance(record := given.get(each.argument), bytes):
                 host.refuse_anothers(each.argument, record, given["patient"])
+
+
+def _as_given(field: str, given: Mapping[str, Any]) -> str:
+    """The name that a field of a form has in the value which a program gave."""
+    names = (getattr(type(each), "FORM_NAMES", {}) for each in given.values())
+    return next((each[field] for each in names if field in each), field)
 
 
 def _told_what_it_takes(report: Callable[..., object]) -> Callable[..., object]:

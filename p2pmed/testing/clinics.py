@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from p2pmed import Node
-from p2pmed.medical.record.access.case_texts import devices_at
+from p2pmed.medical.record.access.parties import devices_at
 from p2pmed.testing.homes import LocalNetwork, local_network, until
 
 CLINIC: Final = "shan/mu/clinic"

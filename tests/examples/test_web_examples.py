@@ -65,7 +65,7 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
 
     with TestClient(example("clinic").app) as client:
         node = client.app_state["node"]
-        for name, role in (("Li", "nurse"), ("Zhao", "cashier")):
+        for name, role in (("Li", "nurse"), ("Zhao", "reception")):
             client.portal.call(partial(node.service("staff").add, name, words=words, roles=[role]))
         assert client.get("/patients").status_code == 401
         sign_in(client, "Li")
@@ -89,7 +89,7 @@ def test_the_clinic_takes_visits_and_keeps_its_table(example, tmp_path, monkeypa
         assert client.get(f"{nobody}/chart").status_code == 404
         assert client.post(f"{nobody}/visits", json=visit).status_code == 404
         lists(
-            client, [row := {"id": patient, "name": "Wang Mei", "born": "1985-03-12", "visits": 1}]
+            client, [row := {"id": patient, "name": "Mei Wang", "born": "1985-03-12", "visits": 1}]
         )
     with TestClient(example("clinic").app) as client:
         node = client.app_state["node"]

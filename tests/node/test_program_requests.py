@@ -37,7 +37,7 @@ def with_a_patient(test):
 @with_a_patient
 async def test_roles_and_authorship_follow_the_person_of_each_request(node, patient):
     people = {}
-    for name, role in (("Li", "nurse"), ("Wu", "doctor"), ("Zhao", "cashier")):
+    for name, role in (("Li", "nurse"), ("Wu", "prescriber"), ("Zhao", "reception")):
         await node.service("staff").add(name, words=WORDS, roles=[role])
         people[name] = await node.sessions.sign_in(WORDS, name)
 
@@ -111,11 +111,25 @@ def _arguments(operation, unknown, patient):
     return {each.argument: (value(each),) if each.many else value(each) for each in needed}
 
 
-REFUSED_BEFORE = set(
-    """
-    EXEMPT
-    """.split()
-)
+REFUSED_BEFORE = {
+    *("appointments.move", "appointments.offer", "arbitration.open"),
+    *("arbitration.save", "attachments.attach_file", "attachments.delete"),
+    *("attachments.make_again", "audit.of_device", "cases.write"),
+    *("certificates.sick", "claims.policy", "claims.submit"),
+    *("consent.share", "consent.treat", "consent.withdraw"),
+    *("consultations.copy", "drugs.dispense", "drugs.ship"),
+    *("emergency.break_glass", "episodes.death", "erasure.erase_patient"),
+    *("facility.put_out", "intake.tie", "linking.undo"),
+    *("messages.agree", "messages.called", "monitoring.upload"),
+    *("outbreaks.contact", "outcomes.answer", "outcomes.begin"),
+    *("payments.attest", "payments.check", "payments.share"),
+    *("prescriptions.issue", "rebates.offer", "referrals.enter_paper_answer"),
+    *("registration.put_right", "registration.write", "staff.code"),
+    *("surgery.finish", "surgery.plan", "surgery.record_phase"),
+    *("traditional.check", "trials.register", "trials.reveal"),
+    *("vaccines.elsewhere", "vaccines.give", "vaccines.skip"),
+    *("visits.amend", "visits.save"),
+}
 """These refuse a made-up argument, or this clinic's role, before they look at the id."""
 
 
@@ -132,7 +146,7 @@ async def test_every_operation_answers_or_raises_not_found_for_an_unknown_id(nod
             except NotFound as error:
                 count += error.category == "not-found"
             except (P2pmedError, TypeError, AttributeError):
-                others.add(operation.operation)
+                others.add(f"{function.attribute}.{operation.method}")
     assert not others - REFUSED_BEFORE, sorted(others - REFUSED_BEFORE)
     assert count > 150
     for earlier, call in (
@@ -148,6 +162,17 @@ async def test_every_operation_answers_or_raises_not_found_for_an_unknown_id(nod
     assert all(hasattr(node, each) and each not in dir(node) for each in INTERNAL)
 
 
+@with_a_patient
+async def test_an_error_names_the_field_as_the_program_gave_it(node, patient):
+    for field, call in (
+        ("next_visit", node.visits.save(patient, ClinicVisit(note="x", next_visit="2020-01-02"))),
+        ("gender", node.patients.register(family="Li", gender="m?")),
+    ):
+        with pytest.raises(P2pmedError) as raised:
+            await call
+        assert raised.value.field == field
+
+
 def names_in(text):
     imported = re.findall(r"from p2pmed[.a-z]* import (.*)", text)
     calls = re.findall(r"\b(?:node|clinic)\.((?!east|west|settle|py)[a-z]+(?:\.[a-z_]+)?)\(", text)
@@ -157,7 +182,7 @@ def names_in(text):
 
 def test_the_front_door_has_thirty_names_and_is_enough():
     page = (ROOT / "docs/library/start.md").read_text()
-    taught = names_in(page) | set(re.findall(r"`([A-Z]\w+|from_json)[`(]", page)) | {"Encounter"}
+    taught = names_in(page) | set(re.findall(r"`([A-Z]\w+|from_json)[`(]", page)) | {"settle"}
     assert len(taught) <= 30, sorted(taught)
     for path in ("README.md", "examples/web/clinic.py"):
         assert names_in((ROOT / path).read_text()) <= taught

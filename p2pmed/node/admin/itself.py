@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, NotFound
+from p2pmed.errors import ConfigError, Conflict, Invalid, LocalProtocolError, NotFound, not_found
 from p2pmed.functions.answers import Written, outcome
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk, Device, Receipt
@@ -312,9 +312,11 @@ class Itself:
         state = self._node.state()
         gone, heir = member(state, old), member(state, new)
         if gone is None or not gone.revoked:
-            raise Conflict("the old device is not revoked", hint="first: `p2pmed revoke`")
+            raise not_found(Conflict, is_unknown=gone is None)(
+                "the old device is not revoked", hint="first: `p2pmed revoke`"
+            )
         if heir is None or heir.revoked or not self._may_take(new, heir, gone.place):
-            raise Conflict(
+            raise not_found(Conflict, is_unknown=heir is None)(
                 say("the new device is no working member at {0}", gone.place),
                 hint="enrol it for that place, and let it connect or send its drive",
             )

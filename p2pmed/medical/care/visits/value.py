@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from datetime import date, datetime
 from decimal import Decimal
 from numbers import Number
-from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, TypeAlias
 
 from msgspec.structs import force_setattr
 
@@ -237,6 +237,9 @@ class ClinicVisit(CheckedValue, kw_only=True, eq=False):
 
     It is stored as an Encounter and the resources that reference it.
     """
+
+    FORM_NAMES: ClassVar = {"reason": "complaints", "next": "next_visit"}
+    """Internal: the fields that forms and commands call otherwise, for an error's ``field``."""
 
     complaints: Items[str] = NO_ITEMS
     """Why the patient came: the Encounter's reasons. A code may follow: ``Gout (M10)``."""

@@ -667,7 +667,9 @@ class Scheme:
     def _ours(self, claim: bytes) -> tuple[Family, Opened, Waiting]:
         head = rules.claim_head(self._desk.state(), claim)
         if head is None or not stands_for(self._desk, head.insurer):
-            raise Invalid(say("The insurer settles it, at its own computer."))
+            raise not_found(Invalid, is_unknown=head is None)(
+                say("The insurer settles it, at its own computer.")
+            )
         family, opened = self.book.open(head.family, [claim])
         waiting = family.waiting(opened[0]) if family else None
         if family is None or waiting is None:

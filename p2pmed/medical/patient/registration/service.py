@@ -17,6 +17,7 @@ from p2pmed.errors import (
     Conflict,
     Denied,
     Invalid,
+    InvalidTransaction,
     LocalProtocolError,
     NotFound,
 )
@@ -169,7 +170,11 @@ class Registration:
         who: Any = demographics  # a bare None is refused below, like any other wrong type
         if demographics is None and details:
             is_behind = details.get("clock_behind", False)
-            who = self.typed(None, details, clock_behind=is_behind)
+            try:
+                who = self.typed(None, details, clock_behind=is_behind)
+            except InvalidTransaction as error:
+                error.field = error.field.removeprefix("Demographics.")  # the caller made none
+                raise
         elif both := details.keys() & Typed.__optional_keys__:
             raise TypeError(f"register takes demographics or {min(both)!r}, not both")
         sure: Any = {name: e for name, e in details.items() if name not in Typed.__optional_keys__}
