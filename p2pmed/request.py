@@ -146,6 +146,8 @@ class RequestContext(Discreet, kw_only=True):
     """The types that it has written, for the guard against linking a patient."""
     choices: Any = None
     """The texts that its writer restricts or leaves open."""
+    positions: Any = None
+    """While it makes a chart: the order in which the records were written."""
     load: Run | None = None
     """The table that it previews or loads."""
 

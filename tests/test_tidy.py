@@ -492,6 +492,7 @@ def test_no_class_is_spread_over_files_by_inheritance() -> None:
 
 
 SPECIAL_CASES = {
+    "CurrentRecord": "a timeline's item in the feed, with what only the whole record tells",
     "Actor": "a node of the demo, which is a real node in a process of its own",
     "ClinicFrame": "the frame of pages, whose hooks an application overrides",
     "ClinicLanguage": "a language that also says what records hold",

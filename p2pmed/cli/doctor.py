@@ -79,7 +79,7 @@ def _doctor(parsed: argparse.Namespace) -> int:
             lines += check(patient)
         except P2pmedError as error:
             name = check.__name__.removeprefix("check").strip("_")
-            lines.append(Line(name, FAIL, str(error), error.hint))
+            lines.append(Line(name, FAIL, str(error), error.command_hint))
         if patient.config is None and lines[-1].level == FAIL:
             break  # no home, or none that can be read: nothing else to look at
     failed = any(line.level == FAIL for line in lines)
@@ -127,7 +127,7 @@ def _node(patient: Patient) -> Iterator[Line]:
         patient.status = ask_node(patient.parsed, "general.status")
         patient.told = ask_node(patient.parsed, "general.peers")
     except P2pmedError as error:
-        yield Line("node", FAIL, str(error), error.hint or "look at its log, or restart it")
+        yield Line("node", FAIL, str(error), error.command_hint or "look at its log, or restart it")
         return
     if asyncio.run(runs_another_program(home_of(patient.parsed))):
         what = "it runs another version than the one that is installed now"

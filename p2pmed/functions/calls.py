@@ -157,8 +157,7 @@ class _CheckedMethod:
                     own.notes |= {"record_incomplete": True, "out_of_reach": True}
         except LocalProtocolError as error:
             error.field = self._declared.argument_at_fault(error, given) or error.field
-            if way_in().name == PYTHON.name and error.field not in given:
-                error.field = _as_given(error.field, given)
+            error.field = _as_given(error.field, given)
             raise
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
@@ -211,6 +210,8 @@ class _CheckedMethod:
 
 def _as_given(field: str, given: Mapping[str, Any]) -> str:
     """The name that a field of a form has in the value which a program gave."""
+    if way_in().name != PYTHON.name or field in given:
+        return field
     names = (getattr(type(each), "FORM_NAMES", {}) for each in given.values())
     return next((each[field] for each in names if field in each), field)
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Final
+from typing import Final, TypeVar
 
 from p2pmed.errors import P2pmedError
 from p2pmed.node.functions import act_named, all_functions, bundled_attributes
 from p2pmed.request import PYTHON, way_in
+
+E = TypeVar("E", bound=P2pmedError)
 
 _COMMAND: Final = re.compile(r"`(?:p2pmed )?([a-z][a-z-]*)(?: ([a-z][a-z-]*))?(?: [^`]*)?`")
 _OWN_CALLS: Final = {
@@ -27,10 +29,15 @@ def python_hints() -> Iterator[None]:
     try:
         yield
     except P2pmedError as error:
-        is_for_program = way_in().name == PYTHON.name
-        if is_for_program and (hint := in_python(error.hint)) != error.hint:
-            error.reword_hint(hint)
+        for_its_caller(error)
         raise
+
+
+def for_its_caller(error: E) -> E:
+    """The same error; its hint is reworded if the running request is a program's."""
+    if way_in().name == PYTHON.name and (hint := in_python(error.hint)) != error.hint:
+        error.reword_hint(hint)
+    return error
 
 
 def in_python(hint: str) -> str:

@@ -127,7 +127,9 @@ class Idempotent:
         try:
             kept = self._repeats.answer(key)
         except Locked as locked:
-            return self._refusal(423, "this was booked before; its answer is locked", locked.hint)
+            return self._refusal(
+                423, "this was booked before; its answer is locked", locked.command_hint
+            )
         parts = [] if kept is None else msgspec.msgpack.decode(kept)
         is_closed = len(parts) > 4 and await self._shows_closed(parts[2], parts[4])
         if not parts or is_closed or not self._hold(*parts[3:]):

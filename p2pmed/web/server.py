@@ -149,7 +149,7 @@ def _add_routes(
             return problem(status, title, hint)
         if site is None:
             error = Extra.PAGES.missing()
-            return web.Response(status=status, text=f"{error}: {error.hint}\n")
+            return web.Response(status=status, text=f"{error}: {error.command_hint}\n")
         if status not in (413, 500):  # the others have only HTTP's own words
             unfit = say("this page cannot take such a request ({0})", status)
             title = "There is no such page" if status == 404 else unfit

@@ -49,14 +49,18 @@ def flags_after_correction(new: Members, old: Members) -> list[Members]:
     flag = {"coding": [{"system": INTERPRETATION, "code": code}]}
     if not is_out:
         return [flag]
-    flags, before = objects(old.get("interpretation")), number_in(old)
-    if before and limits and is_out_of_range(old):
-        outer = (limits[1], before.value, number.value)
-        inner = (number.value, before.value, limits[0])
-        is_further = [*outer] == sorted(outer) or [*inner] == sorted(inner)
-        if is_further and any(CRITICAL.search(e) for one in flags for e in words_of(one)):
-            return [*flags]
+    if limits and _is_still_critical(number.value, old, limits):
+        return [*objects(old["interpretation"])]
     return [flag, {"text": "not compared with alarm limits"}]
+
+
+def _is_still_critical(value: Decimal, old: Members, limits: tuple[Decimal, Decimal]) -> bool:
+    """Whether the old value was flagged as critical, and ``value`` lies at least as far out."""
+    if (before := number_in(old)) is None or not is_out_of_range(old):
+        return False
+    is_further = limits[1] <= before.value <= value or value <= before.value <= limits[0]
+    words = (each for flag in objects(old.get("interpretation")) for each in words_of(flag))
+    return is_further and any(map(CRITICAL.search, words))
 
 
 def is_out_of_range(part: Members) -> bool | None:

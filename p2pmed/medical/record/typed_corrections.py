@@ -98,7 +98,7 @@ def _copy(members: Members, given: Members, path: str) -> None:
     name, _, rest = path.partition(".")
     if not rest:
         stem = name.removesuffix("*")
-        for each in {*members, *given}:
+        for each in [*(members | given)]:
             bare = each.removeprefix("_")  # a primitive's extensions, such as its translations
             if bare == name or (stem != name and bare.startswith(stem)):
                 _put(members, each, given.get(each))

@@ -43,6 +43,7 @@ from p2pmed.node.access.staff_roles import allowed, roles_at
 from p2pmed.node.access.tokens import ended_with
 from p2pmed.node.access.vaults import has_died
 from p2pmed.node.home import staff_files as files
+from p2pmed.node.python_hints import for_its_caller
 from p2pmed.request import changed
 from p2pmed.request import current as current_request
 from p2pmed.sentences import say
@@ -390,7 +391,7 @@ class Sessions:
 
     def _locked(self) -> Locked:
         why = say(": {0}", say(self._why)) if self._why else ""
-        return Locked(say("this device is locked{0}", why), hint=HINT)
+        return for_its_caller(Locked(say("this device is locked{0}", why), hint=HINT))
 
     def _refuse_if_closed(self) -> None:
         if self.closed:

@@ -414,6 +414,11 @@ class Referrals:
             occurred_ms=resource.occurred_ms,
         )
 
+    def _known(self, referral: bytes) -> Referral:
+        if (found := self.by_id(referral)) is None:
+            raise not_found(ValueError)("no such case is here")
+        return found
+
     def _sent(self, referral: bytes) -> tuple[Entry, ReferralSend]:
         entry, body = self._island.entry(referral, ReferralSend)
         return entry, cast(ReferralSend, body)
@@ -792,8 +797,7 @@ class Referrals:
     @act(CARE, example="77c0", words=shown, reads_to="show")
     async def show(self, referral: ReferralId) -> ReferralCase:
         """Show a referral: the letter, the records that came along, results."""
-        if (found := self.by_id(referral)) is None:
-            raise not_found(ValueError)("no such case is here")
+        found = self._known(referral)
         letter, records, refusal = None, list[Result](), ""
         try:
             letter = await self.letter(referral)

@@ -80,7 +80,7 @@ def outcome_of(error: P2pmedError, within: str = "") -> dict[str, Any]:
         place, code = within, "structure"
     elif place and within and not place.startswith(within):
         place = f"{within}.{place}"
-    hint = str(error.hint)
+    hint = str(error.command_hint)
     if "--same-person" in hint:  # a program has no such flag
         hint = (
             "if it is the same person, refer to the patient by `reference` alone, without `display`"

@@ -149,16 +149,20 @@ def medicines_of(
         kept += _last_supply(standing)
         replaced += _replaced_supplies([each for _, each in group], standing, ends)
         outdated += _outdated([each for _, each in group], standing)
-    kept = [
-        replace(each, state=State.NONE, ended=Ended.RECORD, ended_on=min(days))
-        if (days := [end.day for end in ends if _is_stopped_by(each, end, found)])
-        else _after(each, (one for one in barred if bars(one.product, each.product)))
-        for each in kept
-    ]
+    kept = [_after_ends(each, ends, barred, found) for each in kept]
     current = (each for each in kept if each.state is not State.NONE)
     past = (each for each in kept if each.state is State.NONE)
     medicines = listed(current, past, closed=closed)
     return replace(medicines, replaced=tuple(replaced), outdated=tuple(outdated))
+
+
+def _after_ends(
+    item: Item, stops: Sequence[Item], barred: Sequence[Item], among: Sequence[Item]
+) -> Item:
+    """A medicine after its first stop, or else after what bars it."""
+    if days := [each.day for each in stops if _is_stopped_by(item, each, among)]:
+        return replace(item, state=State.NONE, ended=Ended.RECORD, ended_on=min(days))
+    return _after(item, (each for each in barred if bars(each.product, item.product)))
 
 
 def _outdated(group: Sequence[Item], standing: Sequence[Item]) -> Iterator[Item]:

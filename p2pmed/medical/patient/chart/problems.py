@@ -51,9 +51,7 @@ def problems_of(
     denials = [(e, it) for e, it in meant if it.certainty is Certainty.RULED_OUT and it.codes]
     for item, it in (each for each in meant if each[1].certainty is not Certainty.RULED_OUT):
         ends = [_day_of_cure(e) for e in cures if _is_cured_by(item, e, found, catalogue)]
-        if it.certainty is Certainty.SUSPECTED:
-            same = (each for each, no in denials if it.codes == no.codes)
-            ends += (each.day for each in same if item.is_before(each, if_unsure=False))
+        ends += _days_ruled_out(item, it, denials)
         if is_over(item.resource):
             past.append(item)
         elif passed := _passed_on(item, _days(catalogue, it), today):
@@ -96,6 +94,16 @@ def _is_cured_by(item: Item, cure: Item, among: Iterable[Item], catalogue: Catal
         return False
     ended = replace(cure, day=_day_of_cure(cure))
     return item.is_before(ended, if_unsure=could_mean(cure, item, among))
+
+
+def _days_ruled_out(
+    item: Item, meant: Diagnosis, denials: Iterable[tuple[Item, Diagnosis]]
+) -> list[str]:
+    """The days of the later records that rule out a suspected illness."""
+    if meant.certainty is not Certainty.SUSPECTED:
+        return []
+    same = (each for each, denied in denials if denied.codes == meant.codes)
+    return [each.day for each in same if item.is_before(each, if_unsure=False)]
 
 
 def _day_of_cure(cure: Item) -> str:

@@ -42,7 +42,7 @@ from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of, 
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
 from p2pmed.medical.patient.chart.standings import Standing, listed_standings, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
-from p2pmed.medical.patient.chart.writing_order import positions_of, written_in
+from p2pmed.medical.patient.chart.writing_order import positions_of
 from p2pmed.medical.patient.search.uncompared import earlier_namesakes
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, said_of
@@ -53,7 +53,7 @@ from p2pmed.medical.record.asked_again import GapQuestion
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.request import running_call
+from p2pmed.request import changed, running_call
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Discreet, replace
 
@@ -342,7 +342,7 @@ def _chart(
     catalogue: Catalogue,
 ) -> Chart:
     person = parse(opened.registration, "Patient")
-    with written_in(positions_of(opened.items, opened.said.members)):
+    with changed(positions=positions_of(opened.items, opened.said.members)):
         chart = chart_of(
             person,
             [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],

@@ -60,13 +60,19 @@ def unlisted_standing(members: Mapping[str, Any], today: date) -> Standing:
         return Standing("not-begun", day if day > str(today) else "")
     if kind == ALLERGY and none_of(members) and stands_in_summary(members):
         return Standing("assumed-over", "", is_sure=False)  # a partial chart trusts no denial
+    if kind in CHARTED:  # such as a diagnosis that is ruled out, a stop, or one dose
+        return Standing("ended", _period_text(members, "effectivePeriod") or day)
+    return _of_fact(members, day, today)
+
+
+def _of_fact(members: Mapping[str, Any], day: str, today: date) -> Standing:
+    """The standing of a record that no other record can end, such as a result or a plan."""
+    kind = members.get("resourceType")
     last = _period_end(members) if kind in _LASTING else None
     if last and last < today:
         return Standing("ended", str(last))
-    if kind in CHARTED:  # such as a diagnosis that is ruled out, a stop, or one dose
-        return Standing("ended", _period_text(members, "effectivePeriod") or day)
     if is_over(members) or not stands_in_summary(members):
-        return Standing("ended", str(last or ""))
+        return Standing("ended", "")
     is_ahead = day > str(today) and kind in (*_LASTING, "Appointment")
     return Standing("not-begun" if is_ahead else "current", day)
 
@@ -109,7 +115,8 @@ def _past_medicine(item: Item, today: str) -> Standing:
     members = item.resource
     used_up = str(item.covers[1]) if item.covers else item.until
     if item.ended:
-        return Standing("ended", min(filter(None, (item.ended_on, used_up)), default=""))
+        days = (each for each in (item.ended_on, used_up) if "" < each <= today)
+        return Standing("ended", min(days, default=""))
     if status_of(members) in _PLANNED:
         return Standing("not-begun", item.day if item.day > today else "")
     if item.guessed_end:  # the latest day that fits; it may not have come yet
@@ -117,6 +124,11 @@ def _past_medicine(item: Item, today: str) -> Standing:
         return Standing("assumed-over", day, is_sure=False)
     if item.is_supply and status_of(members) == "completed" and supply_days(members) is None:
         return Standing("assumed-over", "", is_sure=False)
-    told = told_end(members, dosages_of(members))
+    return Standing("ended", _last_told(item, used_up, today))
+
+
+def _last_told(item: Item, used_up: str, today: str) -> str:
+    """The day on which a medicine ended by its own record; empty if that does not say."""
+    told = told_end(item.resource, dosages_of(item.resource))
     day = str(told.day) if told else used_up
-    return Standing("ended", day if day <= today else "")
+    return day if day <= today else ""

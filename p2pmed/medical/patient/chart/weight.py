@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import date
 from fractions import Fraction
 from operator import itemgetter
@@ -34,6 +34,10 @@ GOOD_DAYS: Final = ((2, 7), (12, 30), (60, 90), (144, 365))
 """Under so many months of age, for how many days a weight holds."""
 
 
+_Weighing = tuple[date, int, bool, Fraction, bytes, str]
+"""Its day, moment, whether it is sure, minus its grams, its record, and its day as text."""
+
+
 class Weight(Discreet, kw_only=True):
     """Known if it is confirmed; maybe if all that there is was doubted."""
 
@@ -59,11 +63,7 @@ def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
             last_sure = day if sure else last_sure
     if not found:
         return Weight()
-    found = [
-        each
-        for each in found
-        if not any(e[:3] == each[:3] and is_written_before(each[4], e[4]) for e in found)
-    ]
+    found = _last_written(found)
     newest = max(found)
     used = max((each for each in found if each[2]), default=newest)
     day, _, sure, lighter, record, text = used
@@ -75,6 +75,15 @@ def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
         again=not newest[2] or any((today - day).days > days for days in good),
         records=(record,) if record else (),
     )
+
+
+def _last_written(found: Sequence[_Weighing]) -> list[_Weighing]:
+    """Leave out each weight after which its laptop wrote another, as sure and of the same time."""
+    return [
+        each
+        for each in found
+        if not any(e[:3] == each[:3] and is_written_before(each[4], e[4]) for e in found)
+    ]
 
 
 def _is_weight(members: Mapping[str, Any]) -> bool:

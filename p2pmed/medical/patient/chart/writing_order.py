@@ -2,17 +2,16 @@
 
 Rule: only the order of separate acts counts. The parts of one visit share a position, and a
 correction keeps that of what it corrects. An imported file's order says nothing, and neither does
-the order of two laptops.
+the order of two laptops. A chart is made within ``changed(positions=...)``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from p2pmed.medical.record.origins import VISIT_ID, event_in
+from p2pmed.request import current
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -23,9 +22,6 @@ class Position(NamedTuple):
 
     number: int
     author: bytes
-
-
-_POSITIONS: ContextVar[Mapping[bytes, Position]] = ContextVar("positions")
 
 
 def positions_of(
@@ -45,25 +41,15 @@ def positions_of(
     return found
 
 
-@contextmanager
-def written_in(positions: Mapping[bytes, Position]) -> Iterator[None]:
-    """Let ``is_written_before`` know these positions while a chart is made."""
-    token = _POSITIONS.set(positions)
-    try:
-        yield
-    finally:
-        _POSITIONS.reset(token)
-
-
 def number_of(record: bytes) -> int:
     """A key that sorts records as they were written; those without a position come first."""
-    position = _POSITIONS.get({}).get(record)
+    position = (current().positions or {}).get(record)
     return position.number if position else -1
 
 
 def is_written_before(one: bytes, other: bytes) -> bool | None:
     """Whether a laptop wrote the record ``one`` before ``other``; ``None`` if no log tells."""
-    first, second = (_POSITIONS.get({}).get(each) for each in (one, other))
+    first, second = ((current().positions or {}).get(each) for each in (one, other))
     if first is None or second is None or first == second or first.author != second.author:
         return None
     return first.number < second.number

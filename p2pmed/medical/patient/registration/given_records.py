@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.aio.threads import by_size
-from p2pmed.errors import InvalidTransaction
+from p2pmed.errors import InvalidTransaction, NotFound
+from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.patient.importing.subjects import Sure, check_days
 from p2pmed.medical.patient.registration.typed_person import Typed
+from p2pmed.medical.record.access.sent_back import SENT_BACK
+from p2pmed.medical.record.operations import PLANNED
+from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.typed import Demographics
+from p2pmed.medical.record.typed_corrections import corrected, is_correctable
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -33,6 +40,37 @@ async def new_person(node: Records, demographics: Demographics | bytes, sure: Su
 
 async def read_record(record: Any) -> Resource:
     return await by_size(len(record) if isinstance(record, bytes) else 0, _resource, record)
+
+
+def subject_of(node: Records, record: bytes) -> bytes:
+    """Whose a record is that can be corrected or withdrawn. Raises ``NotFound``."""
+    row = record_row(node.state(), record)
+    if row is not None:
+        return row.subject
+    entry = node.find(record)
+    if entry is None or not (entry.kind in (SENT_BACK, PLANNED) or node.people.is_about(entry)):
+        raise NotFound("no such record is known here")
+    return entry.envelope.subject
+
+
+async def read_correction(node: Records, target: bytes, record: Any) -> Resource:
+    """The new version of ``target``: a typed value's changes in the stored FHIR, or all of FHIR."""
+    if is_correctable(record):
+        with reads_to("select"):
+            stored = await node.patients.opened(node.find(target))
+        if stored:
+            record = await by_size(len(stored[1]), corrected, stored[1], record)
+    return await read_record(record)
+
+
+@contextmanager
+def naming_arguments() -> Iterator[None]:
+    """Let an error name the argument, where the caller gave details and no ``Demographics``."""
+    try:
+        yield
+    except InvalidTransaction as error:
+        error.field = error.field.removeprefix("Demographics.")
+        raise
 
 
 def _resource(record: Any) -> Resource:

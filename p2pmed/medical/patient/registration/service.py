@@ -17,7 +17,6 @@ from p2pmed.errors import (
     Conflict,
     Denied,
     Invalid,
-    InvalidTransaction,
     LocalProtocolError,
     NotFound,
 )
@@ -57,7 +56,13 @@ from p2pmed.medical.patient.registration.answers import Patients as Found
 from p2pmed.medical.patient.registration.feed.changes import ChangeFeed
 from p2pmed.medical.patient.registration.feed.events import FeedEvent
 from p2pmed.medical.patient.registration.following import Followed, Follower
-from p2pmed.medical.patient.registration.given_records import Details, read_record
+from p2pmed.medical.patient.registration.given_records import (
+    Details,
+    naming_arguments,
+    read_correction,
+    read_record,
+    subject_of,
+)
 from p2pmed.medical.patient.registration.given_records import new_person as new_person
 from p2pmed.medical.patient.registration.typed_person import (
     Typed,
@@ -82,7 +87,6 @@ from p2pmed.medical.record.access.writing import Together, must_be_short
 from p2pmed.medical.record.consent import Grant, Purpose, readers
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
 from p2pmed.medical.record.keyring import Category, KeyRing
-from p2pmed.medical.record.operations import PLANNED
 from p2pmed.medical.record.patients import (
     PATIENTS,
     REGISTRATION_PURPOSE,
@@ -169,12 +173,8 @@ class Registration:
         check_names("register()", details, [*Details.__annotations__, "another_person", "patient"])
         who: Any = demographics  # a bare None is refused below, like any other wrong type
         if demographics is None and details:
-            is_behind = details.get("clock_behind", False)
-            try:
-                who = self.typed(None, details, clock_behind=is_behind)
-            except InvalidTransaction as error:
-                error.field = error.field.removeprefix("Demographics.")  # the caller made none
-                raise
+            with naming_arguments():
+                who = self.typed(None, details, clock_behind=details.get("clock_behind", False))
         elif both := details.keys() & Typed.__optional_keys__:
             raise TypeError(f"register takes demographics or {min(both)!r}, not both")
         sure: Any = {name: e for name, e in details.items() if name not in Typed.__optional_keys__}
@@ -441,10 +441,8 @@ class Registration:
         ``answers`` is the dispute that it settles; ``same_person`` and ``clock_behind`` as in
         ``add``.
         """
-        patient = self._subject_of(target)
-        if is_correctable(record) and (before := await self._stored(target)):
-            record = await by_size(len(before), corrected, before, record)
-        resource = await read_record(record)
+        patient = subject_of(self._node, target)
+        resource = await read_correction(self._node, target, record)
         await check_record(self._node, patient, resource, sure, amends=True)
         [resource] = await decide(self._node, patient, [resource])
         target = target if answers else as_refiled(self._node, target)
@@ -456,19 +454,13 @@ class Registration:
         await self._node.hooks.close_pregnancies(patient, [resource])
         return receipt
 
-    @reads_to("select")
-    async def _stored(self, record: bytes) -> bytes:
-        """A record's FHIR; empty if it is closed here."""
-        found = await self.opened(self._node.find(record))
-        return found[1] if found else b""
-
     @counts_as("take_back")
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
         """Mark the record ``target`` as entered in error; it stays in the timeline.
 
         ``answers`` is the dispute that it settles.
         """
-        patient = self._subject_of(target)
+        patient = subject_of(self._node, target)
         draft = retraction(self._node, target, patient, reason=reason, answers=answers)
         return (await self._node.submit_drafts([draft]))[-1]
 
@@ -503,17 +495,6 @@ class Registration:
     def category_of(self, entry: Entry | None) -> Category | None:
         """The privacy category of a record; ``None`` if it is not here or not readable."""
         return lookups.category_of(self._node, entry)
-
-    def _subject_of(self, record: bytes) -> bytes:
-        row = record_row(self._node.state(), record)
-        if row is not None:
-            return row.subject
-        entry = self._node.find(record)
-        if entry is None or not (
-            entry.kind in (SENT_BACK, PLANNED) or self._node.people.is_about(entry)
-        ):
-            raise NotFound("no such record is known here")
-        return entry.envelope.subject
 
     # --- reading ----------------------------------------------------------------------------
 

@@ -21,6 +21,7 @@ from p2pmed.medical.supply.waste.rules import (
     BAGS_MAX,
     GIVEN,
     BagRow,
+    GivenRow,
     WasteGive,
     WasteSeal,
     WasteSettle,
@@ -152,9 +153,7 @@ class Waste:
         second: Second = (),
     ) -> HandedOver:
         """Receive bags; the second signature must be another person's."""
-        desk, row = self._desk, GIVEN.get(self._desk.state(), hand_over)
-        if row is None:
-            raise not_found(AssertionError)("no such transaction is here")
+        desk, row = self._desk, self._given(hand_over)
         rows = [(bag, found) for bag in row.give.bags if (found := BAGS.get(desk.state(), bag))]
         lacking = {self._one(each, rows) for each in missing}
         grams = {}
@@ -241,6 +240,11 @@ class Waste:
             and (each[2].holder == place or (numbers and each[2].holder not in places))
         ]
         return [self._one(each, held) for each in numbers] or [bag for bag, _ in held]
+
+    def _given(self, hand_over: bytes) -> GivenRow:
+        if (row := GIVEN.get(self._desk.state(), hand_over)) is None:
+            raise not_found(AssertionError)("no such transaction is here")
+        return row
 
     def _one(self, text: str, among: Sequence[tuple[bytes, BagRow]]) -> bytes:
         """The bag of that number, or with these first digits. Raises ``ConfigError``."""

@@ -26,6 +26,7 @@ from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.answers import PatientChart
     from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.patient.registration.context import RegistrationContext
 
@@ -51,20 +52,30 @@ class CurrentRecords:
             return None
         wanted = (each for each in items if each.kind in self._types and each.resource)
         records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
-        is_partial, opened = self._lacks(patient, items), None
-        is_open = any(each.resource and each.kind not in cases.KINDS.values() for each in items)
-        if is_open and (self._with_chart or any(each.kind != "Patient" for each in records)):
-            opened = await node.charts.open(patient)
-        shown = await node.charts.shown(patient, opened) if opened and self._with_chart else None
+        is_partial = self._lacks(patient, items)  # before the next reading counts anew
+        opened = await self._open(patient, items, records)
         return PatientChanged(
             patient=patient,
             records=await self._with_standings(records, opened),
             person=person_of(state := node.state(), patient),
             is_erased=is_erased(state, patient),
-            is_partial=is_partial or (was_open and node.timelines.as_of(patient).is_set_by_gap),
+            is_partial=is_partial,
             cursor=b"",
-            chart=shown,
+            chart=await self._chart(patient, opened),
         )
+
+    async def _open(
+        self, patient: bytes, items: Iterable[TimelineItem], wanted: Iterable[TimelineItem]
+    ) -> Opened | None:
+        """The person's whole record, if any of it is open here and the event needs it."""
+        is_open = any(each.resource and each.kind not in cases.KINDS.values() for each in items)
+        is_needed = self._with_chart or any(each.kind != "Patient" for each in wanted)
+        return await self._node.charts.open(patient) if is_open and is_needed else None
+
+    async def _chart(self, patient: bytes, opened: Opened | None) -> PatientChart | None:
+        if opened is None or not self._with_chart:
+            return None
+        return await self._node.charts.shown(patient, opened)
 
     async def _with_standings(
         self, items: Sequence[TimelineItem], opened: Opened | None
@@ -100,6 +111,8 @@ class CurrentRecords:
             return True
         # Without these keys, prescriptions and bookings are not even found.
         if not held >= {Category.GENERAL, Category.MEDICATION}:
+            return True
+        if self._node.timelines.as_of(patient).is_set_by_gap:
             return True
         closed = (each.resource is None and Mark.ERASED not in each.marks for each in items)
         return any(closed) or self._node.timelines.missing(patient) > 0

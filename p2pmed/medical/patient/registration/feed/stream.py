@@ -14,7 +14,6 @@ from p2pmed.functions.finding import own_place
 from p2pmed.medical.record.facilities import shared_wrap_entries
 from p2pmed.medical.record.typed_reading import CLASSES
 from p2pmed.mesh.colleagues import places_of
-from p2pmed.node.python_hints import python_hints
 from p2pmed.request import changed, open_request
 from p2pmed.sentences import say
 from p2pmed.wire import codec
@@ -52,8 +51,7 @@ class Stream(AsyncGenerator[T, None]):
         """As ``_next``. A feed that waits has no event while the node is locked."""
         # Within somebody's request it reads as that person, and so it ends when she leaves.
         if not self._waits or open_request():
-            with python_hints():
-                return await self._next()
+            return await self._next()
         # Otherwise it is the program's own, whoever has unlocked the node.
         with suppress(Locked), changed(served=None, acting=b""):
             return await self._next()
