@@ -52,4 +52,4 @@ def is_written_before(one: bytes, other: bytes) -> bool | None:
     first, second = ((current().positions or {}).get(each) for each in (one, other))
     if first is None or second is None or first == second or first.author != second.author:
         return None
-    return first.number < second.number
+    return bool(first.number < second.number)
