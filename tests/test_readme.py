@@ -18,9 +18,8 @@ def blocks(language: str) -> list[str]:
 
 
 def test_the_program_prints_what_the_readme_says(tmp_path: Path) -> None:
-    """It is the example, which tests/examples also runs from the wheel."""
+    """It runs as it stands, in an empty folder."""
     (program,), (printed,) = blocks("python"), blocks("text")
-    assert program == (ROOT / "examples" / "villages_and_county.py").read_text(encoding="utf-8")
     done = subprocess.run(
         [sys.executable, "-W", "error", "-c", program],
         cwd=tmp_path,

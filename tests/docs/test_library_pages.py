@@ -7,6 +7,7 @@ commands. A block marked ``py`` is part of an example, or runs here.
 import ast
 import asyncio
 import dataclasses
+import functools
 import re
 import sys
 import textwrap
@@ -70,7 +71,34 @@ def test_no_page_has_fragments_that_do_not_run():
     assert pages == about_machines | {"deleting", "join", "files", "add-a-function"} | {
         "visits",
         "orders",
+        "start",
     }
+
+
+async def test_the_front_door_joins_and_works_for_a_person(tmp_path, monkeypatch):
+    """With the page's visit in JSON, which is saved under her name."""
+
+    async def run(source, **names):
+        code = compile(source, "start.md", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+        await eval(code, names)
+
+    async def work(node):
+        await node.service("staff").add("Li", words=words, roles=["nurse"])
+        patient, _ = await node.patients.register(family="Wang", birth_date="1975-03-04")
+        await run(personal, node=node, passphrase=words, patient=patient, visit=visit)
+        event = await anext(node.patients.changes())
+        writers.update(each.written_by for each in event.records if each.visit)
+
+    joining, personal = FRAGMENTS["start"]
+    page = (Path(__file__).parents[2] / "docs/library/start.md").read_text(encoding="utf-8")
+    visit = p2pmed.from_json(ClinicVisit, page.partition("```json")[2].partition("```")[0])
+    words, writers = "six random words are best", set()
+    quiet = p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("P2PMED_CHEAP_KEYSTORE", "1")
+    monkeypatch.setattr(p2pmed, "join", functools.partial(p2pmed.join, config=quiet))
+    await run(joining.replace("...", "await work(node)"), p2pmed=p2pmed, WORDS=words, work=work)
+    assert writers == {"Li"}
 
 
 async def test_visits_and_orders():

@@ -47,8 +47,11 @@ def test_a_whole_folder(laptop, folder: str) -> None:
 
 def test_the_program_of_the_readme(laptop, tmp_path: Path) -> None:
     (folder := tmp_path / "木 村").mkdir()
-    said = laptop.run(laptop.python, ROOT / "examples" / "villages_and_county.py", cwd=folder)
-    assert f"```text\n{said}```" in (ROOT / "README.md").read_text(encoding="utf-8")
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    program = folder / "program.py"
+    program.write_text(readme.partition("```python\n")[2].partition("```")[0], encoding="utf-8")
+    said = laptop.run(laptop.python, program, cwd=folder)
+    assert f"```text\n{said}```" in readme
 
 
 async def lacking(home: Path, wanted: list[bytes]) -> list[bytes]:
