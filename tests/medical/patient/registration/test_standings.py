@@ -119,3 +119,38 @@ async def test_a_feed_waits_through_a_lock_and_a_change_of_user(node, patient, m
     async with node.request(by=li):
         await node.visits.save(patient, ClinicVisit(complaints=("Fever",)))
     assert [each.written_by for each in (await latest(feed)).records] == ["", "", "Li"]
+
+
+@story
+async def test_a_stop_under_a_linked_registration_ends_the_medicine(node, patient, move_wall):
+    other, _ = await node.patients.register(family="Wong", birth_date="1975-03-04")
+    await node.visits.save(patient, ClinicVisit(takes=("Warfarin 5 mg",)))
+    await node.linking.link(patient, other, reason="same")
+    feed = node.patients.changes(medical.MedicationStatement)
+    await latest(feed)
+    await node.visits.save(other, ClinicVisit(stopped=("Warfarin 5 mg",)))
+    events = {each.patient: each for each in (await anext(feed), await anext(feed))}
+    assert states(events[patient], "MedicationStatement") == ["ended"]
+
+
+def test_the_chart_leaves_out_what_only_a_card_opens():
+    async def play(move_wall):
+        async with local_network("clinic", "hospital") as network:
+            await network.found_mesh()
+            clinic, hospital = network.nodes
+            patient = clinic.patients.new_pseudonym()
+            who = medical.Demographics(patient=patient, names=(medical.PatientName(text="Wang"),))
+            card = (await clinic.cards.enrol(who, pin="2468")).card.text
+            await clinic.visits.save(patient, ClinicVisit(takes=("Warfarin 5 mg",)))
+            general = [medical.Category.DEMOGRAPHICS, medical.Category.GENERAL]
+            await (
+                await clinic.consent.grant(patient, hospital.box_key, categories=general)
+            ).final()
+            await asyncio.sleep(5)
+            async with hospital.cards.present(card, pin="2468"):
+                assert (await hospital.charts.show(patient)).medicines.lines
+                event = await latest(hospital.patients.changes(chart=True))
+            assert (event.chart.name, event.chart.medicines.lines) == ("Wang", ())
+            assert event.is_partial
+
+    skipping_time.run(play, 1)
