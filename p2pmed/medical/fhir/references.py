@@ -72,6 +72,11 @@ def made_up_url(digest: str) -> str:
     return f"{_MADE_UP}{digest[:3]}-8{digest[3:6]}-{digest[6:18]}"
 
 
+def is_made_up(url: str) -> bool:
+    """Whether ``made_up_url`` gave this ``fullUrl``."""
+    return url.startswith(_MADE_UP)
+
+
 def is_everywhere(name: str) -> bool:
     """Whether a reference in full spelling means the same in every document: an address at a server
     that has a name, or a UUID. ``Patient/1`` does not.
@@ -79,7 +84,7 @@ def is_everywhere(name: str) -> bool:
     pointer = read_pointer(name)
     if pointer is None:
         is_urn = name.startswith(_URN) and is_uuid(name.removeprefix(_URN))
-        return is_urn and not name.startswith(_MADE_UP)
+        return is_urn and not is_made_up(name)
     return is_uuid(pointer.id) or (bool(pointer.base) and not _ONE_MACHINE.match(name))
 
 

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.alike import agreement, name_words, who
 from p2pmed.medical.fhir.json import typed
-from p2pmed.medical.fhir.references import Links, is_everywhere, names_of, read_pointer
+from p2pmed.medical.fhir.references import Links, is_everywhere, is_made_up, names_of, read_pointer
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry
 from p2pmed.medical.fhir.subject import numbers_of
 from p2pmed.medical.fhir.versions import order
@@ -172,7 +172,7 @@ def _person(index: int, entry: BundleEntry, links: Links) -> Person:
     resource = entry.resource
     read = typed(resource.raw, _PatientJson, entry.path)
     members = msgspec.json.decode(resource.raw)
-    spelled = list(links.names(index))
+    spelled = [name for name in links.names(index) if not is_made_up(name)]
     pointer = read_pointer(entry.full_url or "")
     numbers = numbers_of(members)
     values = sorted(f"{one.system}|{one.value}".encode() for one in read.identifier if one.value)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.fhir.references import is_made_up
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations
 
@@ -68,9 +69,8 @@ async def test_results_that_named_nobody_are_the_patient_s_elsewhere_too(
     await clinic.patients.add(json.dumps(bundle).encode(), patient=patient)
     await ask(clinic, "export.fhir", folder=str(tmp_path / "out"))
     (file,) = (tmp_path / "out").iterdir()
-    assert [entry.get("fullUrl") for entry in json.loads(file.read_text())["entry"]] == [
-        *(None, "urn:uuid:1", None)
-    ]
+    urls = [entry["fullUrl"] for entry in json.loads(file.read_text())["entry"]]
+    assert [None if is_made_up(url) else url for url in urls] == [None, "urn:uuid:1", None]
     answer = await ask(other, "import.fhir", paths=[str(file)])
     assert (answer["refused"], answer["about_nobody"]) == ([], 0)
 
