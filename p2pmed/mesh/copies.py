@@ -144,9 +144,14 @@ def applied_before(view: View, entry: Entry, context: BlockContext) -> bool:
     # An accounts log is a chain, in which the copy has taken no place.
     if row.code == APPLIED and not is_accounts_log(entry.lane):
         return True
-    _VERDICTS.delete(view, entry.id)
-    _WAITING.delete(view, entry.id)
+    forget_copy(view, entry.id)
     return False
+
+
+def forget_copy(view: View, entry_id: bytes) -> None:
+    """Drop a copy's verdict, so that the entry is executed again."""
+    _VERDICTS.delete(view, entry_id)
+    _WAITING.delete(view, entry_id)
 
 
 class Execute(Protocol):

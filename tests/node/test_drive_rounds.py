@@ -103,9 +103,9 @@ def has_all(node, of):
 
 
 def has_all_facts(village, office):
-    """A village takes the entries of an office's log one by one."""
-    logs = office.desk.logs
-    return all(village.find(each.id) for each in logs.entries(office.desk.own_log, 0, 2**20))
+    """Of an office's log a village has all that is about no patient, and nothing else."""
+    written = office.desk.logs.entries(office.desk.own_log, 0, 2**20)
+    return all(bool(village.find(each.id)) != bool(each.envelope.subject) for each in written)
 
 
 def entries(told):
@@ -226,7 +226,7 @@ async def test_villages_without_a_county_and_a_carrier_pass_records_on(county):
     await drives.visit(drives.new(), carrier, office, carrier, office, carrier)
     assert has_all(office, mu)
     await drives.visit(drives.new(), carrier, mu, carrier, mu)
-    assert has_all(mu, office)
+    assert has_all_facts(mu, office)
 
 
 @pytest.mark.lengthy
@@ -300,7 +300,7 @@ async def test_one_round_serves_new_villages_and_the_next_carries_only_the_diffe
     told = await drives.visit(drive, mu)
     assert [(row["whole"], row["more"]) for row in told["imported"]] == [(True, False)]
     assert mu.is_anchored(entry)
-    assert has_all(mu, office)
+    assert has_all_facts(mu, office)
 
     entry = await work(mu, 5)
     drive = drives.new()
@@ -316,6 +316,7 @@ async def test_one_round_serves_new_villages_and_the_next_carries_only_the_diffe
     assert entries(await drives.visit(drive, office)) < 10
 
 
+@pytest.mark.usefixtures("whole_logs")
 async def test_a_village_that_never_returns_starves_no_other(county):
     """Its difference alone is too large for the drive, and stays so."""
     drives, office = county.drives, county.office
@@ -338,7 +339,7 @@ async def test_a_drive_that_begins_at_the_county_brings_recalls_and_says_that_mo
     assert [(row["whole"], row["more"]) for row in told["imported"]] == [(True, True)]
     assert recall.receipt.id in mu.desk.logs.ahead
     await drives.visit(drive, office, mu)
-    assert has_all(mu, office)
+    assert has_all_facts(mu, office)
     drives.sizes[drive] = before = used(drive)
     with pytest.raises(DiskFull):
         await drives.visit(drive, mu)

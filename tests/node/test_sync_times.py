@@ -18,6 +18,7 @@ from p2pmed.gossip.messages import mark
 from p2pmed.medical.patient.chart.words import chart
 from p2pmed.medical.patient.registration.words import listed
 from p2pmed.medical.supply.drugs.packs import Recall
+from p2pmed.node.core.partial.copy_client import CopyClient
 from p2pmed.node.core.partial.sync_times import ASK_MS, STORE_MS, SyncTimes, received_on
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.stick import exchanging
@@ -73,6 +74,7 @@ def test_a_program_awaits_the_countys_entries_and_its_own_anchors():
     skipping_time.run(story, 1)
 
 
+@pytest.mark.usefixtures("whole_logs")
 def test_a_villages_terminal_lists_no_stranger_and_dates_its_charts():
     async def story(move_wall):
         async with village_and_county("hospital") as (_, county, mu):
@@ -93,6 +95,7 @@ def test_a_villages_terminal_lists_no_stranger_and_dates_its_charts():
     skipping_time.run(story, 1)
 
 
+@pytest.mark.usefixtures("whole_logs")
 def test_an_answer_moves_the_time_only_when_the_entries_that_it_names_are_here(monkeypatch):
     async def story(move_wall):
         async with village_and_county() as (_, county, mu):
@@ -451,5 +454,29 @@ def test_a_county_that_answers_without_its_quorum_is_named_as_the_cause(monkeypa
             move_wall(4 * HOUR_MS)
             await asyncio.sleep(70)
             assert codes(mu) == ["county_behind"]
+
+    skipping_time.run(story, 1)
+
+
+def test_an_answer_moves_the_time_only_when_the_listed_copies_are_here(monkeypatch):
+    async def story(move_wall):
+        async with village_and_county() as (_, county, mu):
+            await mu.sync.anchored()
+            await ask(mu, "general.online", on=False)
+            cut = now_ms()
+            sent = await county.submit(Recall(gtin=GTIN, lot="L1", reason="contamination"))
+            product = await county.products.publish(
+                f"gtin,name,unit,units\n{GTIN},Zinc,tablet,10\n"
+            )
+            move_wall(HOUR_MS)
+            with monkeypatch.context() as patch:
+                patch.setattr(CopyClient, "go_on", lambda *_, **__: None)
+                await ask(mu, "general.online", on=True)
+                await asyncio.sleep(100)
+                assert mu.neighbours.now()
+                assert (mu.sync.now().received_ms or 0) <= cut
+            await mu.sync.received()
+            assert mu.find(sent.id)
+            assert mu.find(product.receipt.id)
 
     skipping_time.run(story, 1)

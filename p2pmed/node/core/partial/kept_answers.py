@@ -23,6 +23,7 @@ from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.state import Layer, Readable, Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.mesh.asks import Thing
+from p2pmed.mesh.copies import forget_copy
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import question_of
 from p2pmed.node.core.partial import answers
@@ -403,6 +404,8 @@ class KeptAnswers:
         unseen = {each.id: each for each in local if each.id not in named}
         for entry in sorted(unseen.values(), key=lambda e: e.envelope.hlc):
             layer = Layer(Over(state, Rows(rows), self._spare))
+            if entry.id in node.logs.copies:  # it was applied to the rows that these hide
+                forget_copy(layer, entry.id)
             if node.overlay.try_out(entry, layer).applied:
                 own = (entry.id, entry.envelope.subject)
                 for key, value in layer.writes.items():
