@@ -181,3 +181,12 @@ def test_a_corrected_encounter_stays_a_visit_and_drops_its_old_code():
             assert b"R05" not in (await node.patients.timeline(patient))[-1].resource
 
     run(story())
+
+
+def test_another_medicine_drops_the_contained_old_one():
+    old = {"resourceType": "Medication", "id": "m", "code": {"text": "Warfarin"}}
+    other = {"resourceType": "Practitioner", "id": "p"}
+    members = {"resourceType": "MedicationStatement", "status": "active", "contained": [old, other]}
+    members["medicationReference"] = {"reference": "#m"}
+    assert fixed(members, status="stopped")["contained"] == [old, other]
+    assert fixed(members, medication="Zinc")["contained"] == [other]
