@@ -107,7 +107,9 @@ def silence(monkeypatch):
 
 
 def knows(node, other):
-    return bool(node.desk.logs.of_author(other.key) or member(node.state(), other.key))
+    return bool(
+        node.desk.logs.of_author(other.key) or member(node.inner.core.overlay.state(), other.key)
+    )
 
 
 async def test_a_visitors_record_comes_whole_or_says_that_it_has_not(county):
