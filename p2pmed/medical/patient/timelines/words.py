@@ -39,11 +39,12 @@ def timeline(answer: Mapping[str, Any]) -> list[str]:
 
 
 def missing(answer: Mapping[str, Any]) -> list[str]:
-    """A warning, if damaged entries were left out."""
+    """A warning, if entries are missing or damaged."""
     count = answer.get("missing", 0)
-    return [say_check("CAREFUL: not complete, entries damaged or out of reach: {0}", count)] * bool(
-        count
+    warning = say_check(
+        "CAREFUL: not complete, entries missing, damaged or out of reach: {0}", count
     )
+    return [warning] if count else []
 
 
 def _marked(row: Mapping[str, Any]) -> str:

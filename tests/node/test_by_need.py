@@ -1,0 +1,152 @@
+"""Sync by need between a village and a hospital that is its county (``spec/copies.md``)."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from contextlib import asynccontextmanager
+
+import pytest
+import skipping_time
+
+from p2pmed import MeshPolicy
+from p2pmed.medical.care.referrals import ahead
+from p2pmed.node.core.partial.copy_server import CopyServer
+from p2pmed.node.core.partial.lists import Lists
+from p2pmed.testing import local_network
+from p2pmed.testing.homes import ACCEPTS
+from p2pmed.values import replace
+from tests.node.test_sync_times import ask
+
+VILLAGE: MeshPolicy = replace(ACCEPTS, own_part=True)
+GTIN = "09506000134352"
+
+
+async def rest():
+    await asyncio.sleep(15)
+
+
+async def register(node, family):
+    return (await node.registration.receive(family=family, birth_date="1970-01-05")).patient
+
+
+def result(patient, name):
+    members = {
+        "resourceType": "Observation",
+        "status": "final",
+        "code": {"text": name},
+        "subject": {"reference": f"Patient/{patient.hex()}"},
+        "valueQuantity": {"value": 5, "unit": "mmol/L"},
+    }
+    return json.dumps(members).encode()
+
+
+def knows_of(node, patient):
+    return any(node.desk.logs.about(patient))
+
+
+@asynccontextmanager
+async def referred():
+    """The hospital has seen a stranger before the village refers its patient."""
+    async with local_network() as network, asyncio.timeout(7_200):
+        town = await network.open(network.home("hospital", place="shan/town"))
+        mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+        for node in (town, mu):
+            await node.found_mesh()
+        stranger, patient = await register(town, "Stranger"), await register(mu, "Sai")
+        await rest()
+        sent = await mu.referrals.send(patient, "shan/town", reason="A swollen knee")
+        await rest()
+        yield town, mu, patient, sent.receipt.id, stranger
+
+
+def test_a_village_gets_its_answer_and_no_stranger():
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, referral, stranger):
+            await town.referrals.return_result(referral, result(patient, "Urea"))
+            later = await register(town, "Later")
+            await rest()
+            assert len((await mu.referrals.show(referral)).answer) == 1
+            assert not knows_of(mu, stranger)
+            assert not knows_of(mu, later)
+            assert mu.desk.left_out(patient) == 0
+
+    skipping_time.run(story, 1)
+
+
+def test_a_result_that_the_county_leaves_out_shows_with_the_next(monkeypatch):
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, referral, _):
+            with monkeypatch.context() as lying:
+                lying.setattr(Lists, "add", lambda *_: None)
+                hidden = await town.referrals.return_result(referral, result(patient, "Urea"))
+                await rest()
+            add = Lists.add
+            monkeypatch.setattr(Lists, "add", lambda *a: a[2] == hidden.id or add(*a))
+            assert mu.desk.left_out(patient) == 0  # only the county's word vouches for the newest
+            await town.referrals.return_result(referral, result(patient, "Sodium"))
+            await rest()
+            assert mu.find(hidden.id) is None
+            assert (await ask(mu, "chart.show", patient=patient.hex()))["missing"] == 1
+
+    skipping_time.run(story, 1)
+
+
+def test_a_recall_and_an_answer_overtake_what_else_is_listed():
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, referral, _):
+            mu.inner.shell.set_online(False)
+            for number in range(3):
+                await town.drugs.commission(GTIN, f"L{number}", "2090-03", (f"A{number}",))
+                await town.drugs.ship(mu.key, GTIN, (f"A{number}",))
+            answer = await town.referrals.return_result(referral, result(patient, "Urea"))
+            recall = (await town.drugs.recall(GTIN, "L1", "mould")).receipt
+            await rest()
+            before = mu.desk.logs.copies.lane.next_seq
+            mu.inner.shell.set_online(True)
+            await asyncio.sleep(120)
+            came = [each.id for each in mu.desk.logs.copies.between(before, 2**20)]
+            assert len(came) >= 5
+            assert {*came[:2]} == {answer.id, recall.id}
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.usefixtures("whole_logs")
+def test_with_whole_logs_an_answer_comes_ahead_of_the_hospitals_log(monkeypatch):
+    monkeypatch.setattr(ahead, "BACKLOG_MIN", 1)
+
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, referral, _):
+            monkeypatch.setattr("p2pmed.gossip.wants.Wants.answer", lambda *_: [])
+            mu.inner.shell.set_online(False)
+            answer = await town.referrals.return_result(referral, result(patient, "Urea"))
+            await rest()
+            mu.inner.shell.set_online(True)
+            await asyncio.sleep(120)
+            assert not mu.desk.logs.has(answer.id)
+            assert len((await mu.referrals.show(referral)).answer) == 1
+
+    skipping_time.run(story, 1)
+
+
+def test_a_village_changes_over_and_keeps_what_it_holds(monkeypatch):
+    async def story(move_wall):
+        can_serve = CopyServer.can_serve
+        monkeypatch.setattr(CopyServer, "can_serve", False)
+        async with referred() as (town, mu, patient, referral, stranger):
+            await town.referrals.return_result(referral, result(patient, "Urea"))
+            await rest()
+            assert knows_of(mu, stranger)
+            monkeypatch.setattr(CopyServer, "can_serve", can_serve)
+            for is_online in (False, True):  # as at the county's restart
+                town.inner.shell.set_online(is_online)
+                await asyncio.sleep(60)
+            later = await register(town, "Later")
+            await town.referrals.return_result(referral, result(patient, "Sodium"))
+            await rest()
+            assert (knows_of(mu, stranger), knows_of(mu, later)) == (True, False)
+            assert len((await mu.referrals.show(referral)).answer) == 2
+            assert mu.desk.left_out(patient) == 0
+
+    skipping_time.run(story, 1)
