@@ -7,7 +7,7 @@ Without any declaration, an entry goes to:
 * if it has no subject, as far as ``Reach.FACILITY`` says.
 
 Whoever gets an entry also gets what that refers to. ``spec/copies.md`` has the rules, and
-``node/core/partial/recipients.py`` applies them.
+``node/core/copies/recipients.py`` applies them.
 """
 
 from __future__ import annotations

@@ -60,6 +60,9 @@ from p2pmed.node.admin.restored import RESTORED, TAKEN_IN, accounts_logs, has_ca
 from p2pmed.node.asking import Asking
 from p2pmed.node.core.anchors.proofs import AnchorProofServer
 from p2pmed.node.core.anchors.rounds import Anchoring
+from p2pmed.node.core.copies.copy_client import CopyClient
+from p2pmed.node.core.copies.copy_keeper import CopyKeeper
+from p2pmed.node.core.copies.left_out import count_left_out
 from p2pmed.node.core.events import AboutFiles, FromDrive
 from p2pmed.node.core.logs.admission import Admission
 from p2pmed.node.core.logs.erasure_hooks import Erasures
@@ -68,9 +71,6 @@ from p2pmed.node.core.maintenance.findings import Finding, Level
 from p2pmed.node.core.network.attachments import AttachmentDriver
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.core.ordering.block_time import REST_MS
-from p2pmed.node.core.partial.copy_client import CopyClient
-from p2pmed.node.core.partial.copy_keeper import CopyKeeper
-from p2pmed.node.core.partial.left_out import count_left_out
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.hosting.bundled import (
     FACILITY_KEYS,
@@ -95,8 +95,8 @@ if TYPE_CHECKING:
     from p2pmed.functions.views import Views
     from p2pmed.identity.roots import RetirementSigned
     from p2pmed.node.core.anchors.tracking import AnchorWatch, VillageBlocks
+    from p2pmed.node.core.copies.wants import Wants
     from p2pmed.node.core.partial.scope import Scope
-    from p2pmed.node.core.partial.wants import Wants
     from p2pmed.node.core.step import Turn
     from p2pmed.node.home.config import Config
     from p2pmed.node.life.news import Unread

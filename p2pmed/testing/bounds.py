@@ -63,6 +63,9 @@ from p2pmed.mesh.outlines import COMMANDS_MAX
 from p2pmed.node.core.anchors.announced_logs import OWED_MAX
 from p2pmed.node.core.anchors.proofs import ASKS_MAX
 from p2pmed.node.core.anchors.rounds import ROUND_VILLAGES_MAX, UNREADY_MAX
+from p2pmed.node.core.copies.copy_keeper import ARRIVED_MAX
+from p2pmed.node.core.copies.copy_server import LATE_MAX
+from p2pmed.node.core.copies.recipients import UNSHARED_MAX
 from p2pmed.node.core.logs import subject_index as subjects
 from p2pmed.node.core.logs.resubmission import EARLY_MAX
 from p2pmed.node.core.maintenance.scrubbing import AWAITED_MAX
@@ -75,11 +78,8 @@ from p2pmed.node.core.ordering.catch_up import WAITING_BLOCKS_MAX
 from p2pmed.node.core.ordering.deferred_entries import NAMED_MAX, WAITING_MAX
 from p2pmed.node.core.ordering.rule_outlines import HALTED_PEERS_MAX
 from p2pmed.node.core.partial.answers import HAS_MAX
-from p2pmed.node.core.partial.copy_keeper import ARRIVED_MAX
-from p2pmed.node.core.partial.copy_server import LATE_MAX
 from p2pmed.node.core.partial.kept_answers import KEPT_MAX
 from p2pmed.node.core.partial.questions import FLYING_MAX
-from p2pmed.node.core.partial.recipients import UNSHARED_MAX
 from p2pmed.node.core.partial.shared_logs import PATIENTS_MAX
 from p2pmed.sync.attachments import neighbours as shelves
 from p2pmed.sync.attachments.engine import LOOK_MAX, ROOM_REQUESTS_MAX
@@ -140,9 +140,9 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.partial.extracts.ExtractServer _asks
         node.core.partial.filters.FilterServer _villages
         node.core.partial.filters.FilterClient _asked _is_listing _unheard neighbours
-        node.core.partial.copy_client.CopyClient _sources
-        node.core.partial.copy_keeper.CopyKeeper _passed_over
-        node.core.partial.copy_server.CopyServer _asks
+        node.core.copies.copy_client.CopyClient _sources
+        node.core.copies.copy_keeper.CopyKeeper _passed_over
+        node.core.copies.copy_server.CopyServer _asks
         node.core.network.reconciliation.Reconciliation _asked
         node.core.logs.key_backfill.KeyBackfill _asked _answered
         node.core.partial.shared_logs.SharedLogs _told
@@ -196,9 +196,9 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         ledger.deferring.Patience _vain _waited_below _waits
         node.core.anchors.tracking.AnchorWatch _ordered
         node.core.membership.revocation_cutoffs.RevocationCutoffs _executed_in _found
-        node.core.partial.copy_client.CopyClient _positions
-        node.core.partial.copy_keeper.CopyKeeper _kept
-        node.core.partial.lists.Lists _read ends grown
+        node.core.copies.copy_client.CopyClient _positions
+        node.core.copies.copy_keeper.CopyKeeper _kept
+        node.core.copies.lists.Lists _read ends grown
         ledger.backlog.Backlog _copies
         node.core.membership.log_sources.LogSources _runs
         node.core.membership.revocations.Revocations _waiting
@@ -317,10 +317,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     # Sync by need.
     (copies.CACHED_MAX, "ledger.copies.Copies _cache"),
     (copies.MISSING_MAX, "ledger.copies.Copies missing"),
-    (ARRIVED_MAX, "node.core.partial.copy_keeper.CopyKeeper arrived"),
-    (LANES_MAX * TAKEN_MAX, "node.core.partial.copy_keeper.CopyKeeper _lacking"),
-    (LATE_MAX, "node.core.partial.copy_server.CopyServer _late"),
-    (UNSHARED_MAX, "node.core.partial.recipients.Recipients _unshared"),
+    (ARRIVED_MAX, "node.core.copies.copy_keeper.CopyKeeper arrived"),
+    (LANES_MAX * TAKEN_MAX, "node.core.copies.copy_keeper.CopyKeeper _lacking"),
+    (LATE_MAX, "node.core.copies.copy_server.CopyServer _late"),
+    (UNSHARED_MAX, "node.core.copies.recipients.Recipients _unshared"),
     # Consensus.
     (RECENT_BLOCKS_MAX, "consensus.bft.news.News _recent"),
     (BFT_READS_MAX, "consensus.bft.reads.Reads _next _tokens"),

@@ -19,10 +19,10 @@ from p2pmed.ledger.lane import copy_log_of, is_side_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.record.access.wanted_names import WantedNames
 from p2pmed.mesh.copies import WANT
+from p2pmed.node.core.copies.copy_keeper import CopyKeeper
+from p2pmed.node.core.copies.copy_messages import Listing
+from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.events import FromDrive
-from p2pmed.node.core.partial.copy_keeper import CopyKeeper
-from p2pmed.node.core.partial.copy_messages import Listing
-from p2pmed.node.core.partial.copy_server import CopyServer
 from p2pmed.node.core.partial.kept_answers import Kept
 from p2pmed.node.core.partial.shared_logs import SharedLogs
 from p2pmed.node.core.step import Turn

@@ -11,8 +11,8 @@ import skipping_time
 
 from p2pmed import MeshPolicy
 from p2pmed.medical.care.referrals import ahead
-from p2pmed.node.core.partial.copy_server import CopyServer
-from p2pmed.node.core.partial.lists import Lists
+from p2pmed.node.core.copies.copy_server import CopyServer
+from p2pmed.node.core.copies.lists import Lists
 from p2pmed.testing import local_network
 from p2pmed.testing.homes import ACCEPTS
 from p2pmed.values import replace

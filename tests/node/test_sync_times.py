@@ -18,7 +18,7 @@ from p2pmed.gossip.messages import mark
 from p2pmed.medical.patient.chart.words import chart
 from p2pmed.medical.patient.registration.words import listed
 from p2pmed.medical.supply.drugs.packs import Recall
-from p2pmed.node.core.partial.copy_client import CopyClient
+from p2pmed.node.core.copies.copy_client import CopyClient
 from p2pmed.node.core.partial.sync_times import ASK_MS, STORE_MS, SyncTimes, received_on
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.stick import exchanging

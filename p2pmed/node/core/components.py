@@ -12,6 +12,9 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from p2pmed.node.core.anchors.proofs import AnchorProofClient, AnchorProofServer
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.component import Component
+from p2pmed.node.core.copies.copy_client import CopyClient
+from p2pmed.node.core.copies.copy_keeper import CopyKeeper
+from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.logs.admission import Admission
 from p2pmed.node.core.logs.backfill import Backfill
 from p2pmed.node.core.logs.erasure_hooks import Erasures
@@ -36,9 +39,6 @@ from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.reach import ValidatorReach
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
 from p2pmed.node.core.ordering.rule_upgrades import RuleUpgrades
-from p2pmed.node.core.partial.copy_client import CopyClient
-from p2pmed.node.core.partial.copy_keeper import CopyKeeper
-from p2pmed.node.core.partial.copy_server import CopyServer
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer

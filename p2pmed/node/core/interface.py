@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry, LaneKey
     from p2pmed.mesh.machine import MedicalMachine
     from p2pmed.node.core.anchors.tracking import AnchorWatch, VillageBlocks
+    from p2pmed.node.core.copies.by_need import ByNeed
     from p2pmed.node.core.identity import Identity
     from p2pmed.node.core.logs.erasure_hooks import RecordRules
     from p2pmed.node.core.logs.subject_index import Subjects
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from p2pmed.node.core.network.authentication import Trust
     from p2pmed.node.core.ordering.block_time import TrustedTime
     from p2pmed.node.core.ordering.local_ledger import LocalLedger
-    from p2pmed.node.core.partial.by_need import ByNeed
     from p2pmed.node.core.partial.kept_answers import KeptAnswers
     from p2pmed.node.core.partial.moves import MovedDevices
     from p2pmed.node.core.partial.scope import Scope

@@ -50,6 +50,10 @@ from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.node.core.commands import carry_out
 from p2pmed.node.core.component import overriding
 from p2pmed.node.core.components import COMPONENTS, ComponentTable
+from p2pmed.node.core.copies.by_need import ByNeed
+from p2pmed.node.core.copies.copy_client import CopyClient
+from p2pmed.node.core.copies.copy_keeper import CopyKeeper
+from p2pmed.node.core.copies.copy_server import UNORDERED_MS, CopyServer
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
 from p2pmed.node.core.identity import MUTED, Identity
 from p2pmed.node.core.interface import ComponentT
@@ -68,10 +72,6 @@ from p2pmed.node.core.network.sites import MemberSites
 from p2pmed.node.core.ordering.ledgers import Ledgers
 from p2pmed.node.core.ordering.local_ledger import LocalLedger
 from p2pmed.node.core.ordering.rule_outlines import RuleOutlines
-from p2pmed.node.core.partial.by_need import ByNeed
-from p2pmed.node.core.partial.copy_client import CopyClient
-from p2pmed.node.core.partial.copy_keeper import CopyKeeper
-from p2pmed.node.core.partial.copy_server import UNORDERED_MS, CopyServer
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer, county_seats

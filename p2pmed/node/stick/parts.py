@@ -29,8 +29,8 @@ from p2pmed.node.core.anchors.proofs import (
     AnchorProofServer,
 )
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
+from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.network.urgent import Urgent, UrgentEntry
-from p2pmed.node.core.partial.copy_server import CopyServer
 from p2pmed.node.core.partial.extracts import ExtractClient, ExtractServer
 from p2pmed.node.core.partial.filters import FilterClient, FilterServer
 from p2pmed.node.core.partial.shared_logs import Concerns, SharedLogs

@@ -38,8 +38,8 @@ from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.stored import STORED_BYTES_MAX, Proof, StoredBlock
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
+from p2pmed.node.core.copies.copy_keeper import CopyKeeper
 from p2pmed.node.core.events import FromDrive
-from p2pmed.node.core.partial.copy_keeper import CopyKeeper
 from p2pmed.node.ports import FilesOperator
 from p2pmed.node.stick.contents import READ_BYTES, describe_fault
 from p2pmed.node.stick.early import Early, release

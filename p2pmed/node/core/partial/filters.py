@@ -57,8 +57,8 @@ from p2pmed.mesh.places import changes, listed, treating
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.component import Component, Message
+from p2pmed.node.core.copies.copy_messages import BY_NEED
 from p2pmed.node.core.network.urgent import UrgentNames
-from p2pmed.node.core.partial.copy_messages import BY_NEED
 from p2pmed.node.core.partial.extracts import knows_extracts
 from p2pmed.node.core.partial.scope import is_for_all
 from p2pmed.node.core.step import Turn

@@ -63,8 +63,8 @@ from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import ADMIT, MEMBERS, member
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
-from p2pmed.node.core.partial.by_need import ALL_OF_IT
-from p2pmed.node.core.partial.copy_messages import ListAsk
+from p2pmed.node.core.copies.by_need import ALL_OF_IT
+from p2pmed.node.core.copies.copy_messages import ListAsk
 from p2pmed.node.core.partial.scope import is_for_all
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Mutable, Value, field

@@ -27,8 +27,8 @@ from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.copies import TAKEN_MAX, WANT, EntryTake, copy_verdict, is_to_take, waiting_copies
 from p2pmed.mesh.extracts import Addressed, extracted
 from p2pmed.node.core.component import Component, Message
+from p2pmed.node.core.copies.copy_messages import BY_NEED, CopyAsk, ListAsk, Listing
 from p2pmed.node.core.ordering.provisional import TakingMachine
-from p2pmed.node.core.partial.copy_messages import BY_NEED, CopyAsk, ListAsk, Listing
 from p2pmed.node.core.partial.extracts import LOGS_MAX, ExtractsFrom
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Mutable

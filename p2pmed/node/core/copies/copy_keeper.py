@@ -24,8 +24,8 @@ from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
 from p2pmed.mesh.copies import TAKEN_MAX, WANT, EntryWant, named_by
 from p2pmed.mesh.extracts import Addressed
 from p2pmed.node.core.component import Component, Message
-from p2pmed.node.core.partial.copy_messages import BY_NEED, BYTES_AT_ONCE, CopiedEntries, CopyAsk
-from p2pmed.node.core.partial.wants import Wants
+from p2pmed.node.core.copies.copy_messages import BY_NEED, BYTES_AT_ONCE, CopiedEntries, CopyAsk
+from p2pmed.node.core.copies.wants import Wants
 from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Verify
 from p2pmed.world import Disk, Space, rows_under

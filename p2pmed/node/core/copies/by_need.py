@@ -24,7 +24,7 @@ from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
-from p2pmed.node.core.partial.copy_messages import ListAsk
+from p2pmed.node.core.copies.copy_messages import ListAsk
 from p2pmed.node.core.step import Turn
 from p2pmed.world import Disk, Space
 

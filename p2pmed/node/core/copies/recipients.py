@@ -24,9 +24,9 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.copies import EntryCite, EntryWant
 from p2pmed.mesh.membership import member
+from p2pmed.node.core.copies.lists import EVERYBODY, ListName, Lists, Priority
 from p2pmed.node.core.partial.answering import final_verdict
 from p2pmed.node.core.partial.filters import county_seats
-from p2pmed.node.core.partial.lists import EVERYBODY, ListName, Lists, Priority
 from p2pmed.node.core.partial.scope import is_for_all
 from p2pmed.wire.hashing import digest
 

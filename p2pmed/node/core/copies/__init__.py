@@ -1,0 +1,1 @@
+"""Sync by need: a county lists single entries for each place, and a village fetches them."""
