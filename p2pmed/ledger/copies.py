@@ -31,7 +31,7 @@ COPIES: Final = LaneKey(b"\xff" * 32, b"copies".ljust(16, b"\0"))
 CACHED_MAX: Final = 1_024
 MISSING_MAX: Final = 1_024
 PART: Final = "record.part"
-_COPY: Final = b"copy is "
+COPY_ROW: Final = b"copy is "
 _AT: Final = b"copy at "
 _ABOUT: Final = b"copy of "
 _OPENS: Final = b"copy opens "
@@ -54,7 +54,7 @@ class Copies:
         """Whether an ``entry.take`` is here whose copies are still being fetched."""
 
     def _row(self, entry_id: bytes) -> bytes | None:
-        return self._disk.get(Space.LOCAL, _COPY + entry_id) if self.lane.next_seq else None
+        return self._disk.get(Space.LOCAL, COPY_ROW + entry_id) if self.lane.next_seq else None
 
     def __contains__(self, entry_id: bytes) -> bool:
         return entry_id in self._cache or self._row(entry_id) is not None
@@ -69,8 +69,10 @@ class Copies:
 
     def ids_between(self, first: bytes, last: bytes, *, limit: int) -> list[bytes]:
         """The ids of copies from ``first`` to ``last``, both included, ascending."""
-        rows = self._disk.scan(Space.LOCAL, _COPY + first, _COPY + last + b"\x00", limit=limit)
-        return [key.removeprefix(_COPY) for key, _ in rows]
+        rows = self._disk.scan(
+            Space.LOCAL, COPY_ROW + first, COPY_ROW + last + b"\x00", limit=limit
+        )
+        return [key.removeprefix(COPY_ROW) for key, _ in rows]
 
     def position(self, entry_id: bytes) -> int | None:
         """How many copies came before this one; ``None`` if it is no copy."""
@@ -120,7 +122,7 @@ class Copies:
         """Stage a copy that ``take`` names. The caller has checked its signature."""
         stage, position = self._disk.stage, self.lane.next_seq.to_bytes(8)
         head = position + take.lane.to_bytes() + take.seq.to_bytes(8)
-        stage(Space.LOCAL, _COPY + entry.id, head + entry.raw)
+        stage(Space.LOCAL, COPY_ROW + entry.id, head + entry.raw)
         stage(Space.LOCAL, _AT + position, entry.id)
         if subject := entry.envelope.subject:
             key = _ABOUT + subject + entry.lane.to_bytes() + entry.seq.to_bytes(8)
@@ -134,14 +136,14 @@ class Copies:
     def replace(self, entry: Entry) -> None:
         """Store the same entry with or without its loose key, if it is a copy."""
         if (row := self._row(entry.id)) is not None:
-            self._disk.stage(Space.LOCAL, _COPY + entry.id, row[:_HEAD_BYTES] + entry.raw)
+            self._disk.stage(Space.LOCAL, COPY_ROW + entry.id, row[:_HEAD_BYTES] + entry.raw)
             self._cache.pop(entry.id, None)
 
     def repair(self, entry: Entry) -> None:
         """Store a copy again whose row was damaged. Its take is not known any more."""
         found = (at for at in range(self.lane.next_seq) if self.id_at(at) == entry.id)
         head = next(found, 0).to_bytes(8) + COPIES.to_bytes() + bytes(8)
-        self._disk.stage(Space.LOCAL, _COPY + entry.id, head + entry.raw)
+        self._disk.stage(Space.LOCAL, COPY_ROW + entry.id, head + entry.raw)
         del self.missing[entry.id]
 
     def _remember(self, entry: Entry) -> Entry:

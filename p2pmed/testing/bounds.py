@@ -450,7 +450,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PIECES_MAX + 1, "sync.attachments.fetching._Ask gaps"),
     (PIECES_MAX, "sync.attachments.engine.AttachmentEngine _relayed[]"),
     (FILE_JOBS_MAX, "sync.attachments.fetching._Fetch requests"),
-    (LANES_MAX, "sync.attachments.copies.Copies _by_author"),
+    (LANES_MAX, "sync.attachments.copies.Copies _by_author _plain"),
     (shelves.REMEMBERED_MAX, "sync.attachments.neighbours.Neighbours _nodes"),
     (RELEASES_MAX, "sync.attachments.releasing.Releasing _attempts"),
     (RESTING_MAX, "sync.attachments.releasing.Releasing _resting _answered"),

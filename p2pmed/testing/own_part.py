@@ -18,17 +18,19 @@ a log of the other. That holds while channels keep their order, as real ones and
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from itertools import product
 from typing import Final
 
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.ledger.deferring import AWAY_MS
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.lane import is_side_log
-from p2pmed.ledger.transaction import Entry
+from p2pmed.ledger.lane import is_copy_log, is_side_log
+from p2pmed.ledger.state import Verdict
+from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
+from p2pmed.mesh.copies import copy_verdict
 from p2pmed.mesh.discrepancies import DiscrepancyResolve, Ruling, is_decided, open_discrepancies
 from p2pmed.node.core.anchors.proofs import ASK_MS
 from p2pmed.node.core.replica import Replica
@@ -230,7 +232,7 @@ class Parts:
         replies = [self.simulation.replies.get(request) for request in self._sent]
         for node in self.devices:
             chain = node.mesh.chain
-            verdicts = [chain.verdict_of(each.entries[0]) if each else None for each in replies]
+            verdicts = [_verdict_at(node, each.entries[0]) if each else None for each in replies]
             if not all(verdict and verdict.applied for verdict in verdicts):
                 return False
             if not all(is_decided(chain.state, each) for each in discrepancies):
@@ -249,7 +251,8 @@ class Parts:
             known = {node.key for node in (*places, *self.seats, *self.insurers)}
             for replica in map(replica_of, village):
                 assert replica.home is not None
-                if any(is_side_log(log.key) or log.key.author not in known for log in replica.logs):
+                logs = (log.key for log in replica.logs)
+                if any(_is_foreign(each, known) for each in logs):
                     yield "a log that is not the village's part"
                 rows = SETTLED.scan(replica.overlay.state())
                 if not self._twice and any(replica.scope.place not in e.body.to for _, e in rows):
@@ -257,6 +260,16 @@ class Parts:
                 others = [h for name, h in replica.chains.heads() if name != replica.home.ledger]
                 if others != [0]:
                     yield f"other ledgers than a county's founding: heights {others}"
+
+
+def _verdict_at(node: SimNode, entry: Entry) -> Verdict | None:
+    """The final verdict of an entry, whether it came as a copy or with its log."""
+    row = copy_verdict(node.mesh.chain.state, entry.id)
+    return row.verdict if row else node.mesh.chain.verdict_of(entry)
+
+
+def _is_foreign(log: LaneKey, known: Container[bytes]) -> bool:
+    return (is_side_log(log) and not is_copy_log(log)) or log.author not in known
 
 
 def play(seed: int, options: SeedOptions) -> SeedReport:

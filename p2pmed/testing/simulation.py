@@ -36,6 +36,7 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.block import decode_body
+from p2pmed.ledger.copies import COPY_ROW
 from p2pmed.ledger.lane import logs_beside, rows_of
 from p2pmed.ledger.ordering import bodies_of, ordering_of
 from p2pmed.ledger.stored import STATE_SUM
@@ -733,8 +734,7 @@ class Simulation:
             case events.EntriesStored(entries):
                 self._check_authors(node, entries)
                 for last in entries[-1:] if node.home else ():
-                    lane = last.lane.to_bytes()
-                    if last.author != node.key and not holds(node.disk, lane, last.seq):
+                    if last.author != node.key and not _is_durable(node, last):
                         self.violated("a copy is durable", f"{node.name}: {last.kind}")
 
     def _check_successor(self, node: SimNode) -> None:
@@ -991,3 +991,9 @@ def _medical_rules() -> RecordRules:
     from p2pmed.medical.runtime.shredding import medical_rules
 
     return medical_rules()
+
+
+def _is_durable(node: SimNode, entry: Entry) -> bool:
+    """Whether a node's disk has flushed an entry, in its log or as a copy."""
+    as_copy = node.disk.durable(Space.LOCAL, COPY_ROW + entry.id)
+    return as_copy is not None or holds(node.disk, entry.lane.to_bytes(), entry.seq)

@@ -57,6 +57,8 @@ NO_READERS = (
         "staff.passwd",
         "staff.envelope",
         "staff.pin",
+        "staff.code",
+        "staff.take-over",
         "network.retire",
         "bundle.import",
         "updating.",

@@ -23,7 +23,7 @@ from p2pmed.testing import until
 from p2pmed.values import replace
 from tests.node import test_own_part
 from tests.node.test_county_model import ask
-from tests.node.test_own_part import GTIN, allergy, enrolled, knows, treat
+from tests.node.test_own_part import GTIN, allergy, enrolled, treat
 from tests.node.test_shown_things import by_drive, by_line, prescribed
 from tests.web.pages.test_two_places import signed_in
 
@@ -55,7 +55,7 @@ async def test_a_visitor_brings_her_prescriptions_in_pieces_and_nobody_elses_rec
     written = await allergy(mu, made.patient)
     assert (await written.final(timeout=30)).verdict.applied
     await until(lambda: tam.find(written.id), "the visit at her own clinic")
-    assert (knows(mu, tam), mu.find(other.receipt.id)) == (False, None)
+    assert (mu.desk.logs.of_author(tam.key), mu.find(other.receipt.id)) == ([], None)
     assert "Mei" in json.dumps(await ask(mu, "patient.list"))
     after_a_start = KeptAnswers(mu.inner.replica, mu.desk.disk)
     assert after_a_start.find(made.receipt.id).raw == made.receipt.entry.raw

@@ -6,7 +6,14 @@ from test_own_part import formed
 from p2pmed.gossip.messages import Ping
 from p2pmed.node.core import events
 from p2pmed.node.core.network.messages import decode_message
-from p2pmed.node.core.partial.filters import FilterClient, FilterServer, OnlyPlace, OnlyPlaceHeard
+from p2pmed.node.core.partial.filters import (
+    FilterClient,
+    FilterServer,
+    OnlyNeeded,
+    OnlyNeededHeard,
+    OnlyPlace,
+    OnlyPlaceHeard,
+)
 from p2pmed.testing.own_part import written_by
 from p2pmed.wire import codec
 
@@ -30,10 +37,10 @@ def test_a_lost_request_is_repeated_at_each_ping_until_it_is_confirmed(story):
     (county,), (village, _) = story.seats, story.villages[0]
     sent(story, village, events.LinkDown(county.key))
     first, *_ = sent(story, village, events.LinkUp(county.key, county.identity.chain))
-    assert first == OnlyPlace("shan/a", village.core.component(FilterClient).ledgers())
+    assert first == OnlyNeeded("shan/a", village.core.component(FilterClient).ledgers())
     ping = frame(county, Ping(0, bytes(32), 0, 0, 0, ()))
     assert sent(story, village, ping) == [first]
-    sent(story, village, frame(county, OnlyPlaceHeard()))
+    sent(story, village, frame(county, OnlyNeededHeard(is_listing=True)))
     assert first not in sent(story, village, ping)
 
 

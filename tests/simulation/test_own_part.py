@@ -16,6 +16,7 @@ from p2pmed.medical import kinds
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.referrals import ReferralSend, Urgency
 from p2pmed.medical.supply.drugs.packs import Recall
+from p2pmed.mesh.copies import copy_verdict
 from p2pmed.mesh.county import Anchor
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import MeshClose
@@ -77,6 +78,7 @@ def test_under_faults_what_a_village_calls_anchored_is_so(seed: int) -> None:
     assert play(seed, SeedOptions()).violations == ()
 
 
+@pytest.mark.usefixtures("whole_logs")
 def test_a_referral_and_a_grant_bring_the_other_villages_logs() -> None:
     """Not one that is for a third place; a recall comes from anybody."""
     story = formed()
@@ -108,6 +110,7 @@ def test_a_referral_and_a_grant_bring_the_other_villages_logs() -> None:
     assert simulation.run_until(lambda: held(sender, mate) == held(mate, mate), 120_000)
 
 
+@pytest.mark.usefixtures("whole_logs")
 def test_an_entry_that_is_addressed_to_a_village_brings_both_the_others_logs() -> None:
     """It is not urgent and opens no record; the county restarts before it has told them."""
     story = Parts(Simulation(1, extra_kinds=[NOTE, PARCEL]), seats=1)
@@ -183,7 +186,7 @@ def test_an_old_anchor_in_the_countys_log_holds_up_no_recall() -> None:
     story.write(county, Anchor(other.home.ledger, 0, 1, bytes(32), ()))
     recall = written(simulation, county, Draft(body=Recall(gtin=GTIN, lot="L", reason="r")))
     simulation.run_for(5_000)
-    assert mine.home.chain.verdict_of(replica_of(county).logs.find(recall)).applied
+    assert copy_verdict(mine.home.chain.state, recall).verdict.applied
 
 
 def test_two_such_villages_merge_and_all_of_both_is_anchored() -> None:
@@ -208,6 +211,7 @@ def test_two_such_villages_merge_and_all_of_both_is_anchored() -> None:
     assert not simulation.oracle.violations
 
 
+@pytest.mark.usefixtures("whole_logs")
 def test_a_manufacturers_log_comes_to_every_village() -> None:
     """Its packs could not be received without it."""
     story = formed()

@@ -227,6 +227,7 @@ class Replica:
         if self.attachment_driver.engine is not None:
             self.attachment_driver.engine.copies.told_of = self.gossip.scopes.shown_authors
             self.attachment_driver.engine.copies.is_behind_line = scope.is_served
+            self.attachment_driver.engine.copies.gets_plain_of = self._gets_facts_of
         self._make_gates(identity, verify)
         self.ledgers.contradicted = self._contradicted
         self.giving = ExtractServer(self)
@@ -367,6 +368,9 @@ class Replica:
 
     def _write_anchors(self, turn: Turn, drafts: tuple[Draft, ...]) -> list[Entry]:
         return self.admission.write_anchors(turn, drafts)
+
+    def _gets_facts_of(self, peer: bytes, author: bytes) -> bool:
+        return self.by_need.is_on or self.copy_server.sends_facts(peer, author)
 
     def _contradicted(self, turn: Turn, pairs: Sequence[tuple[bytes, ...]]) -> None:
         self.gossip_driver.openings.contradicted(turn, pairs)

@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
 from p2pmed.engine import Instant
+from p2pmed.mesh.files import may_be_encrypted
 from p2pmed.sync.attachments.by_name import ByName, names_in
 from p2pmed.sync.attachments.events import Wanted
 from p2pmed.sync.attachments.neighbours import Neighbours
@@ -58,6 +59,10 @@ class Copies:
         self.routes = Routes(me, self.neighbours, self.wanted, is_far, sites)
         self._by_author: dict[bytes, ByName[None]] = {}
         """The files here that are wanted."""
+        self._plain: dict[bytes, ByName[None]] = {}
+        """Those of them that are no patient's."""
+        self.gets_plain_of: Callable[[bytes, bytes], bool] = lambda peer, author: False
+        """Whether a node hears of an author's plain files, though not of all; may be set."""
         self.leaves_out: frozenset[bytes] = frozenset()
         """Authors whose logs this node does not follow."""
         self.told_of: Callable[[bytes], Collection[bytes] | None] = lambda peer: None
@@ -73,12 +78,17 @@ class Copies:
         self.shares.came(node, file, count)
         if node != self._me or not (author := self.author_of(file)):
             return
-        if author not in self._by_author:
-            self._by_author[author] = names_in(self._scratch, b"a" + author)
-        if count > 0:
-            self._by_author[author][file] = None
-        else:
-            self._by_author[author].pop(file, None)
+        tables = [(self._by_author, b"a"), *[(self._plain, b"p")] * self._is_plain(file)]
+        for by_author, prefix in tables:
+            if author not in by_author:
+                by_author[author] = names_in(self._scratch, prefix + author)
+            if count > 0:
+                by_author[author][file] = None
+            else:
+                by_author[author].pop(file, None)
+
+    def _is_plain(self, file: bytes) -> bool:
+        return not may_be_encrypted(self.wanted.get(file, NO_WISH).size)
 
     # --- what is wanted -----------------------------------------------------------------------
 
@@ -148,7 +158,7 @@ class Copies:
         """Whether a copy is missing and this is the node that should make it."""
         wish, neighbours = self.wanted[file], self.neighbours
         known = neighbours.holders(file, now)
-        holders = [peer for peer in known if self._follows(peer, wish.author)]
+        holders = [peer for peer in known if self._follows(peer, wish)]
         # However many copies a village has, they are all in one house.
         if wish.copies > 1 and self.routes.leads_to_county(holders):
             return True
@@ -186,7 +196,7 @@ class Copies:
         """
         wish = self.wanted.get(file, NO_WISH)
         sources = self.neighbours.sources(file)
-        others = [peer for peer in sources if self._follows(peer, wish.author)]
+        others = [peer for peer in sources if self._follows(peer, wish)]
         if not wish.copies or not others:
             return 0, []
         if len(others) < wish.copies:
@@ -194,11 +204,14 @@ class Copies:
             return (1 if pressed and over else 0), others
         surplus = rank(file, [self._me, *others])[wish.copies :]
         first = self._me in surplus or not any(self.neighbours[peer].pressed for peer in surplus)
-        goes = (pressed and first) or not self._follows(self._me, wish.author)
+        goes = (pressed and first) or not self._follows(self._me, wish)
         return (wish.copies if goes else 0), others
 
-    def _follows(self, node: bytes, author: bytes) -> bool:
-        """Whether ``node`` hears what becomes of the files of ``author``."""
+    def _follows(self, node: bytes, wish: Wish) -> bool:
+        """Whether ``node`` hears what becomes of a file."""
+        author = wish.author
+        if not may_be_encrypted(wish.size) and self.gets_plain_of(node, author):
+            return True
         if node == self._me:
             return author not in self.leaves_out
         only = self.told_of(node)
@@ -207,13 +220,20 @@ class Copies:
     def for_peer(self, peer: bytes, files: Iterable[bytes]) -> Iterable[bytes]:
         """Those of ``files`` that ``peer`` is told of."""
         only = self.told_of(peer)
-        return files if only is None else (f for f in files if self.author_of(f) in only)
+
+        def is_told(file: bytes) -> bool:
+            if only is None or (author := self.author_of(file)) in only:
+                return True
+            return bool(author) and self._is_plain(file) and self.gets_plain_of(peer, author)
+
+        return filter(is_told, files)
 
     def shown_to(self, peer: bytes) -> list[ByName[None]] | list[ByName[int]]:
         """The files here that ``peer`` is told of, in tables that share none."""
         if (only := self.told_of(peer)) is None:
             return [self._held]
-        return self.held_of(only)
+        others = (e for e in self._plain if e not in only and self.gets_plain_of(peer, e))
+        return [*self.held_of(only), *(self._plain[each] for each in others)]
 
     def held_of(self, devices: Iterable[bytes]) -> list[ByName[None]]:
         """The files here that these devices added, in a table for each."""
@@ -232,4 +252,4 @@ class Copies:
         if self.routes.is_far(node) and self.routes.sites.is_foreign(node, wish):
             return False
         size = stored_bytes(wish.size)
-        return self._follows(node, wish.author) and self.shares.takes(node, wish.author, size, room)
+        return self._follows(node, wish) and self.shares.takes(node, wish.author, size, room)

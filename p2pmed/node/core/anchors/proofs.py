@@ -155,7 +155,7 @@ class AnchorProofServer(Component):
                 anchor = self._node.registry.body(entry)
                 assert isinstance(anchor, Anchor)  # it was applied
                 pairs = [(each.id, each.other) for each in anchor.refused if each.other]
-                self._node.gossip_driver.openings.contradicted(turn, pairs)
+                self._node.ledgers.contradicted(turn, pairs)
                 for village in self._concerned(anchor):
                     villages.add((county, village))
                     self._disk.stage(

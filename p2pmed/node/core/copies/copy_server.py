@@ -78,7 +78,7 @@ class CopyServer(Component):
         """When that began; and when the last one did that has ended."""
         self._unordered_at: Instant | None = None
         """From when on entries that are still not ordered are listed."""
-        self._is_patient = True
+        self._is_patient, self._has_looked_back = True, False
         self.is_ahead_of_ledger = False
         """Whether the entry in hand is not final, so that only the provisional state has it."""
         self._late = deque[tuple[bytes, ...]](maxlen=LATE_MAX)
@@ -99,8 +99,6 @@ class CopyServer(Component):
         """Make the lists, if no village has asked before, and bring them up to date."""
         if not self._lists.id:
             self._lists.begin(self._entropy.token(16))
-            found = open_discrepancies(self._node.overlay.state())
-            self._late += ((each.first, each.second) for each in found)
             turn.staged = True
         self.soon(turn.now)
 
@@ -174,6 +172,10 @@ class CopyServer(Component):
 
     def _pass(self) -> Steps:
         """All that is here now, log by log."""
+        if not self._has_looked_back:  # a stop may have come before these were listed
+            found = open_discrepancies(self._node.overlay.state())
+            self._late += ((each.first, each.second) for each in found)
+            self._has_looked_back = True
         for log in list(self._backlog.lanes()):
             end = self._ordered(log) if self._is_patient else log.durable_next
             while (start := self._read(log)) < end:
@@ -220,6 +222,13 @@ class CopyServer(Component):
     def peer_down(self, turn: Turn, peer: bytes) -> None:
         """It asks again on its next channel."""
         self._asks.pop(peer, None)
+
+    def sends_facts(self, peer: bytes, author: bytes) -> bool:
+        """Whether a village that syncs by need gets what a device says of its facility."""
+        villages = self._node.filter_server
+        if not villages.is_by_need(peer):
+            return False
+        return self._recipients.gets_facts(villages.place_of(peer), author)
 
     def has_told_all(self, peer: bytes, since: Instant) -> bool:
         """Whether a village has taken all that concerns it of what was here at a moment."""

@@ -185,7 +185,7 @@ class Recipients:
         topics = self._declared_topics(entry, concerns)
         if entry.seq == 0 or concerns.is_about_author:
             topics.append(topic_of(entry.author))
-        if self._is_fact(entry) and not self._is_offices(entry):
+        if self._is_fact(entry) and not self._is_office(entry.author):
             topics.append(_facility(self._place(entry)))
         return [*topics, *self._note_cited(entry)]
 
@@ -215,13 +215,17 @@ class Recipients:
     def _is_for_everybody(self, entry: Entry) -> bool:
         if self._node.admission.urgent.is_for_all(entry) and not entry.envelope.subject:
             return True
-        return self._is_fact(entry) and self._is_offices(entry)
+        return self._is_fact(entry) and self._is_office(entry.author)
 
-    def _is_offices(self, entry: Entry) -> bool:
-        """Whether its author speaks to all villages: a county, a regulator, an insurer, a maker."""
-        author = member(self._state, entry.author)
-        is_office = author is not None and is_for_all(author.roles)
-        return is_office or entry.author in county_seats(self._node)
+    def _is_office(self, device: bytes) -> bool:
+        """Whether it speaks to all villages: a county, a regulator, an insurer, a maker."""
+        known = member(self._state, device)
+        return (known is not None and is_for_all(known.roles)) or device in county_seats(self._node)
+
+    def gets_facts(self, place: str, device: bytes) -> bool:
+        """Whether a place is sent the facts that a device writes."""
+        facility = _facility(self._shared.home(device))
+        return self._is_office(device) or self._lists.following(facility, place)[0]
 
     def _is_fact(self, entry: Entry, depth: int = 0) -> bool:
         """Whether it is about its facility as a whole, and rests on nothing about anybody else."""
