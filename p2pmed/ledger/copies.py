@@ -108,6 +108,11 @@ class Copies:
         name = self._disk.get(Space.LOCAL, _OPENS + lane.to_bytes())
         return self._indexed(name) if name else None
 
+    def openings_of(self, author: bytes) -> Iterator[Entry]:
+        """The first entries of a device's logs that came as copies."""
+        rows = rows_under(self._disk, Space.LOCAL, _OPENS + author)
+        return filter(None, (self._indexed(name) for _, name in rows))
+
     def _indexed(self, entry_id: bytes) -> Entry | None:
         """A copy that an index names. One damaged row must not hide the others."""
         try:

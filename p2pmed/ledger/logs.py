@@ -152,6 +152,11 @@ class Logs:
         """The first entry of a log, which says whose it is; also where only copies of it came."""
         return self.entry(key, 0) or self.copies.opening(key)
 
+    def openings_of(self, author: bytes) -> list[Entry]:
+        """The first entry of each of a device's logs, also where only copies of it came."""
+        held = filter(None, (self.entry(log.key, 0) for log in self.of_author(author)))
+        return list({each.id: each for each in (*held, *self.copies.openings_of(author))}.values())
+
     def before(self, entry: Entry) -> Iterator[Entry]:
         """The entries that precede ``entry`` in its log, the newest first, while they are here."""
         while entry.seq and (earlier := self.find(entry.envelope.prev)):

@@ -22,9 +22,10 @@ if TYPE_CHECKING:
 
 def is_invited(logs: Logs, device: bytes) -> bool:
     """Whether the credential that opens a log of ``device`` came from a village's invitation."""
-    for log in logs.of_author(device):
+    lanes = [log.key for log in logs.of_author(device)]
+    for lane in (*lanes, *(each.lane for each in logs.copies.openings_of(device))):
         with suppress(RottenRow, DecodeError):
-            if not is_accounts_log(log.key) and (opening := logs.entry(log.key, 0)):
+            if not is_accounts_log(lane) and (opening := logs.opening(lane)):
                 above = issuers_in(codec.convert(opening.envelope.body, LogOpen).chain)
                 if any(e.name == INVITATION and Role.COUNTY not in e.roles for e in above):
                     return True

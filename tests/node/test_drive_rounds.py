@@ -304,7 +304,7 @@ async def test_one_round_serves_new_villages_and_the_next_carries_only_the_diffe
 
     entry = await work(mu, 5)
     drive = drives.new()
-    assert entries(await drives.visit(drive, mu)) == 5 + 1
+    assert entries(await drives.visit(drive, mu)) == 5 + 1 + 2  # and a copy log with one take
     assert entries(await drives.visit(drive, office)) == 0
     await drives.visit(drive, mu)
     assert mu.is_anchored(entry)

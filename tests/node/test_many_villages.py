@@ -140,6 +140,7 @@ async def test_with_its_own_part_a_village_proves_an_anchor_and_is_refused_aloud
         await village.found_mesh()
         (receipt,) = await village.submit_drafts([registration(b"p" * 16)])
         await receipt.anchored(timeout=30)
+        await village.sync.received()
         assert village.status()["ledgers"][county.ledger.hex()] == 0
         checked = check_proof(await prove(village, village.desk.find(receipt.id)))
         assert checked.anchored is not None

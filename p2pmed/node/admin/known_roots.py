@@ -94,9 +94,7 @@ def standing_chain(node: Ledger, device: bytes, chain: Sequence[bytes]) -> tuple
     shown, state = tuple(chain), node.state()
     if not is_retired(state, shown):
         return shown
-    for lane in sorted(node.desk.logs, key=lambda each: -each.number):
-        opening = lane.key.author == device and node.desk.logs.entry(lane.key, 0)
-        body = node.body(opening) if opening else None
+    for body in map(node.body, reversed(node.desk.logs.openings_of(device))):
         if isinstance(body, LogOpen) and not is_retired(state, body.chain):
             return body.chain
     return shown

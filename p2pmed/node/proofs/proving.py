@@ -64,6 +64,11 @@ class Prover:
         if founding is None:
             raise LocalProtocolError("the ledger's founding is not here")
         block = self._block(ledger, height)
+        if entry.id not in block.ids and entry.id in self._logs.copies:
+            raise LocalProtocolError(
+                "this village holds only a copy of that transaction",
+                hint="its author's place, or the county, can prove it",
+            )
         if entry.id not in block.ids:
             raise LocalProtocolError("another branch of a forked log was ordered")
         return Ordered(
@@ -110,9 +115,8 @@ class Prover:
             entry = open_entry(proof.entry, network=self._node.network)
             if (anchor := self._covers(entry, ledger, height)) is None:
                 continue
-            for log in self._logs.of_author(entry.author):
-                opening = self._logs.entry(log.key, 0)
-                if opening is not None and entry.lane in (log.key, anchor_log_of(log.key)):
+            for opening in self._logs.openings_of(entry.author):
+                if entry.lane in (opening.lane, anchor_log_of(opening.lane)):
                     ordered = Ordered(
                         founding=standing_founding(self._node, founding),
                         handovers=proving.handovers(county, proof.block.header.epoch),

@@ -603,9 +603,8 @@ class Arbitration:
         """A computer that gets all logs at once must know the office before it judges a dispute."""
         if not isinstance(body, rules.DisputeOpen):
             return []
-        logs = self._desk.logs
-        own = (each.key for each in logs.of_author(body.matter.office) if not is_side_log(each.key))
-        return [*filter(None, (logs.id_at(each, 0) for each in own))][:1]
+        openings = self._desk.logs.openings_of(body.matter.office)
+        return [each.id for each in openings if not is_side_log(each.lane)][:1]
 
     async def _write(
         self, make: Callable[[Sealed], Wire], text: DecidedEntry[TextT], key: bytes, name: bytes,

@@ -8,6 +8,7 @@ details speak against it: then a person is asked.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import filterfalse
 from typing import Final
 
 import msgspec
@@ -172,7 +173,7 @@ def _person(index: int, entry: BundleEntry, links: Links) -> Person:
     resource = entry.resource
     read = typed(resource.raw, _PatientJson, entry.path)
     members = msgspec.json.decode(resource.raw)
-    spelled = [name for name in links.names(index) if not is_made_up(name)]
+    spelled = list(filterfalse(is_made_up, links.names(index)))
     pointer = read_pointer(entry.full_url or "")
     numbers = numbers_of(members)
     values = sorted(f"{one.system}|{one.value}".encode() for one in read.identifier if one.value)

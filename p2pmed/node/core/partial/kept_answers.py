@@ -404,14 +404,17 @@ class KeptAnswers:
         unseen = {each.id: each for each in local if each.id not in named}
         for entry in sorted(unseen.values(), key=lambda e: e.envelope.hlc):
             layer = Layer(Over(state, Rows(rows), self._spare))
-            if entry.id in node.logs.copies:  # it was applied to the rows that these hide
-                forget_copy(layer, entry.id)
-            if node.overlay.try_out(entry, layer).applied:
+            if self._apply_again(entry, layer).applied:
                 own = (entry.id, entry.envelope.subject)
                 for key, value in layer.writes.items():
                     if key in rows or (state.get(key) is None and any(e in key for e in own)):
                         rows[key] = value
         return rows
+
+    def _apply_again(self, entry: Entry, layer: Layer) -> Verdict:
+        if entry.id in self._node.logs.copies:  # it was applied to the rows that an answer hides
+            forget_copy(layer, entry.id)
+        return self._node.overlay.try_out(entry, layer)
 
 
 def _content(raw: bytes) -> Content:
