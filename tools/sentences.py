@@ -129,7 +129,7 @@ def _told(each: ast.AST, is_telling: bool) -> Iterator[ast.expr]:
     call = each.exc if isinstance(each, ast.Raise) else each
     if not isinstance(call, ast.Call):
         return
-    name = ast.unparse(call.func)
+    name = _called(call.func)
     if name in FINDERS:
         yield from (given := call.args[FINDERS[name] :])
         for noun in given[:2]:
@@ -150,9 +150,15 @@ def _told(each: ast.AST, is_telling: bool) -> Iterator[ast.expr]:
         yield from (*call.args[:1], *(one.value for one in call.keywords if one.arg == "hint"))
 
 
+def _called(function: ast.expr) -> str:
+    """The name of what is called; ``not_found(...)`` and ``error`` stand for a class of ours."""
+    name = ast.unparse(function)
+    return "NotFound" if re.fullmatch(r"not_found\(.*\)|error", name) else name
+
+
 def _is_about_a_field(call: Any) -> TypeGuard[ast.Call]:
     is_of = isinstance(call, ast.Call) and getattr(call.func, "attr", "") == "of"
-    return is_of and len(call.args) > 1 and bool(ERRORS.fullmatch(ast.unparse(call.func.value)))
+    return is_of and len(call.args) > 1 and bool(ERRORS.fullmatch(_called(call.func.value)))
 
 
 def _behind_field(field: Any, fault: Any, *values: Any) -> ast.expr:
