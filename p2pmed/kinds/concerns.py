@@ -103,7 +103,7 @@ class Concerns(Value, kw_only=True):
     """It is a step of a matter between several places, such as a dispute. From edition 10 a
     village's ledger lets it wait for the earlier steps (``mesh/postponing.py``)."""
     one_way: bool = False
-    """Where whole logs travel, its author needs none back from the place whose entry it answers."""
+    """Its author needs nothing back from the place whose entry it answers."""
 
 
 def topic_of(key: bytes) -> bytes:

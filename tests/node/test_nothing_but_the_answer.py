@@ -32,10 +32,10 @@ def _quick(monkeypatch):
 
 async def has_no_log_of(county, node, other):
     """Also after something that the county wrote later has come."""
-    later = await county.office.drugs.commission(GTIN, "L9", "2090-03", ("LATER",))
+    later = await county.office.vaccines.publish(since=0)
     await county.comes([node], [node], lambda: node.find(later.receipt.id))
     own = node.desk.logs.of_kinds(log := node.desk.own_log, 0, node.desk.logs.next_seq(log), [ASK])
-    return not knows(node, other) and not list(own)
+    return not node.desk.logs.of_author(other.key) and not list(own)
 
 
 async def test_a_hold_reaches_the_prescriber_and_brings_no_log_back(county):

@@ -135,7 +135,8 @@ async def test_a_visitors_record_comes_whole_or_says_that_it_has_not(county):
     chart = await mu.charts.show(made.patient)
     assert [each.records for each in chart.must_not_have.lines] == [(written.id,)]
     assert not chart.awaited
-    assert not any(knows(mu, each) for each in (tam, li, lo))
+    assert not any(mu.desk.logs.of_author(each.key) for each in (tam, li, lo))
+    assert not knows(mu, lo)
     assert [mu.cards.read(e.card.text).elsewhere for e in (made, neighbour)] == [False, True]
 
 
@@ -180,7 +181,7 @@ async def test_packs_come_from_a_depot_with_their_earlier_holders_and_are_recall
     await lo.outbreaks.alert("measles", village="shan/lo", warn=True)
     recall = await county.office.drugs.recall(GTIN, "L1", "mould")
     await county.comes([lo], [mu], lambda: any(steps(mu.state())) and mu.find(recall.receipt.id))
-    assert not knows(mu, lo)
+    assert not mu.desk.logs.of_author(lo.key)
 
 
 @pytest.mark.promise("README.md", "anchored")

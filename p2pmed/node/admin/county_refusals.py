@@ -78,7 +78,7 @@ def _late_entries(node: Machine) -> Iterator[Entry]:
             kinds = {
                 kind.name
                 for kind in core.registry
-                if kind.ends or core.records.is_care(kind.name)
+                if kind.concerns.ends or core.records.is_care(kind.name)
                 if not kind.name.startswith(_TECHNICAL)
             }
             late = entries_after_end(state, core.logs, device, kinds)

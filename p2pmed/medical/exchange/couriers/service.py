@@ -406,7 +406,7 @@ class Couriers:
             return 0
         desk, sent = self._node.desk, {each.lane: each.end for each in route.sent}
         registry = self._node.inner.core.registry
-        kinds = [kind.name for kind in registry if kind.ends and kind.name != "shred.receipt"]
+        kinds = [name for name in registry.ending if name != "shred.receipt"]
         patients = {
             entry.envelope.subject: None
             for lane, end in desk.logs.frontier()

@@ -141,7 +141,8 @@ class Recipients:
             # Her record goes by who may read it. But whoever erased is sent the receipts.
             if not is_patients or self._concerns(earlier).ends:
                 places |= dict.fromkeys((self._place(earlier), *self._called(earlier)))
-            yield from self.send(earlier, ListName(priority, here))
+            if not concerns.one_way:
+                yield from self.send(earlier, ListName(priority, here))
         places.pop(EVERYBODY, None)
 
     def _introduce(self, here: str, addressees: list[str], topics: list[bytes]) -> Steps:
@@ -286,9 +287,8 @@ class Recipients:
         """Bring a subject's followers up to date: a patient's ``readers``, or all involved."""
         subject, lists = entry.envelope.subject, self._lists
         before, involved = lists.followers(subject), {*self._writers(subject), *addressees}
-        if readers is None:  # a place that has said that it no longer wants it stays out
-            unsaid = (e for e in sorted(involved) if not lists.following(subject, e)[1])
-            now = {*(e for e in before if before[e]), *addressees, *unsaid}
+        if readers is None:
+            now = {*(e for e in before if before[e]), *addressees, *self._joining(entry)}
         else:
             now, involved = {*readers[0]}, involved | readers[1]
             if self._concerns(entry).opens:  # whoever opens a record shows to whom
@@ -300,6 +300,13 @@ class Recipients:
                 yield from self._follow(subject, ListName(priority, place))
             elif before.get(place, True):
                 lists.set_following(subject, place, follows=False)
+
+    def _joining(self, entry: Entry) -> list[str]:
+        """The places that follow a subject for having written under it, and have not given up."""
+        subject = entry.envelope.subject
+        written = (e for e in self._node.logs.about(subject) if not self._concerns(e).one_way)
+        places = dict.fromkeys(map(self._place, written))
+        return [each for each in places if not self._lists.following(subject, each)[1]]
 
     def _want(self, want: Entry, body: EntryWant) -> Steps:
         """Let a place follow subjects that only a patient's reader can tell to be hers."""

@@ -27,7 +27,11 @@ def somebody(node) -> Demographics:
 
 def test_every_type_about_keys_is_a_change_or_known_to_be_none():
     every = {each.name for each in kinds()}
-    about_keys = {e.name for e in kinds() if e.opens or e.ends or e.name.startswith(FAMILIES)}
+    about_keys = {
+        e.name
+        for e in kinds()
+        if e.concerns.opens or e.concerns.ends or e.name.startswith(FAMILIES)
+    }
     assert about_keys - CHANGES.keys() == NO_CHANGE
     assert CHANGES.keys() <= every
 
