@@ -19,8 +19,8 @@ async def listed(node):
     return [each.patient for each in (await node.prescriptions.listed()).prescriptions]
 
 
-@pytest.mark.promise("privacy.md", "A patient's no is one act")
-@pytest.mark.promise("privacy.md", "It closes her record")
+@pytest.mark.promise("privacy.md", "If a patient wants to end")
+@pytest.mark.promise("privacy.md", "That closes her record")
 async def test_it_closes_letters_and_leaves_recalls_and_the_hospital(laptops, opened_at):
     a, b, late = [await laptops.open(each) for each in "ABL"]
     hospital = await opened_at("Town", "hospital", "shan/town")
