@@ -25,7 +25,7 @@ from p2pmed.node.access.staff_view import StaffView
 from p2pmed.node.access.taking_over import check_code, take_over_code
 from p2pmed.node.admin.answer_types import SessionStatus
 from p2pmed.node.home import staff_files as files
-from p2pmed.node.home.envelope import change_start, make_envelope
+from p2pmed.node.home.envelope import change_start, end_envelope, make_envelope
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -230,6 +230,7 @@ class Staff:
         name = check_code(sessions, name, code)
         person = await sessions.add(name, words)
         sessions.accounts.renew_secret()
+        end_envelope(self._node)  # with its words, the leaver could reset this very account
         return Person(person, (*map(str, roles_at(sessions.folder).get(name, ())),))
 
     @act(ADMINISTRATOR, example="Aye --person aye.keys", words=words.people)

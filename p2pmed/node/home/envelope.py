@@ -28,6 +28,7 @@ from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff,
 from p2pmed.identity.stretching import CHEAP, USUAL, Cost
 from p2pmed.node.access.endings import mark_ended
 from p2pmed.node.access.security_log import Event, SecurityLog
+from p2pmed.node.access.taking_over import check_code
 from p2pmed.node.access.tokens import ended_with
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.setup import load_keys, seal_secret
@@ -55,6 +56,15 @@ async def make_envelope(node: Machine) -> str:
     await asyncio.to_thread(_keep_keys, node, ENVELOPE, words)
     sessions.note(Event.ENVELOPE_MADE)
     return words
+
+
+def end_envelope(node: Machine) -> None:
+    """Make the envelope's words worthless, if there are any; *Today* then asks for new ones."""
+    sessions = node.sessions
+    for file in [each for each in sessions.staff() if each.name == ENVELOPE]:
+        (sessions.folder / ENVELOPE).unlink(missing_ok=True)
+        files.remove_staff(sessions.folder, file.person)
+        sessions.changed(Event.ENVELOPE_USED, ENVELOPE)
 
 
 async def change_start(node: Machine, passphrase: str) -> None:
@@ -152,15 +162,17 @@ def open_envelope(
 
 
 async def use_envelope(
-    node: Machine, words: str, passphrase: str, name: str, *, start: bool = False
+    node: Machine, words: str, passphrase: str, name: str, *, start: bool = False, code: str = ""
 ) -> None:
     """Give ``name`` a new passphrase at a running node; the envelope is used up.
 
-    An administrator of the clinic who has no account here gets one. With ``start`` the passphrase
-    starts the node too. Raises as ``open_envelope``.
+    An administrator of the clinic who has no account here gets one with her take-over ``code``:
+    whoever made the envelope may have kept its words. With ``start`` the passphrase starts the node
+    too. Raises as ``open_envelope`` and ``check_code``.
     """
     sessions = node.sessions
-    coming = sessions.accounts.administrators_elsewhere()
+    is_coming = name in sessions.accounts.administrators_elsewhere()
+    coming = [check_code(sessions, name, code)] if is_coming else []
     await sessions.judge(passphrase, "passphrase", name)
     try:
         async with sessions.guesses.passphrase(ENVELOPE):  # one at a time, so they work once
@@ -173,6 +185,8 @@ async def use_envelope(
     except Locked:
         sessions.note(Event.SIGN_IN_FAILED, who=ENVELOPE)
         raise
+    if coming:
+        sessions.accounts.renew_secret()
     with contextlib.suppress(StorageError):  # a damaged file of roles must not bar the way back
         sessions.accounts.update()
     sessions.changed(Event.ENVELOPE_USED, who, by=ENVELOPE)

@@ -22,7 +22,7 @@ from aiohttp import web
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from p2pmed.aio.threads import by_size
-from p2pmed.errors import ConfigError, Invalid, Locked, OutOfReach, P2pmedError
+from p2pmed.errors import ConfigError, Denied, Invalid, Locked, OutOfReach, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.columns import is_dated_ahead
@@ -771,14 +771,15 @@ class Site(Generic[NodeT_co]):
     async def _envelope(self, request: web.Request) -> web.StreamResponse:
         """Set one person's passphrase by the envelope's words."""
         people, fault, chosen = [each for each in self._people() if each != ENVELOPE], "", ""
-        people += self.node.sessions.accounts.administrators_elsewhere()
+        accounts = self.node.sessions.accounts
+        coming = accounts.administrators_elsewhere() if accounts.lacks_administrator() else []
         if request.method == "POST":
             if not is_ours(request):
                 return self.show(request, "sorry.html", 403, title="This page is from elsewhere")
             form = await request.post()
-            chosen, paper, words, again = (
+            chosen, paper, code, words, again = (
                 str(form.get(each, "")).strip()
-                for each in ("person", "envelope", "words", "words_again")
+                for each in ("person", "envelope", "code", "words", "words_again")
             )
             try:
                 if words != again:
@@ -787,14 +788,20 @@ class Site(Generic[NodeT_co]):
                     )
                 with strictly():
                     start = form.get("start") == "new"
-                    await use_envelope(self.node, paper, words, chosen, start=start)
-            except (Locked, ConfigError) as error:
+                    await use_envelope(self.node, paper, words, chosen, start=start, code=code)
+            except (Locked, ConfigError, Denied) as error:
                 fault = error.with_hint
             else:
                 raise web.HTTPSeeOther("/signin?changed=1")
         status = 403 if fault else 200
         return self.show(
-            request, "envelope.html", status, people=people, chosen=chosen, fault=fault
+            request,
+            "envelope.html",
+            status,
+            people=[*people, *coming],
+            coming=coming,
+            chosen=chosen,
+            fault=fault,
         )
 
     async def _sign_in(self, request: web.Request) -> web.StreamResponse:

@@ -152,6 +152,16 @@ class Clinic:
             found.update(box_id(e.public) for at in former for e in facility_keys(self._state, at))
         return frozenset(found)
 
+    def was_apart(self, key_id: bytes, hlc: int) -> bool:
+        """Whether one of ``key_ids`` was another side's at that time, since a device had left."""
+        who, there = self._who, self._at_place()
+        if any(box_id(row.box_key) == key_id and not self.belonged(key, hlc) for key, row in there):
+            return True
+        if self.has_key or who is None:
+            return False
+        later = takewhile(lambda row: not self._is_among(who, self._given(row)), self.key_rows())
+        return any(box_id(row.public) == key_id for row in later)
+
     def keys_of_leavers(self) -> frozenset[bytes]:
         """The ids of the keys that the devices in ``left`` hold: their own, and the clinic's."""
         found = {box_id(row.box_key) for row in self.left.values()}

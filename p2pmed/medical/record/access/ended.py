@@ -55,6 +55,7 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
 
     A later grant counts if she signed it, or another facility gave it. One that a colleague gave on
     its own word counts only after such a one: that laptop may not have heard of the no.
+    Once a laptop is put out, a grant to it is none to the clinic, and the other way round.
     """
     if (no := last_no(desk, patient)) is None:
         return []
@@ -64,6 +65,7 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
     ours = [e for e in every if e.row.grantee in own and e.row.purpose != Purpose.EMERGENCY]
     times = {each.id: _given_at(desk, each) for each in ours}
     anew = (each for each in ours if each.row.proven or not clinic.had(each.row.author))
+    anew = (each for each in anew if not clinic.was_apart(each.row.grantee, times[each.id]))
     back = min((times[each.id] for each in anew if times[each.id] > no.hlc), default=inf)
     return [each for each in ours if times[each.id] < back]
 

@@ -79,3 +79,22 @@ async def test_ending_one_named_grant_leaves_the_others(laptops):
     await a.consent.withdraw(patient, own.grant)
     await laptops.sync(a, b)
     assert all(each.opener.grants(patient) for each in (a, b))
+
+
+async def test_a_later_grant_counts_on_one_side_of_a_put_out_only(laptops):
+    a, b = await laptops.open("A"), await laptops.open("B")
+    await laptops.admit(a, b)
+    patient = await register(a)
+    card = (await a.cards.make(patient)).text
+    await a.prescriptions.issue(patient, "Amlodipine 5 mg", "1", times=1, days=30)
+    await a.consent.withdraw(patient, own=True)
+    await a.facility.put_out(b.key)
+    await laptops.sync(a, b)
+    await a.consent.treat(patient, card=await a.cards.open(card))
+    await laptops.sync(a, b)
+    assert [any(await listed(each)) for each in (a, b)] == [True, False]
+    await a.consent.withdraw(patient, own=True)
+    await laptops.sync(a, b)
+    await b.consent.treat(patient, card=await b.cards.open(card))
+    await laptops.sync(a, b)
+    assert not any(await listed(a))

@@ -7,7 +7,7 @@ import pytest
 from one_clinic import place_of
 from served_pages import pages_of
 
-from p2pmed.errors import Conflict, Denied, Invalid, Locked, NotFound
+from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, Locked, NotFound
 from p2pmed.functions.roles import StaffRole
 from p2pmed.medical.oversight.facility.answers import clinic_lines
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
@@ -164,6 +164,7 @@ async def test_a_laptop_without_an_administrator_works_on_and_is_taken_over(lapt
     await west.sessions.unlock(WORDS, name="Aye")
     await laptops.sync(east, west)
     code, staff = east.service("staff").code("Hla", west.key).code, west.service("staff")
+    paper = (await staff.envelope()).words
     with pytest.raises(Conflict, match="has an administrator"):
         await staff.take_over("Hla", code, words=WORDS)
     with pytest.raises(Invalid):
@@ -178,6 +179,8 @@ async def test_a_laptop_without_an_administrator_works_on_and_is_taken_over(lapt
             await staff.take_over(name, code, words=WORDS)
     await ask(west, "staff.take-over", name="Hla", code=code, words=WORDS)
     assert roles_at(west) == {"Aye": ["nurse"], "Hla": []}
+    with pytest.raises(ConfigError, match="no envelope"):  # Mya has kept the words
+        await use_envelope(west, paper, WORDS, "Hla")
 
 
 async def test_the_envelope_lets_an_administrator_take_a_laptop_over(laptops, outpost, meet):
@@ -190,7 +193,10 @@ async def test_the_envelope_lets_an_administrator_take_a_laptop_over(laptops, ou
     with pytest.raises(Locked, match="removed"):
         await west.sessions.sign_in(WORDS, "Mya")
     assert west.sessions.accounts.administrators_elsewhere() == ["Hla"]
-    await use_envelope(west, paper, WORDS, "Hla")
+    with pytest.raises(Denied):  # Mya has kept the words
+        await use_envelope(west, paper, WORDS, "Hla")
+    code = east.service("staff").code("Hla", west.key).code
+    await use_envelope(west, paper, WORDS, "Hla", code=code)
     await west.sessions.unlock(WORDS, name="Hla")
     assert roles_at(west) == {"Hla": []}
 
