@@ -223,7 +223,8 @@ class UnpaidVisits(NotedAnswer, Discreet, kw_only=True):
     closed: int
     """Visits whose record or receipts do not open on this device, and which are not among them."""
     to_do: tuple[str, ...] = ()
-    """The sales that were paid at a price which was then called a mistake."""
+    """The sales that were paid at a price which was then called a mistake, and what recent part
+    payments left owing for records that do not open here."""
 
 
 class Verified(NotedAnswer, kw_only=True):

@@ -13,20 +13,24 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
+from p2pmed.functions.columns import money
 from p2pmed.functions.finding import day_at, day_text, own_place
 from p2pmed.functions.purposes import reads_to
 from p2pmed.identity.sealing import derive
 from p2pmed.medical.care.prescriptions import HAND_OVERS, Fill, fill_of, owners_of, written_here
 from p2pmed.medical.insurance.cashier.answers import VisitBill
 from p2pmed.medical.insurance.cashier.bills import Bills, operated_since
+from p2pmed.medical.insurance.cashier.part_payments import OWED
 from p2pmed.medical.insurance.cashier.rows import LISTED_ON, SETTLED
 from p2pmed.medical.insurance.cashier.rules import CANCELLED
 from p2pmed.medical.insurance.cashier.views import CHARGED, first_issued_ms
 from p2pmed.medical.supply.drugs import patient_of
 from p2pmed.medical.supply.prices import PRICES_SET, first_priced_day
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
+    from p2pmed.medical.insurance.cashier.receipts import ReceiptBook
 
 RECENT_DAYS: Final = 31
 _TAG_BYTES: Final = 8
@@ -45,6 +49,7 @@ class Debts:
         self.closed = 0
         """How many records or bills do not open here."""
         self._key = derive(node.keys.signing_seed, salt=b"", info=b"p2pmed bills")[:32]
+        self._receipts_seen: set[bytes] = set()
         self._changes = Counter[bytes]()
         self._of_patients: dict[bytes, list[VisitBill | None] | None] = {}
 
@@ -73,6 +78,25 @@ class Debts:
             self._remember(subject, entries, bills)
         if self._is_whole:
             LISTED_ON.put(desk.disk, b"", desk.days.this_day().to_bytes(4))
+
+    async def owed_without_record(self, book: ReceiptBook) -> list[str]:
+        """After ``search``: what recent part payments left owing, where no bill opens here.
+
+        Once a patient has said no, only her receipts still know the amount.
+        """
+        desk = self._desk
+        rows = book.between(desk.days.begins_ms(self._recent), 2**62)
+        unseen = (e for e in rows if not (e[1].body.claim or e[0] in self._receipts_seen))
+        found = []
+        async for visit in desk.paced(dict.fromkeys(row.body.visit for _, row in unseen), 16):
+            own = book.of_visit([visit])
+            lines = (line for _, paid in book.standing(own) for line in paid.lines)
+            owed = -sum(line.paid for line in lines if line.item == OWED)
+            for last in book.opened(own[-1:] if owed > 0 else ()):
+                amount = money(owed, last.currency)
+                note = say("{0} is still owed, and the record does not open here.", amount)
+                found.append(say("Receipt {0} of {1}: {2}", last.full_number, last.day, note))
+        return found
 
     async def with_hand_overs(self) -> list[VisitBill]:
         """List the bills that may have a hand-over from the day ``since`` on, settled or not."""
@@ -160,6 +184,7 @@ class Debts:
 
     def _noted(self, bills: list[VisitBill | None]) -> list[VisitBill | None]:
         self.closed += sum(each is None for each in bills)
+        self._receipts_seen.update(_papers(filter(None, bills)))
         for bill in filter(_is_debt, filter(None, bills)):
             self.found.setdefault(bill.visit, bill)  # linked registrations share their visits
         return bills

@@ -533,7 +533,9 @@ class Cashier:
         listed = (e for b in shown for e in (*(one.id for one in b.receipts), *b.paid_elsewhere))
         sales = bills.mistakes.in_sales(self._receipts, listed)
         to_do = tuple([note async for notes in self._desk.paced(sales, 16) for note in notes])
-        return UnpaidVisits(since=first, bills=tuple(shown), closed=debts.closed, to_do=to_do)
+        owed = await debts.owed_without_record(self._receipts)
+        closed = max(debts.closed, len(owed))
+        return UnpaidVisits(since=first, bills=tuple(shown), closed=closed, to_do=(*to_do, *owed))
 
     # --- a claimed visit -------------------------------------------------------------------
 

@@ -98,3 +98,21 @@ async def test_a_later_grant_counts_on_one_side_of_a_put_out_only(laptops):
     await b.consent.treat(patient, card=await b.cards.open(card))
     await laptops.sync(a, b)
     assert not any(await listed(a))
+
+
+async def test_the_stock_and_a_part_payments_rest_keep_their_amounts(laptops):
+    a, item = await laptops.open("A"), "Paracetamol 500 mg tablet"
+    await a.medicines.adopt()
+    await a.stockbook.receive(item, "100", lot="L1")
+    patient = await register(a)
+    await a.visits.record(patient, diagnoses=["Headache"])
+    await a.medicines.give(patient, item, "1", times=3, days=3, because="known")
+    await a.cashier.take(patient, currency="MMK", prices=[f"{item}:900"], amount="400")
+    await a.cashier.take(patient, amount="200")
+    before = await a.cashier.unpaid()
+    assert ([each.left for each in before.bills], before.closed, before.to_do) == ([30000], 0, ())
+    await a.consent.withdraw(patient, own=True)
+    after = await a.cashier.unpaid()
+    assert (after.bills, after.closed) == ((), 1)
+    assert ["300.00" in each for each in after.to_do] == [True]
+    assert [each.quantity for each in a.stockbook.show().lying] == [91]
