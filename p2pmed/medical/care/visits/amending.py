@@ -401,6 +401,9 @@ class VisitCorrection:
         cancelled = [each.prescription for each in self._gone if each.prescription in is_open]
         await node.patients.must_have_role(patient, [*(e for e, _ in gone), *cancelled])
         written.follows = _follower(gone, reason)
+        # Saving a visit that was changed apart says which version stands, even unchanged.
+        if not (gone or self._gone or stored.whole.is_changed_apart):
+            written.corrects = stored.whole.visit.id, stored.whole.visit.resource or b""
         measured, to_do = await self._add_facts(written, staying, there, reason)
         to_do += await self._prescribe(written, overrides)
         handed, reworded = await self._hand_out(written, overrides, reason)

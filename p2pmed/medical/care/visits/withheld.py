@@ -63,6 +63,8 @@ class VisitRecords(Together):
         """The earlier orders, if the visit has a restricted note and a medicine."""
         self.apart: list[bytes] = []
         """Complaints and warnings that were taken out of open entries, for ``offer_apart``."""
+        self.corrects: tuple[bytes, bytes] | None = None
+        """If nothing is withdrawn: the stored Encounter's id and FHIR. It stays if none is new."""
         self._visit = ""
         self.still_read: tuple[StillRead, ...] = ()
         """After ``write``: entries that stay open, of a pregnancy that it ended."""
@@ -143,6 +145,8 @@ class VisitRecords(Together):
     async def _write(self) -> list[Receipt]:
         """What is withheld is durable first: a power cut in between loses no result."""
         if not self._closed:
+            if self.corrects and await self.only_repeats(*self.corrects):
+                return [self._node.desk.receipt(self.corrects[0])]
             return await super().write()
         form = WITHHELD + self._node.desk.entropy.token(8)
         fields = {FIELD: [raw.decode() for raw in self._closed]}

@@ -192,6 +192,17 @@ class Together:
             else:
                 self._drafts.append(step)
 
+    async def only_repeats(self, record: bytes, stored: bytes) -> bool:
+        """Whether its one resource is ``record`` again: the FHIR ``stored``, in the same category.
+
+        What was added by ``also`` is not looked at.
+        """
+        has_more = self.local or self.afterwards or any(each.text for each in self.notes)
+        if has_more or self.resources != [stored]:
+            return False
+        await self._decide()  # the writer may have chosen to close it
+        return self.filed[0].category == kept_in(self._node, record)
+
     def withdraw(self, record: bytes, patient: bytes, *, reason: str) -> None:
         """Also withdraw a record of ``patient``, with its versions."""
         for each in own_versions(self._node.state(), record):

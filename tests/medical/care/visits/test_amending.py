@@ -175,6 +175,8 @@ async def test_every_field_comes_back_and_saving_it_again_changes_nothing(mu, as
     assert ClinicVisit.from_argument("visit", {**printed, "at": None}) == visit
     again = await ask(mu, "visits.amend", record=saved["visit"], visit=printed)
     assert [again[each] for each in ("removed", "measured", "given", "to_do")] == [[]] * 4
+    assert again["visit"] == saved["visit"]
+    await mu.visits.amend(saved["visit"], replace(visit, note="One line"))
     with pytest.raises(Conflict, match="corrected meanwhile"):
         await mu.visits.amend(saved["visit"], visit)
     await mu.visits.withdraw(saved["visit"], reason="typing-error")
