@@ -76,6 +76,15 @@ class Origins:
         return found | {at: found[standing[name]] for at, name in alone if name in standing}
 
     @cached_property
+    def first_saved(self) -> dict[bytes, bytes]:
+        """By finished Encounter, its first version that was finished: the id that saving gave."""
+        found = dict[bytes, bytes]()
+        for each in (e for e in self._items if e.kind == "Encounter"):
+            if self._members[each.id].get("status") == "finished":
+                found[each.id] = found.get(each.replaces, each.id)
+        return found
+
+    @cached_property
     def _standing(self) -> dict[str, bytes]:
         """The current Encounters by their ids."""
         events = (e for e in self._items if e.kind == "Encounter" and GONE.isdisjoint(e.marks))

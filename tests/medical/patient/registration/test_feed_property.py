@@ -15,6 +15,8 @@ from county_world import COUNTY, Site, World
 from p2pmed import ConfigError, Denied, InvalidTransaction, LocalProtocolError, PersonKeys, medical
 from p2pmed.medical import ClinicVisit, Demographics, Measurements, Observation, PatientName
 from p2pmed.medical.patient.chart.assembling import GONE
+from p2pmed.medical.patient.chart.service import Charts
+from p2pmed.medical.patient.registration.feed.current import CurrentRecords
 from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.shredding import ShredReason, is_erased
@@ -352,6 +354,29 @@ def check(seed, story, monkeypatch):
 
 def test_a_table_equals_the_timelines_after_a_short_story(monkeypatch):
     check(1, Story.play_briefly, monkeypatch)
+
+
+async def _no_standings(self, opened):
+    return {}
+
+
+async def _nobody_concerned(self, kind, subject, entry):
+    return []
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(
+    ("owner", "name", "fault", "judge"),
+    [
+        (Charts, "standings", _no_standings, "judge_chart"),
+        (CurrentRecords, "concerned", _nobody_concerned, "judge"),
+    ],
+)
+def test_a_planted_fault_is_found(owner, name, fault, judge, monkeypatch):
+    monkeypatch.setattr(owner, name, fault)
+    with pytest.raises(AssertionError) as found:
+        check(1, Story.play_briefly, monkeypatch)
+    assert found.traceback[-1].name == judge
 
 
 @pytest.mark.slow

@@ -3,12 +3,14 @@
 import asyncio
 import json
 from datetime import UTC, date, datetime, timedelta
+from unittest.mock import patch
 
 import pytest
 import skipping_time
 
 from p2pmed import Locked, medical
 from p2pmed.medical import CaughtUp, ClinicVisit, Measurements, MedicationOrder, VisitDiagnosis
+from p2pmed.node.access.sessions import slept_s
 from p2pmed.testing import PASSPHRASE, local_network
 
 DAY_MS = 86_400_000
@@ -54,7 +56,7 @@ async def test_a_later_visit_of_the_same_second_ends_what_the_first_began(node, 
         ids.append((await node.visits.save(patient, visit)).receipt.id)
     # A correction does not make the first visit the later one.
     first = await node.visits.read(ids[0])
-    ids[0] = (await node.visits.amend(ids[0], medical.replace(first.visit, note="x"))).receipt.id
+    await node.visits.amend(ids[0], medical.replace(first.visit, note="x"))
     await node.submit(medical.AllergyIntolerance(patient=patient, substance="Egg"))
     event = await latest(node.patients.changes(chart=True))
     assert states(event, "Condition") == states(event, "MedicationStatement") == ["ended"] * 2
@@ -67,6 +69,26 @@ async def test_a_later_visit_of_the_same_second_ends_what_the_first_began(node, 
     again = VisitDiagnosis("Tuberculosis", certainty="suspected")
     await node.visits.save(patient, ClinicVisit(diagnoses=(again,), at=at))
     assert len((await node.charts.show(patient)).problems.lines) == 1
+
+
+@story
+async def test_a_visit_keeps_its_id_and_an_unchanged_one_is_not_written(node, patient, move_wall):
+    await node.visits.arrive(patient, reasons=["Cough"])
+    zinc = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=1, days=10)
+    visit = ClinicVisit(
+        measurements=Measurements(weight=61), diagnoses=(VisitDiagnosis("Gout"),), orders=(zinc,)
+    )
+    saved = (await node.visits.save(patient, visit)).receipt.id
+    for note in ("one", "two"):
+        stored, before = await node.visits.read(saved), await node.patients.timeline(patient)
+        await asyncio.sleep(90)
+        same = await node.visits.amend(stored.record, stored.visit)
+        assert same.receipt.id == stored.record
+        assert [e.id for e in await node.patients.timeline(patient)] == [e.id for e in before]
+        other = await node.visits.amend(stored.record, medical.replace(stored.visit, note=note))
+        assert other.receipt.id != stored.record
+    event = await latest(node.patients.changes())
+    assert {each.visit for each in event.records} == {b"", saved}
 
 
 @story
@@ -101,16 +123,21 @@ async def test_a_feed_waits_through_a_lock_and_a_change_of_user(node, patient, m
     await node.sessions.add("Li", "six other words open this")
     feed, released = node.patients.changes(wait_for_unlock=True), node.patients.changes()
     await node.visits.save(patient, ClinicVisit(complaints=("Cough",)))
-    node.sessions.lock("the machine was asleep")
+    await asyncio.sleep(1)
+    watch = asyncio.create_task(node.sessions.watch(look_s=1))
+    await asyncio.sleep(0)
+    with patch("p2pmed.node.access.sessions.slept_s", return_value=slept_s() + 1_800):
+        await asyncio.sleep(2)
+        watch.cancel()
     with pytest.raises(Locked) as raised:
         await anext(released)
     assert "node.sessions.unlock" in raised.value.hint
     assert "p2pmed unlock" in raised.value.command_hint
     waiting = asyncio.create_task(latest(feed))
-    await asyncio.sleep(20)
+    await asyncio.sleep(21)
     assert not waiting.done()
     await node.sessions.unlock_default(PASSPHRASE)
-    assert states(await waiting, "Encounter") == ["current"]
+    assert states(await asyncio.wait_for(waiting, 1), "Encounter") == ["current"]
     first, li = (
         node.sessions.current,
         await node.sessions.sign_in("six other words open this", "Li"),

@@ -85,7 +85,7 @@ class CurrentRecords:
         visits = dict[bytes, bytes]()
         if opened:
             origins = chart.origins_of(opened)
-            visits = origins.visit
+            visits = {at: origins.first_saved.get(of, of) for at, of in origins.visit.items()}
             # Of a visit that two laptops corrected apart, ``visits.read`` gives one version.
             versions = (each.id for each in items if each.kind == "Encounter")
             others = (each for each in versions if origins.event.get(each, each) != each)

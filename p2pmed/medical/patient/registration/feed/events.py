@@ -16,7 +16,7 @@ class CurrentRecord(TimelineItem, kw_only=True):
     standing: Standing
     """Whether it holds today. The status in ``typed`` is the one with which it was written."""
     visit: bytes
-    """The id of its visit, for ``visits.read``; empty if it belongs to none."""
+    """The id that saving its visit gave, also after corrections; empty if it belongs to none."""
     written_by: str
     """The name of its ``actor``; empty unless that is one of this clinic's staff."""
 

@@ -28,6 +28,8 @@ CURSOR_BYTES_MAX: Final = 18 * 1024 * 1024
 """Two places in every log that a node may have."""
 LOOK_S: Final = 5.0
 """How often an idle feed looks at the clock, by which grants begin and end."""
+LOCKED_LOOK_S: Final = 0.5
+"""How often it looks whether the node is unlocked: who signs in expects a current table."""
 KEY_BYTES: Final = 6
 _OTHERS: Final = "follow MedicationDispense for dispensings; node.events has the ledger's own types"
 
@@ -68,8 +70,9 @@ class Stream(AsyncGenerator[T, None]):
                 heard = self._node.heard  # taken first: what happens meanwhile is not lost
                 if (event := await self._next_if_open()) is not None:
                     return event
+                look_s = LOOK_S if self._node.sessions.unlocked else LOCKED_LOOK_S
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(LOOK_S):
+                    async with asyncio.timeout(look_s):
                         await self._node.news(heard)
         finally:
             self._is_running = False
