@@ -49,6 +49,22 @@ async def test_roles_and_authorship_follow_the_person_of_each_request(node, pati
     saved = await asyncio.gather(save("Li"), save("Wu"))
     items = {each.id: each for each in await node.patients.timeline(patient)}
     assert [node.sessions.names()[items[each].actor] for each in saved] == ["Li", "Wu"]
+
+    async def reads():
+        return {each.entry: each.actor for each in await node.reads.all_of(patient)}
+
+    async def show(name):
+        async with node.request(by=people[name]):
+            await asyncio.sleep(0)
+            await node.charts.show(patient)
+
+    await node.service("staff").add("Ma", words=WORDS, roles=["nurse"])
+    await node.service("staff").add("Su", words=WORDS, roles=["nurse"])
+    people |= {name: await node.sessions.sign_in(WORDS, name) for name in ("Ma", "Su")}
+    before = await reads()
+    await asyncio.gather(show("Ma"), show("Su"))
+    readers = (actor for entry, actor in (await reads()).items() if entry not in before)
+    assert {node.sessions.names()[each] for each in readers} == {"Ma", "Su"}
     async with node.request(by=people["Zhao"]), node.request():
         allergy = AllergyIntolerance(patient=patient, substance="Egg")
         for call in (
@@ -119,12 +135,12 @@ REFUSED_BEFORE = {
     *("consent.share", "consent.treat", "consent.withdraw"),
     *("consultations.copy", "drugs.dispense", "drugs.ship"),
     *("emergency.break_glass", "episodes.death", "erasure.erase_patient"),
-    *("facility.put_out", "intake.tie", "linking.undo"),
+    *("intake.tie", "linking.undo"),
     *("messages.agree", "messages.called", "monitoring.upload"),
     *("outbreaks.contact", "outcomes.answer", "outcomes.begin"),
     *("payments.attest", "payments.check", "payments.share"),
     *("prescriptions.issue", "rebates.offer", "referrals.enter_paper_answer"),
-    *("registration.put_right", "registration.write", "staff.code"),
+    *("registration.put_right", "registration.write"),
     *("surgery.finish", "surgery.plan", "surgery.record_phase"),
     *("traditional.check", "trials.register", "trials.reveal"),
     *("vaccines.elsewhere", "vaccines.give", "vaccines.skip"),
@@ -152,6 +168,7 @@ async def test_every_operation_answers_or_raises_not_found_for_an_unknown_id(nod
     for earlier, call in (
         (ValueError, node.referrals.show(b"\xab" * 32)),
         (Denied, node.visits.save(b"\xab" * 16, COUGH)),
+        (Conflict, node.facility.put_out(b"\xab" * 32)),
     ):
         with pytest.raises(earlier) as raised:
             await call

@@ -10,7 +10,7 @@ from __future__ import annotations
 from secrets import compare_digest
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import Conflict, Denied, Invalid, NotFound
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, not_found
 from p2pmed.functions.roles import manages
 from p2pmed.functions.staff_list import Report, person_of
 from p2pmed.node.access.security_log import Event
@@ -29,7 +29,7 @@ def take_over_code(accounts: LocalAccounts, name: str, device: bytes) -> str:
     """The code for one administrator and one of the clinic's other laptops."""
     standing = accounts.stored().standing(name)
     if standing is None or not manages(standing.roles):
-        raise Invalid(
+        raise not_found(Invalid, is_unknown=standing is None)(
             "that is no administrator of this clinic",
             hint="add yourself by name first",
             field="name",

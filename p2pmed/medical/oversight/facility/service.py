@@ -181,7 +181,7 @@ class Facilities:
             await node.consent.turning.run()
             return await self.show()
         if device not in self._holders():
-            raise Conflict(
+            raise not_found(Conflict, is_unknown=member(node.state(), device) is None)(
                 "that computer does not belong to this clinic", hint="see `p2pmed facility show`"
             )
         [renewal], refs = node.consent.facility.key_without(device), lookups.facility_refs(node)
