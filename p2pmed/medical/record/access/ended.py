@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import Locked
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.record.access.clinic import clinic_of
+from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.access.open_emergencies import is_loan
 from p2pmed.medical.record.colleague_keys import held_keys
 from p2pmed.medical.record.consent import (
@@ -55,7 +55,6 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
 
     A later grant counts if she signed it, or another facility gave it. One that a colleague gave on
     its own word counts only after such a one: that laptop may not have heard of the no.
-    Once a laptop is put out, a grant to it is none to the clinic, and the other way round.
     """
     if (no := last_no(desk, patient)) is None:
         return []
@@ -64,10 +63,15 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
     every = grants(desk.state(), patient)
     ours = [e for e in every if e.row.grantee in own and e.row.purpose != Purpose.EMERGENCY]
     times = {each.id: _given_at(desk, each) for each in ours}
-    anew = (each for each in ours if each.row.proven or not clinic.had(each.row.author))
-    anew = (each for each in anew if not clinic.was_apart(each.row.grantee, times[each.id]))
+    anew = (each for each in ours if _is_new_consent(clinic, each, times[each.id]))
     back = min((times[each.id] for each in anew if times[each.id] > no.hlc), default=inf)
     return [each for each in ours if times[each.id] < back]
+
+
+def _is_new_consent(clinic: Clinic, grant: Grant, hlc: int) -> bool:
+    """Once a laptop is put out, a grant to it is none to the clinic, and the other way round."""
+    is_hers = grant.row.proven or not clinic.had(grant.row.author)
+    return is_hers and not clinic.was_apart(grant.row.grantee, hlc)
 
 
 def _given_at(desk: Desk, grant: Grant) -> int:
