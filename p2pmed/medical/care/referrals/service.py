@@ -88,8 +88,8 @@ from p2pmed.medical.patient.importing.subjects import Sure, check_record
 from p2pmed.medical.patient.timelines.wording import describe_items, describe_together
 from p2pmed.medical.record.access.case_texts import (
     Islands,
-    facility_parties,
     is_of_this_place,
+    referral_parties,
     refuse_closed,
     sealed_drafts,
 )
@@ -459,7 +459,7 @@ class Referrals:
         ``InvalidTransaction``.
         """
         self._island.must_treat()
-        node, parties = self._node, facility_parties(self._node.desk, to)  # before any reading
+        node, parties = self._node, referral_parties(self._node.desk, to)  # before any reading
         if urgency is None:
             urgency = Urgency.EMERGENCY if await node.hooks.dangers(patient) else Urgency.ROUTINE
         chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))

@@ -220,6 +220,7 @@ class Facilities:
         async with self._settling:
             await node.catch_up()
             self._staff.notice_joining()  # or it would take itself for an old member
+            await self._confirm_admissions()
             await accept_admission(node)
             await self._staff.exchange()
             self._has_colleagues = len(self._holders()) > 1
@@ -236,6 +237,26 @@ class Facilities:
             if not await share_ledger(node):
                 self._upkeep.stir()
                 self._retry_soon()
+
+    async def _confirm_admissions(self) -> None:
+        """Answer the laptops that asked, and then got the key by ``patient facility`` here.
+
+        Without an answer they would go on waiting, and keep their patients to themselves.
+        """
+        desk, clinic = self._desk, clinic_of(self._desk)
+        asked = [(e, row) for e, row in REQUESTS.scan(desk.state()) if row.place == clinic.place]
+        key = next(clinic.key_rows(), None) if asked and clinic.has_key else None
+        if key is None or key.author != desk.key:
+            return
+        drafts = [
+            Draft(body=FacilityAdmit(device, key.entry), refs=(request.id, key.entry))
+            for device, request in asked
+            if device in clinic and is_waiting(desk, device)
+            if clinic.admitted_at(device) > request.hlc
+        ]
+        if drafts:
+            await self._node.submit_drafts(drafts)
+            await self._node.catch_up()
 
     def _retry_soon(self) -> None:
         """Another ledger's blocks may arrive without a transaction that wakes the task."""

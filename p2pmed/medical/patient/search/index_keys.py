@@ -138,6 +138,12 @@ class IndexKeys:
         is_private = use is IndexUse.SEARCH and self._is_outsider()
         return self._private_place() if is_private else self.own_place()
 
+    async def own_index(self, use: IndexUse) -> str:
+        """The name of its place's index if this device has those keys; else of the one it began."""
+        await self._table.refresh()
+        place = self.own_place()
+        return place if self.current(use, place) else self._default_place(use)
+
     async def ensure(self) -> None:
         """Begin a search index if this device has none, and no colleague has begun theirs."""
         use, state = IndexUse.SEARCH, self._node.state()

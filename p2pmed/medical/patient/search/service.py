@@ -498,7 +498,7 @@ class Search:
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> Receipt:
         """Give another device the keys of the facility's search index."""
-        where = self.keys.own_place() if place is None else place
+        where = await self.keys.own_index(_use(linkage)) if place is None else place
         return await self.keys.admit(_use(linkage), where, self._reader(device))
 
     @act(ADMINISTRATOR, example="'Mu clinic'")
@@ -506,7 +506,7 @@ class Search:
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> PutOut:
         """Exclude a device from the search, and rotate the index keys."""
-        where = self.keys.own_place() if place is None else place
+        where = await self.keys.own_index(_use(linkage)) if place is None else place
         receipt = await self.keys.expel(_use(linkage), where, self._reader(device))
         again = await (self._node.hooks.encode() if linkage else self.index())
         return PutOut(receipt=receipt, indexed=again)

@@ -29,6 +29,7 @@ from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended import has_withdrawn, last_no
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.parties import (
+    claimants,
     devices_at,
     pharmacy_keys_at,
     shared_key,
@@ -43,6 +44,7 @@ from p2pmed.medical.record.decided_entries import (
     sealed_category,
     sealed_type,
 )
+from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.medical.record.keyring import Category, CategoryKey, Wrapped
 from p2pmed.medical.record.patients import patient_keys
 from p2pmed.medical.record.policy import SENSITIVE
@@ -54,6 +56,7 @@ from p2pmed.medical.record.sealed import (
     open_body,
     seal_body,
 )
+from p2pmed.mesh.colleagues import is_refused
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.pharmacies import (
     is_only_pharmacy,
@@ -117,6 +120,23 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
             "a county's office treats nobody: refer to its hospital",
         )
     return found[:PARTIES_AT_A_PLACE_MAX]
+
+
+def referral_parties(desk: Desk, place: str) -> list[bytes]:
+    """As ``facility_parties``; a clinic that refers to its own place means the hospital there.
+
+    That ends with the place's first key, and never holds for a laptop that was refused.
+    """
+    found, state = facility_parties(desk, place), desk.state()
+    me = member(state, desk.key)
+    if not me or me.place != place or Role.HOSPITAL in me.roles or facility_keys(state, place):
+        return found
+    hospitals = (
+        row.box_key
+        for key, row in claimants(desk, place).items()
+        if Role.HOSPITAL in row.roles and not is_refused(state, key)
+    )
+    return list(dict.fromkeys((*found, *hospitals)))[:PARTIES_AT_A_PLACE_MAX]
 
 
 def readers_at(desk: Desk, place: str) -> list[bytes]:
