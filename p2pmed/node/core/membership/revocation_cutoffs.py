@@ -21,10 +21,18 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason, may_revoke
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.lane import Lane, accounts_log_of, first_entry, is_accounts_log, rows_of
+from p2pmed.ledger.lane import (
+    Lane,
+    accounts_log_of,
+    first_entry,
+    is_accounts_log,
+    is_copy_log,
+    rows_of,
+)
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
+from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.held_logs import LogHeld
 from p2pmed.mesh.membership import standing
 from p2pmed.node.core.membership.log_sources import LogSources
@@ -162,7 +170,21 @@ class RevocationCutoffs:
             if (seq := self._places[entry.id][1]) >= reached(lane)
             and self._is_early(entry, reached, reachable)
         ]
+        waiting.append(self._early_take(lane, reached, reachable))
         return min((seq for seq in waiting if seq is not None), default=None)
+
+    def _early_take(self, lane: LaneKey, reached: Reached, reachable: Reached) -> int | None:
+        """The first take of a log that names a revocation which must still wait.
+
+        Each laptop that meets the county takes it, and it counts at whichever take comes first.
+        """
+        start, end = reached(lane), self._logs.next_seq(lane)
+        if start >= end or not is_copy_log(lane):  # every reading of the state asks
+            return None
+        every = (each for found in self._revocations.values() for each in found)
+        early = {each.id for each in every if self._is_early(each, reached, reachable)}
+        takes = self._logs.entries(lane, start, end) if early else ()
+        return next((e.seq for e in takes if any(one.id in early for one in named_by(e))), None)
 
     def _is_early(self, revocation: Entry, reached: Reached, reachable: Reached) -> bool:
         """Whether entries are still to be taken that came before."""
