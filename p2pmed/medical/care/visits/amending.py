@@ -401,9 +401,7 @@ class VisitCorrection:
         cancelled = [each.prescription for each in self._gone if each.prescription in is_open]
         await node.patients.must_have_role(patient, [*(e for e, _ in gone), *cancelled])
         written.follows = _follower(gone, reason)
-        # Saving a visit that was changed apart says which version stands, even unchanged.
-        if not (gone or self._gone or stored.whole.is_changed_apart):
-            written.corrects = stored.whole.visit.id, stored.whole.visit.resource or b""
+        written.corrects = self._may_stay(has_withdrawals=bool(gone))
         measured, to_do = await self._add_facts(written, staying, there, reason)
         to_do += await self._prescribe(written, overrides)
         handed, reworded = await self._hand_out(written, overrides, reason)
@@ -490,6 +488,14 @@ class VisitCorrection:
         same = {at: each for at, each in stored if each.get("valueCodeableConcept") in telling}
         written.apart = not_among(written.apart, same.values())
         return {*same}
+
+    def _may_stay(self, *, has_withdrawals: bool) -> tuple[bytes, bytes] | None:
+        """The stored Encounter's id and FHIR, if the correction may turn out to change nothing."""
+        whole = self._stored.whole
+        # Saving a visit that was changed apart says which version stands, even unchanged.
+        if has_withdrawals or self._gone or whole.is_changed_apart:
+            return None
+        return whole.visit.id, whole.visit.resource or b""
 
     async def _add_facts(
         self, written: VisitRecords, staying: set[bytes], there: set[bytes], reason: str

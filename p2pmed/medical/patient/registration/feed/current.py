@@ -84,8 +84,7 @@ class CurrentRecords:
         standings = await node.charts.standings(opened) if opened and self._needs_chart else {}
         visits = dict[bytes, bytes]()
         if opened:
-            origins = chart.origins_of(opened)
-            visits = {at: origins.first_saved.get(of, of) for at, of in origins.visit.items()}
+            origins, visits = chart.origins_of(opened), _visits_of(opened)
             # Of a visit that two laptops corrected apart, ``visits.read`` gives one version.
             versions = (each.id for each in items if each.kind == "Encounter")
             others = (each for each in versions if origins.event.get(each, each) != each)
@@ -180,3 +179,9 @@ class CurrentRecords:
             item = await cases.case_item(self._node, entry)
             return item.patient if item else b""
         return b""
+
+
+def _visits_of(opened: Opened) -> dict[bytes, bytes]:
+    """By record: the id with which its visit was first saved."""
+    origins = chart.origins_of(opened)
+    return {at: origins.first_saved.get(of, of) for at, of in origins.visit.items()}
