@@ -1,0 +1,223 @@
+"""The twin judge: a village that syncs by need answers as if it held the whole county.
+
+A village's *twin* is a copy of its first laptop's disk. It is opened without a network, holds all
+places, and imports every log of the county. ``twin_story.py`` has the histories.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import shutil
+from collections import Counter
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+
+import pytest
+from county_continuity import GTIN, SIGNED_CODE, differences
+from county_truth import ms_of
+from county_world import Device, Site
+
+from p2pmed import Config, MeshPolicy, open_node
+from p2pmed.errors import P2pmedError
+from p2pmed.medical import CaughtUp, PatientChanged
+from p2pmed.testing.homes import PASSPHRASE
+
+HBA1C = "4548-4"
+ABOUT_HER = {
+    "chart.show": {},
+    "visits.inbox": {},
+    "prescription.list": {},
+    "refer.check": {"orders": [HBA1C]},
+    "medicines.check": {"medicine": "Ibuprofen 400 mg"},
+}
+ABOUT_THE_PLACE = {
+    "drugs.patients": {"gtin": GTIN},
+    "appointment.list": {},
+    "appointment.free": {},
+    "messages.due": {},
+    "cashier.unpaid": {},
+    "gaps.show": {},
+}
+
+
+@dataclass(eq=False)
+class Case:
+    """A patient, and what the story knows of her."""
+
+    name: str
+    id: str
+    card: str
+    site: Site
+    readers: set[Site] = field(default_factory=set)
+    """The villages that may read her now."""
+    entries: list[bytes] = field(default_factory=list)
+    """All that was written about her, also under names that do not show her."""
+    standing: set[str] = field(default_factory=set)
+    """Ids of records that each of them must show."""
+    gone: set[str] = field(default_factory=set)
+    """Texts that were erased."""
+    cut_at: int = 0
+    """While her village is cut off: since when the hospital has written what cannot have come."""
+    referral: str = ""
+    """Her referral to the hospital."""
+    end: tuple = ()
+    """How her sharing is ended: the device, the operation and its arguments."""
+
+
+def synced_to(node):
+    """The ids of the entries that a device has in logs and as copies."""
+    logs = node.desk.logs
+    ids = {e.id for log, end in logs.frontier() for e in logs.entries(log, 0, end)}
+    if copies := getattr(logs, "copies", None):  # 0.8.0 has none
+        ids |= {each.id for each in copies.between(0, copies.lane.next_seq)}
+    return ids
+
+
+def held_by(node):
+    """Those, and the ones in the county's answers about a visitor."""
+    answers = node.inner.core.answers.kept.values()
+    return synced_to(node) | {name for each in answers for name in each.held}
+
+
+def _ask_nobody(patch, asking):
+    """Whoever holds all needs no county's word for another place's patient."""
+    has_county = type(asking).has_county.fget
+    patch.setattr(type(asking), "has_county", property(lambda e: e is not asking and has_county(e)))
+
+
+@asynccontextmanager
+async def twin_of(laptop, bundle):
+    home = laptop.home.with_name(f"twin of {laptop.name}")
+    shutil.copytree(laptop.home, home)
+    config = Config(discovery=False, mesh=MeshPolicy(own_part=False, follow=False))
+    try:
+        async with open_node(
+            home, passphrase=PASSPHRASE, config=config, network=False, commands=False
+        ) as node:
+            twin = Device("twin", laptop.site, home, node)
+            if not node.sessions.unlocked:
+                await node.sessions.unlock(PASSPHRASE)
+            await twin.ask("bundle.import", file=str(bundle))
+            await asyncio.sleep(1)
+            with pytest.MonkeyPatch.context() as patch:
+                _ask_nobody(patch, node.desk.asking)
+                yield twin
+    finally:
+        shutil.rmtree(home)
+
+
+async def answer_of(device, operation, **given):
+    try:
+        text = json.dumps(await device.ask(operation, **given))
+    except P2pmedError as error:
+        return {"error": error.code}
+    return json.loads(SIGNED_CODE.sub('""', text))
+
+
+async def feed_of(device):
+    """By patient, what a program's table has once it has caught up."""
+    table = {}
+    async for event in (feed := device.node.patients.changes()):
+        if isinstance(event, CaughtUp):
+            break
+        if isinstance(event, PatientChanged):
+            rows = sorted([e.id.hex(), str(e.standing and e.standing.state)] for e in event.records)
+            table[event.patient.hex()] = {"rows": rows, "is_erased": event.is_erased}
+    await feed.aclose()
+    return table
+
+
+async def answers_of(device, cases, *, of_place):
+    """By patient, or ``None`` for the place; then by operation."""
+    found, feed = {}, await feed_of(device)
+    referrals = (await device.ask("refer.list"))["referrals"]
+    for case in cases:
+        found[case] = {
+            name: await answer_of(device, name, patient=case.id, **more)
+            for name, more in ABOUT_HER.items()
+        }
+        found[case]["feed"] = feed.get(case.id)
+        found[case]["refer.list"] = [each for each in referrals if each["patient"] == case.id]
+    if of_place:
+        found[None] = {e: await answer_of(device, e, **more) for e, more in ABOUT_THE_PLACE.items()}
+    return found
+
+
+def is_incomplete(answers):
+    return bool(answers["chart.show"].get("missing"))
+
+
+def is_dated_before(answers, moment):
+    """Whether her chart says that it is older than that, or that it could not be checked."""
+    as_of = answers["chart.show"]["as_of"]
+    return not as_of["checked"] or bool(as_of["time"] and ms_of(as_of["time"]) <= moment)
+
+
+class TwinJudge:
+    def __init__(self, world):
+        self.world, self.truth = world, world.truth
+        self.forbidden: dict[Site, dict[bytes, str]] = {each: {} for each in world.villages}
+        """By village and entry: the name of the stranger whom it is about."""
+
+    def holds_no_stranger(self, site):
+        for laptop in site.devices:
+            found = Counter(filter(None, map(self.forbidden[site].get, held_by(laptop.node))))
+            self.truth.require(not found, "disk", laptop, f"has entries of strangers: {[*found]}")
+
+    async def compare(self, site, cases, *, is_calm=True):
+        """When all is calm the answers are equal. Else they may differ if the chart says why."""
+        cases = [each for each in cases if site in each.readers]
+        if is_calm:
+            self._has_all_entries(site, cases)
+            await self._send_questions(site, cases)
+        bundle = self.world.network.folder / "everything.bundle"
+        await self.world.county.ask("bundle.export", file=str(bundle), same_disk=True)
+        async with twin_of(site.first, bundle) as twin:
+            right = await answers_of(twin, cases, of_place=is_calm)
+        bundle.unlink()
+        for laptop in site.devices:
+            given = await answers_of(laptop, cases, of_place=is_calm)
+            for case, answers in given.items():
+                if case and not is_calm and self._says_so(case, answers):
+                    self.truth.judged += 1
+                    continue
+                found = [f"{at}: {how}" for at, how in differences(right[case], answers)]
+                thing = case.name if case else "the place"
+                when = "at rest" if is_calm else f"and says {answers['chart.show'].get('as_of')}"
+                self.truth.require(not found, thing, laptop, f"differs {when}: {found[:4]}")
+                if case and is_calm:
+                    self._has_the_facts(laptop, case, answers)
+        self.holds_no_stranger(site)
+
+    def _has_all_entries(self, site, cases):
+        """Before anybody reads: a chart that asks the county would hide what a list has lost."""
+        county = self.world.county.node
+        for laptop in site.devices:
+            here = synced_to(laptop.node)
+            for case in cases:
+                lacking = [county.find(each).kind for each in case.entries if each not in here]
+                self.truth.require(not lacking, case.name, laptop, f"was not sent {lacking}")
+
+    async def _send_questions(self, site, cases):
+        """Without a line, another place's patient is dated only after the drive's round."""
+        foreign = [each for each in cases if each.site is not site and not site.by_line]
+        for case in foreign:
+            await answer_of(site.first, "chart.show", patient=case.id)
+        if foreign:
+            await self.world.spread(site)
+
+    def _says_so(self, case, answers):
+        if "error" in answers["chart.show"]:
+            return False
+        cut = case.cut_at
+        return is_incomplete(answers) or (cut and is_dated_before(answers, cut))
+
+    def _has_the_facts(self, laptop, case, answers):
+        """What the twin might have inherited from the laptop is judged by the story."""
+        rows = Counter(name for name, _ in (answers["feed"] or {}).get("rows", ()))
+        wrong = [each[:8] for each in case.standing if rows[each] != 1]
+        self.truth.require(not wrong, case.name, laptop, f"has not exactly once: {wrong}")
+        shown = [each for each in case.gone if each in str(answers)]
+        self.truth.require(not shown, case.name, laptop, f"shows what was erased: {shown}")
+        self.truth.require(not is_incomplete(answers), case.name, laptop, "raises a false alarm")

@@ -1,0 +1,80 @@
+"""Histories of ``harness/twin_story.py``: each village answers as a twin that holds everything.
+
+``P2PMED_TWIN_SEEDS=FIRST:END`` chooses the long run's. A seed's remainder by six is its mishap.
+"""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+from twin_story import faults_of
+
+from p2pmed.node.core.copies import left_out
+from p2pmed.node.core.copies.recipients import Recipients
+
+LIE, NEW_COUNTY = 1, 4
+"""The first has a lying county and a stranger's prescription; the second has a later grant after a
+booking, an erasure, a drive and a replaced county."""
+FIRST, END = map(int, os.environ.get("P2PMED_TWIN_SEEDS", "0:100").split(":"))
+
+pytestmark = pytest.mark.timeout(600)
+
+
+@pytest.mark.parametrize("seed", [LIE, NEW_COUNTY])
+def test_a_village_answers_as_its_twin_and_holds_no_stranger(seed):
+    found = "\n".join(faults_of(seed))
+    assert not found, found
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("seed", range(FIRST, END))
+def test_many_seeds(seed):
+    found = "\n".join(faults_of(seed))
+    assert not found, found
+
+
+def a_gap_is_not_noticed(patch):
+    patch.setattr(left_out, "has_gap", lambda *given: False)
+
+
+def erasures_are_not_listed(patch):
+    may = Recipients._may_be_sent
+    patch.setattr(Recipients, "_may_be_sent", lambda r, e: e.kind != "record.shred" and may(r, e))
+
+
+def a_want_brings_nothing_earlier(patch):
+    honest = Recipients._want
+
+    def want(recipients, *given):
+        recipients._send_history = lambda topic, name: iter(())
+        yield from honest(recipients, *given)
+        del recipients._send_history
+
+    patch.setattr(Recipients, "_want", want)
+
+
+def prescriptions_go_to_everybody(patch):
+    honest = Recipients._is_for_everybody
+    patch.setattr(
+        Recipients,
+        "_is_for_everybody",
+        lambda r, e: e.kind.startswith("prescription.") or honest(r, e),
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("plant", "seed", "finding"),
+    [
+        (a_gap_is_not_noticed, LIE, "differs and says"),
+        (prescriptions_go_to_everybody, LIE, "has entries of strangers"),
+        (erasures_are_not_listed, NEW_COUNTY, "was not sent ['record.shred'"),
+        (a_want_brings_nothing_earlier, NEW_COUNTY, "was not sent"),
+    ],
+)
+def test_the_seeds_of_ci_notice_a_planted_fault(plant, seed, finding, monkeypatch):
+    plant(monkeypatch)
+    found = "\n".join(faults_of(seed))
+    print(found)
+    assert finding in found
