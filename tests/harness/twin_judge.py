@@ -24,6 +24,8 @@ from p2pmed.medical import CaughtUp, PatientChanged
 from p2pmed.testing.homes import PASSPHRASE
 
 HBA1C = "4548-4"
+STAYS_HOME = "audit.search"
+"""The note of a search goes only to the home of a patient of another place that it has opened."""
 ABOUT_HER = {
     "chart.show": {},
     "visits.inbox": {},
@@ -196,7 +198,8 @@ class TwinJudge:
         for laptop in site.devices:
             here = synced_to(laptop.node)
             for case in cases:
-                lacking = [county.find(each).kind for each in case.entries if each not in here]
+                kinds = (county.find(each).kind for each in case.entries if each not in here)
+                lacking = [each for each in kinds if each != STAYS_HOME]
                 self.truth.require(not lacking, case.name, laptop, f"was not sent {lacking}")
 
     async def _send_questions(self, site, cases):
