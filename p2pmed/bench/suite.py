@@ -25,6 +25,7 @@ from p2pmed.bench.size import FULL, QUICK, Size
 from p2pmed.bench.starting import start_bench
 from p2pmed.bench.state_machine import machine_bench, machine_life_bench
 from p2pmed.bench.supply import supply_bench
+from p2pmed.bench.sync import sync_bench
 from p2pmed.bench.writes import sd_card_bench, written_bench
 from p2pmed.errors import ConfigError
 from p2pmed.values import Value, replace
@@ -54,12 +55,16 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "claims": claims_bench,
     "life": life_bench,
     "county": county_bench,
+    "sync": sync_bench,
     "written": written_bench,
     "sd-card": sd_card_bench,
     "clicks": clicks_bench,
 }
 BY_NAME_ONLY: Final = frozenset(
-    {"claims", "clicks", "hl7", "life", "county", "machine", "machine-life", "written", "sd-card"}
+    {
+        *("claims", "clicks", "hl7", "life", "county", "machine", "machine-life"),
+        *("written", "sd-card", "sync"),
+    }
 )
 """Benches that a run leaves out unless they are named."""
 SUITES: Final[Mapping[str, Size]] = {"quick": QUICK, "full": FULL}

@@ -34,10 +34,10 @@ def add(commands: Any) -> None:
         metavar="NAME",
         help="crypto, codec, disk, import, submit, consensus, gossip, catch-up, bundle, open, "
         "idle, records, supply, start, fraud (default: these); claims, hl7, life, county, "
-        "written, sd-card, clicks, machine-life, catalogue; machine, beside PySyncObj and etcd "
-        "with as many calls in flight; or `goals` alone, for the table of goals; or `tables`, for "
-        "the manual's, followed by any of its parts: machine, single, start, member, follow, "
-        "program, transactions, clicks",
+        "sync, written, sd-card, clicks, machine-life, catalogue; machine, beside PySyncObj and "
+        "etcd with as many calls in flight; or `goals` alone, for the table of goals; or "
+        "`tables`, for the manual's, followed by any of its parts: machine, single, start, member, "
+        "follow, program, transactions, clicks",
     )
     parser.add_argument("--suite", choices=("quick", "full"), default="quick")
     parser.add_argument("--engine", choices=("bft", "raft"), help="of `consensus` and `machine`")
@@ -48,16 +48,17 @@ def add(commands: Any) -> None:
     parser.add_argument(
         "--patients",
         type=int,
-        help="of `records` (by name alone 50,000), `written`, `sd-card` and `clicks`",
+        help="of `records` (by name alone 50,000), `written`, `sd-card`, `clicks` and `sync`",
     )
-    parser.add_argument("--visits", type=int, help="of `written` and `sd-card`")
+    parser.add_argument("--visits", type=int, help="of `written`, `sd-card` and `sync`")
     parser.add_argument(
         "--filled",
         help="of `records`: copy this folder of p2pmed.bench.big_home; "
         "of `clicks`: keep its patients there",
     )
     parser.add_argument(
-        "--against", help="of `clicks` and `tables`: a folder with another version's package"
+        "--against",
+        help="of `clicks`, `sync` and `tables`: a folder with another version's package",
     )
     parser.add_argument("--pairs", type=int, help="rounds of `clicks` (default 3) and `tables` (5)")
     parser.add_argument("--calls", type=int, help="of `tables`: for each rate of a state machine")

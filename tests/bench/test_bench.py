@@ -73,6 +73,7 @@ LONG = (
     "catalogue",
     "claims",
     "clicks",
+    "sync",
     "county",
     "hl7",
     "life",
