@@ -37,6 +37,7 @@ ELSEWHERE = (
     "hand-in",  # on a patient's own phone: tests/node/test_couriers.py
     "form-saved",  # tests/medical/care/forms/test_pages.py
     "still_read",  # tests/medical/patient/closing/test_copies.py
+    "take-over",  # tests/medical/oversight/facility/test_staff.py
 )
 """Pages that a longer story of their own shows."""
 
