@@ -37,6 +37,8 @@ WANTED: Final = LocalTable(b"wanted names.", erased="patient")
 SWEEP_S: Final = 3_600.0
 """Between two looks at all shared patients: a grant may end by its date."""
 LOOKED_AT_ONCE: Final = 256
+SWEPT_AT_ONCE: Final = 2_048
+"""With more entries than this, patients are looked for by the first byte of their pseudonyms."""
 log = logging.getLogger("p2pmed.node")
 
 
@@ -120,8 +122,9 @@ class WantedNames:
         await desk.catch_up()
         for patient, _ in list(WANTED.rows(desk.disk)):
             await self._look_at(patient)
-        for first in range(256):
-            for patient in dict.fromkeys(desk.scope.shared_patients(bytes([first]))):
+        is_small = sum(end for _, end in desk.logs.readable_ends()) < SWEPT_AT_ONCE
+        for first in [b""] if is_small else map(int.to_bytes, range(256)):
+            for patient in dict.fromkeys(desk.scope.shared_patients(first)):
                 if WANTED.get(desk.disk, patient) is None:
                     await self._look_at(patient)
             await desk.give_way()
