@@ -72,7 +72,7 @@ from p2pmed.sentences import say, say_amount, say_check, say_count
 from p2pmed.values import Moment, Value, replace
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Chain", "Compared", "ListedPrices", "Prices"]
+__all__ = ["Chain", "Compared", "ListedPrices", "PriceSet", "Prices"]
 
 PACK: Final = "09506000134352"
 STEPS: Final = {
