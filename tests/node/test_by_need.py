@@ -60,6 +60,7 @@ async def referred():
         yield town, mu, patient, sent.receipt.id, stranger
 
 
+@pytest.mark.promise("threats.md", "a village learns")
 def test_a_village_gets_its_answer_and_no_stranger():
     async def story(move_wall):
         async with referred() as (town, mu, patient, referral, stranger):
@@ -74,6 +75,7 @@ def test_a_village_gets_its_answer_and_no_stranger():
     skipping_time.run(story, 1)
 
 
+@pytest.mark.promise("threats.md", "the author vouches")
 def test_a_result_that_the_county_leaves_out_shows_with_the_next(monkeypatch):
     async def story(move_wall):
         async with referred() as (town, mu, patient, referral, _):
