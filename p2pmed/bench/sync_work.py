@@ -110,6 +110,8 @@ class County:
         self._process: Any = await asyncio.create_subprocess_exec(
             sys.executable, "-P", __file__, "serve", str(home), stdin=pipe, stdout=pipe
         )
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
         self._stack.push_async_callback(self._process.wait)
         self._stack.callback(self._process.stdin.close)
         port, ledger = (await self._process.stdout.readline()).decode().split()
