@@ -172,7 +172,7 @@ async def test_a_laptop_without_an_administrator_works_on_and_is_taken_over(lapt
     east.service("staff").remove("Mya")
     await add(east, "Zaw")
     await laptops.sync(east, west)
-    assert roles_at(west) == {"Aye": ["nurse"]}
+    assert roles_at(west) == {"Aye": ["nurse"], "envelope": []}
     assert east.service("staff").list().laptops[0]["lacks_administrator"]
     for name in ("Zaw", "Mya", "Stranger"):
         with pytest.raises(Denied):
