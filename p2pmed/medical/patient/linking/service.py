@@ -192,7 +192,8 @@ class Linking:
         A replacement laptop names them if it registered her before its records had come.
         """
         if not await earlier_namesakes(self._node, patient):
-            raise not_found(Conflict, is_unknown=not self._node.patients.is_known(patient))(
+            is_unknown = patient_row(self._node.state(), patient) is None
+            raise not_found(Conflict, is_unknown=is_unknown)(
                 "this patient's chart names no earlier record"
             )
         UNCOMPARED.put(self._node.desk.disk, patient, None)
