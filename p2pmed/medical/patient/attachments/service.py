@@ -77,6 +77,7 @@ from p2pmed.medical.record.attachments import (
     read_link,
     sealed_size,
 )
+from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.typed_fields import Code
 from p2pmed.mesh.copies import EntryWant
@@ -345,7 +346,9 @@ class Attachments:
         The read is audited, as in ``node.patients.timeline``.
         """
         desk = self._node.desk
-        if not desk.syncs_by_need and next(FILES.scan(desk.state()), None) is None:
+        # Another place's record may name a file of which this village has not heard yet.
+        has_copies = any(any(desk.logs.copies.about(e)) for e in person_of(desk.state(), patient))
+        if not has_copies and next(FILES.scan(desk.state()), None) is None:
             return []  # nothing need be read, and told of, to know that
         items = await self._node.patients.timeline(patient)
         return [

@@ -35,7 +35,7 @@ class CurrentRecords:
     """Patients' records of some FHIR ``types``, as they stand now."""
 
     def __init__(
-        self, node: RegistrationContext, types: Collection[str], *, with_chart: bool
+        self, node: RegistrationContext, types: Collection[str], *, with_chart: bool = False
     ) -> None:
         self._node, self._types, self._with_chart = node, types, with_chart
         self._needs_chart = with_chart or not chart.CHARTED.isdisjoint(types)
