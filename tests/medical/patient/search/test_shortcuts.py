@@ -204,8 +204,9 @@ async def test_a_locked_node_finds_nobody(pair, monkeypatch):
     submit = hospital.submit_drafts
 
     async def submit_and_lock(drafts):
-        await submit(drafts)
+        receipts = await submit(drafts)
         hospital.sessions.lock("a test")
+        return receipts
 
     monkeypatch.setattr(hospital, "submit_drafts", submit_and_lock)
     for _ in range(2):
