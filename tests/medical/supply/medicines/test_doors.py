@@ -342,6 +342,7 @@ WRITERS = {
     "care/prescriptions/service.py": "prescription.issue, prescription.give",
     "care/vaccines/service.py": "vaccines.give; elsewhere, skip and correct give nothing",
     "care/vaccines/counting.py": "the day's sum of doses, without patients",
+    "insurance/cashier/bills.py": "its own HandOver names one on a bill, and gives nothing",
     "supply/drugs/dispensed.py": "drugs.dispense",
     "supply/medicines/fhir.py": "the gate",
     "supply/medicines/planning.py": "the gate",
