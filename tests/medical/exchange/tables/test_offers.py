@@ -61,7 +61,7 @@ async def test_an_offer_is_taken_back_until_it_is_signed(opened, meet, kind, tab
     await meet(node, mu)
     with pytest.raises(Conflict, match="signed or answered") as refused:
         await node.tables.undo(third.load)
-    assert hint in refused.value.hint
+    assert hint in refused.value.command_hint
 
 
 async def test_a_signature_that_crosses_a_withdrawal_fixes_the_currency(opened, meet):
