@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from p2pmed import Config, MeshPolicy, Node, P2pmedError, open_node
 from p2pmed.medical import ClinicVisit, Measurements, VisitDiagnosis
+from p2pmed.system import processes
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, local_network, run, until
 from p2pmed.world import Space, rows_under
 
@@ -107,8 +108,8 @@ class County:
     async def start(self) -> None:
         """Start the county and the hospital."""
         home, pipe = self._network.home("county", place="shan"), asyncio.subprocess.PIPE
-        self._process: Any = await asyncio.create_subprocess_exec(
-            sys.executable, "-P", __file__, "serve", str(home), stdin=pipe, stdout=pipe
+        self._process: Any = await processes.start_in_loop(
+            [sys.executable, "-P", __file__, "serve", str(home)], stdin=pipe
         )
         assert self._process.stdin is not None
         assert self._process.stdout is not None
