@@ -145,7 +145,7 @@ class Copies:
             self._cache.pop(entry.id, None)
 
     def repair(self, entry: Entry) -> None:
-        """Store a copy again whose row was damaged. Its take is not known any more."""
+        """Replace a damaged copy. Which ``entry.take`` brought it is then no longer known."""
         found = (at for at in range(self.lane.next_seq) if self.id_at(at) == entry.id)
         head = next(found, 0).to_bytes(8) + COPIES.to_bytes() + bytes(8)
         self._disk.stage(Space.LOCAL, COPY_ROW + entry.id, head + entry.raw)

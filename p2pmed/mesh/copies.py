@@ -53,7 +53,7 @@ class EntryTake(Wire):
 
 
 class EntryWant(Wire):
-    """``entry.want``: the author's place asks its county for what stands under these subjects."""
+    """``entry.want``: the author's place asks its county for all entries about these subjects."""
 
     subjects: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=WANTED_MAX)]
     is_wanted: bool

@@ -39,7 +39,7 @@ def expulsions_of(view: Readable, who: Member) -> list[Expulsion]:
 
 
 def standing_expulsions(view: Readable, who: Member) -> list[Expulsion]:
-    """The same, without those that a revocation has overruled: a thief's, and a revoked rival's."""
+    """The expulsions that still count: a revocation overrules a thief's, and a revoked rival's."""
     return [
         row
         for row in expulsions_of(view, who)

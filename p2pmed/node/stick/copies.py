@@ -48,7 +48,7 @@ def is_listed(extracts: Sequence[Extract]) -> bool:
 
 
 async def update_lists(node: Operator) -> bool:
-    """Bring a county's lists up to date with all that it holds; whether that was done in time."""
+    """Update a county's lists of entries for its villages. Returns whether it finished in time."""
     server, began = node.inner.core.component(CopyServer), node.desk.clock.now()
     await node.inner.ask(lambda request: events.FromDrive(request, server.begin))
     is_done = await node.inner.until(lambda: server.complete_at >= began, LISTING_S)

@@ -129,7 +129,7 @@ class Turning:
             left = [each for patient in self._left for each in (patient, *wards_of(state, patient))]
         if (lost := self._unsafe_keys()) != self._lost:
             left += granted_to(state, lost.dead | lost.exposed)
-        # Rivals would answer each other's new keys for ever, so they change them only to write.
+        # Rivals would answer each other's new keys forever, so they change them only to write.
         leavers = frozenset[bytes]() if self._has_rivals() else self._keys_of_leavers()
         if leavers != self._leavers:
             left += granted_to(state, leavers)

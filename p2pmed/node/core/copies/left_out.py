@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def count_left_out(node: Core, subject: bytes) -> int:
-    """Count the logs whose copies about a subject skip a number, or rest on what has not come."""
+    """Count the other places' logs from which an entry about a subject is known to be missing."""
     logs, state = node.logs, node.overlay.state()
     if next(logs.copies.about(subject, parts=False), None) is None:
         return 0

@@ -138,7 +138,7 @@ class Recipients:
         for ward in self._node.records.dependants(self._state, subject) if concerns.ends else ():
             places |= dict.fromkeys(self._following(ward, or_ever=True))
         for earlier in self._answered(entry, concerns, here):
-            # Her record goes by who may read it. But whoever erased is sent the receipts.
+            # Her entries go only to her readers; an erasure's receipts also go to its author.
             if not is_patients or self._concerns(earlier).ends:
                 places |= dict.fromkeys((self._place(earlier), *self._called(earlier)))
             if not concerns.one_way:

@@ -32,7 +32,7 @@ class Wants:
         return len(self._row(subject)) > 8
 
     def is_answered(self, subject: bytes) -> bool:
-        """Whether all has come that stood under a subject when the county heard of the want."""
+        """Whether the county has sent every entry that it had about a requested subject."""
         return self.is_wanted(subject) and self.has_answer(self._row(subject)[8:])
 
     def has_answer(self, want: bytes) -> bool:

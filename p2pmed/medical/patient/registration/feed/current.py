@@ -52,7 +52,7 @@ class CurrentRecords:
             return None
         wanted = (each for each in items if each.kind in self._types and each.resource)
         records = [await self._merged(e) for e in wanted if chart.GONE.isdisjoint(e.marks)]
-        is_partial = self._lacks(patient, items)  # before the next reading counts anew
+        is_partial = self._lacks(patient, items)  # before the next reading resets the count
         opened = await self._open(patient, items, records)
         return PatientChanged(
             patient=patient,
