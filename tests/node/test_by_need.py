@@ -10,12 +10,16 @@ import pytest
 import skipping_time
 
 from p2pmed import MeshPolicy
+from p2pmed.errors import CredentialError
 from p2pmed.medical.care.referrals import ahead
+from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
+from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.copies.lists import Lists
 from p2pmed.testing import local_network
 from p2pmed.testing.homes import ACCEPTS
 from p2pmed.values import replace
+from p2pmed.wire import codec
 from tests.node.test_sync_times import ask
 
 VILLAGE: MeshPolicy = replace(ACCEPTS, own_part=True)
@@ -150,5 +154,22 @@ def test_a_village_changes_over_and_keeps_what_it_holds(monkeypatch):
             assert (knows_of(mu, stranger), knows_of(mu, later)) == (True, False)
             assert len((await mu.referrals.show(referral)).answer) == 2
             assert mu.desk.left_out(patient) == 0
+
+    skipping_time.run(story, 1)
+
+
+def test_a_village_proves_an_entry_that_it_has_as_a_copy():
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, referral, _):
+            answer = await town.referrals.return_result(referral, result(patient, "Urea"))
+            await rest()
+            raw = await prove(mu, mu.find(answer.id))
+            proven = check_proof(raw, network=mu.network).record
+            assert (proven.entry.id, proven.author.subject) == (answer.id, town.key)
+            assert (proven.ledger, proven.verdict) == (mu.ledger, "carried")
+            never_taken = town.find(town.desk.logs.id_at(answer.entry.lane, 0))
+            other = replace(decode_proof(raw), entry=never_taken.raw)
+            with pytest.raises(CredentialError, match="does not take"):
+                check_proof(codec.encode(other))
 
     skipping_time.run(story, 1)

@@ -28,6 +28,7 @@ from p2pmed.ledger.ordering import ordering_of
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+from p2pmed.mesh.copies import copy_verdict
 from p2pmed.mesh.county import ANCHOR, Anchor, Refused
 from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
 from p2pmed.mesh.membership import LogOpen
@@ -58,17 +59,19 @@ class Prover:
         self._villages = node.desk.villages
         self._logs = node.desk.logs
 
+    def take_of(self, entry: Entry) -> Entry | None:
+        """The ``entry.take`` that brought another place's entry, if the ledger executed it so."""
+        if copy_verdict(self._node.state(), entry.id) is None:
+            return None
+        taken_at = self._logs.copies.taken_at(entry.id)
+        return self._logs.entry(*taken_at) if taken_at else None
+
     def ordered(self, ledger: bytes, height: int, entry: Entry) -> Ordered:
         """That ``ledger`` ordered ``entry`` at ``height``. Raises ``LocalProtocolError``."""
         founding = self._chains.founding(ledger)
         if founding is None:
             raise LocalProtocolError("the ledger's founding is not here")
         block = self._block(ledger, height)
-        if entry.id not in block.ids and entry.id in self._logs.copies:
-            raise LocalProtocolError(
-                "this village holds only a copy of that transaction",
-                hint="its author's place, or the county, can prove it",
-            )
         if entry.id not in block.ids:
             raise LocalProtocolError("another branch of a forked log was ordered")
         return Ordered(

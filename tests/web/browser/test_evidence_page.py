@@ -19,14 +19,17 @@ from p2pmed.identity.retired import wrap
 from p2pmed.identity.roots import Retirement, RetirementSigned, with_word
 from p2pmed.medical import Recall
 from p2pmed.medical.oversight.cases.file import decode_case, open_sealed_case
+from p2pmed.medical.oversight.cases.proof import decode_proof
 from p2pmed.medical.runtime import case_file
 from p2pmed.medical.runtime.proofs import service as proofs
 from p2pmed.medical.runtime.proofs.evidence_page import PAGE_BYTES, as_named
 from p2pmed.medical.runtime.proofs.evidence_page.shapes import all_shapes
 from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.testing import local_network
+from p2pmed.testing.homes import until
 from p2pmed.values import replace
 from p2pmed.wire import codec
+from tests.node.test_by_need import VILLAGE
 
 TESTS = Path(__file__).parents[2]
 CASE, PROOF = (json.loads((TESTS / f"vectors/{e}.json").read_text()) for e in ("case", "proof"))
@@ -195,3 +198,21 @@ async def test_a_page_says_that_a_photograph_is_not_in_it(browser, tmp_path):
     )
     assert "url: a file that is not in this page" in shown
     assert "NOT in this page, and not checked" in shown
+
+
+async def test_a_page_checks_the_proof_of_another_places_entry(browser, tmp_path):
+    async with local_network() as network:
+        town = await network.open(network.home("hospital", place="shan/town"))
+        await town.found_mesh()
+        mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+        await mu.found_mesh()
+        await until(lambda: mu.inner.core.by_need.is_on, "sync by need")
+        recall = (await town.drugs.recall("09506000134352", "L1", "mould")).receipt
+        await until(lambda: (e := mu.find(recall.id)) and mu.final_place(e), "the recall")
+        raw, own = await prove(mu, mu.find(recall.id)), mu.desk.logs.openings_of(mu.key)[0]
+        proof = decode_proof(raw)
+        not_taken = replace(proof, entry=own.raw, chain=proof.record.chain)
+    path = tmp_path / "recall.html"
+    assert "all signatures hold" in await heading(browser, path, as_named(path, raw))
+    assert recall.id.hex() in await browser.text()
+    assert await hold(browser, [codec.encode(not_taken), changed(raw, len(raw) - 1)]) == [False] * 2

@@ -29,27 +29,30 @@ from p2pmed.identity.credentials import Credential
 from p2pmed.identity.manifest import MANIFEST_BYTES_MAX
 from p2pmed.identity.retired import unwrap
 from p2pmed.identity.roots import RetirementSigned
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.roles import Role, roles
 from p2pmed.ledger.genesis import ledger_id
 from p2pmed.ledger.light import check_placed
 from p2pmed.ledger.state import APPLIED
 from p2pmed.ledger.transaction import Entry, open_entry
-from p2pmed.limits import RECORD_BYTES_MAX
+from p2pmed.limits import ENTRY_BYTES_MAX, RECORD_BYTES_MAX
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.sealed import Sealed, commitment
+from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.county import ANCHOR, Anchor
 from p2pmed.mesh.ground import Ground
 from p2pmed.mesh.proofs import Anchored as Anchored
 from p2pmed.mesh.proofs import Chain as Chain
 from p2pmed.mesh.proofs import Ordered as Ordered
 from p2pmed.quorum.certificate import Verify
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 
 PROOF_BYTES_MAX: Final = RECORD_BYTES_MAX + 32 * 1024 * 1024
 COUNTY_ROLES: Final = roles(Role.COUNTY, Role.HOSPITAL)
+_ARRAY_OF_SEVEN: Final = b"\x87"
 
 _SEALED: Final[dict[str, type[Any]]] = {
     "record.add": RecordAdd,
@@ -74,6 +77,13 @@ class RecordProof(Wire):
     record: Ordered
     anchored: Anchored | None
     opened: Opened | None
+
+
+class CopyProof(RecordProof):
+    """The file for another place's entry. Its ``record`` is the ``entry.take`` that names it."""
+
+    entry: Annotated[bytes, msgspec.Meta(max_length=ENTRY_BYTES_MAX)]
+    chain: Chain
 
 
 class Standing(Discreet, kw_only=True):
@@ -124,7 +134,8 @@ class Checked(Discreet, kw_only=True):
 
 def decode_proof(raw: bytes) -> RecordProof:
     """The file, nothing checked but its spelling. Raises ``DecodeError``."""
-    return codec.decode(raw, RecordProof, limit=PROOF_BYTES_MAX)
+    form = CopyProof if raw.startswith(_ARRAY_OF_SEVEN) else RecordProof
+    return codec.decode(raw, form, limit=PROOF_BYTES_MAX)
 
 
 def check_proof(
@@ -143,6 +154,8 @@ def check_proof(
     proof = decode_proof(content)
     ground = Ground(proof.manifest, network=network, told=told, known=retired, verify=verify)
     record = _stand(ground, proof.record)
+    if isinstance(proof, CopyProof):
+        record = _taken(ground, proof, record)
     anchored, height, refused = None, None, ""
     if proof.anchored is not None:
         anchored, anchor = _vouch(ground, proof.anchored, proof.record)
@@ -171,13 +184,8 @@ def _stand(ground: Ground, ordered: Ordered) -> Standing:
     founding, block = ordered.founding, ordered.block
     chain = ground.follow(founding)
     chain.verify(ordered.handovers, block)
-    entry = open_entry(ordered.entry, network=ground.network)
-    if not ground.verify(entry.author, entry.signature, entry.to_be_signed):
-        raise CredentialError("the transaction's author did not sign it")
+    entry, author = _signed(ground, ordered.entry, ordered.chain)
     check_placed(ordered.placed, entry.id, block.summary)
-    author = ground.author(ordered.chain)
-    if author.subject != entry.author:
-        raise CredentialError("the credentials speak of another device than signed")
     epoch, votes = chain.epoch, block.certificate.signers
     return Standing(
         ledger=ledger_id(founding.genesis),
@@ -199,6 +207,31 @@ def _stand(ground: Ground, ordered: Ordered) -> Standing:
         quorum=epoch.quorum,
         liars=epoch.liars,
         valid_then=author.not_before <= block.summary.time < author.not_after,
+    )
+
+
+def _signed(ground: Ground, raw: bytes, chain: Chain) -> tuple[Entry, Credential]:
+    """Check a transaction's signature and its author's credentials."""
+    entry = open_entry(raw, network=ground.network)
+    if not ground.verify(entry.author, entry.signature, entry.to_be_signed):
+        raise CredentialError("the transaction's author did not sign it")
+    author = ground.author(chain)
+    if author.subject != entry.author:
+        raise CredentialError("the credentials speak of another device than signed")
+    return entry, author
+
+
+def _taken(ground: Ground, proof: CopyProof, take: Standing) -> Standing:
+    """Check that a take names the copy. No block holds a copy's verdict, so it is ``carried``."""
+    entry, author = _signed(ground, proof.entry, proof.chain)
+    if take.verdict != APPLIED or all(each.id != entry.id for each in named_by(take.entry)):
+        raise CredentialError("a copy that the block does not take")
+    return replace(
+        take,
+        entry=entry,
+        author=author,
+        verdict=Rejection.CARRIED.value,
+        valid_then=author.not_before <= take.time_ms < author.not_after,
     )
 
 

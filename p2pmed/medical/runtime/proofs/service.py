@@ -22,6 +22,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.oversight.cases.proof import (
     PROOF_BYTES_MAX,
     Checked,
+    CopyProof,
     Opened,
     RecordProof,
     Standing,
@@ -42,7 +43,7 @@ from p2pmed.node.home.setup import read_retirements
 from p2pmed.node.proofs.proving import Prover
 from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
-from p2pmed.values import field
+from p2pmed.values import asdict, field
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -70,17 +71,19 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
     """The proof file of a transaction that is final in the home ledger.
 
     Of one that the home ledger only carries, it shows the block of the ledger that judged it, if
-    that can be proven here. ``reveal`` adds its content in clear, which takes the patient's keys.
+    that can be proven here. Of a copy, it shows the block that took it. ``reveal`` adds its content
+    in clear, which takes the patient's keys.
     Raises ``LocalProtocolError`` if it is not final, not sealed or not readable here, or a piece of
     the proof is not here. Cancelling leaves nothing behind.
     """
-    place = node.final_place(entry)
+    prover = Prover(node)
+    ordered = prover.take_of(entry) or entry
+    place = node.final_place(ordered)
     if place is None:
         raise LocalProtocolError(
             "the transaction is not final in a ledger of this node",
             hint="a proof is of what was ordered; see `p2pmed show`",
         )
-    prover = Prover(node)
     opened = None
     if reveal:
         async with node.reader.reading([entry]):
@@ -92,13 +95,13 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
             )
         opened = Opened(salt=body.salt, resource=body.resource)
     ledger, height, first = place.ledger, place.height, 1
-    record = prover.ordered(ledger, height, entry)
-    judge = entry.envelope.ledger
+    record = prover.ordered(ledger, height, ordered)
+    judge = ordered.envelope.ledger
     if record.placed.code == Rejection.CARRIED and (
-        there := node.desk.villages.height_of(judge, entry)
+        there := node.desk.villages.height_of(judge, ordered)
     ):
         with contextlib.suppress(LocalProtocolError):  # the file then says "carried"
-            record = prover.ordered(judge, there, entry)
+            record = prover.ordered(judge, there, ordered)
             first = height if ledger in node.desk.counties else 1  # it orders, then anchors
             ledger, height = judge, there
     proof = RecordProof(
@@ -108,6 +111,8 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
         anchored=await prover.anchored(ledger, height, first=first),
         opened=opened,
     )
+    if ordered is not entry:
+        proof = CopyProof(**asdict(proof), entry=entry.blanked().raw, chain=prover.chain_of(entry))
     return wrap(codec.encode(proof), await known_retirements(node))
 
 

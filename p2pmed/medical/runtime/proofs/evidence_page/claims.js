@@ -42,9 +42,18 @@ async function ordered(part, network) {
   return placedIn(await network.entry(entry, chain), await ledger.final(block), placed);
 }
 
+/** Another place's entry, in the block of the take that names it: spec/proof.md, section 5. */
+function takenBy(take, entry) {
+  const isTake = take.kind === "entry.take" && take.verdict === "applied";
+  must(isTake && take.body[0].some(([id]) => same(id, entry.id)), "a copy that the block does not take");
+  return { ...entry, block: take.block, verdict: "carried" };
+}
+
 async function checkProof(array, network) {
-  const file = fields(array, "format manifest record anchored opened");
-  const record = await ordered(file.record, network);
+  const isCopy = array.length === 7;
+  const file = fields(array, "format manifest record anchored opened" + (isCopy ? " entry chain" : ""));
+  const placed = await ordered(file.record, network);
+  const record = isCopy ? takenBy(placed, await network.entry(file.entry, file.chain)) : placed;
   if (file.opened !== null) reveal(record, ...Object.values(fields(file.opened, "salt resource")));
   if (file.anchored === null) return { entries: [record] };
   const { headers, part } = fields(file.anchored, "headers part");
