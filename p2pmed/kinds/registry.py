@@ -156,11 +156,16 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     joint: bool = False
     links: PlacePairs | None = None
     extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
+    _spelled: Concerns = field(default_factory=Concerns)
+    """What those seven were filled from, so that ``replace`` can change either spelling."""
 
     def __post_init__(self) -> None:
-        given = {new: each for old, new in _EARLIER.items() if (each := getattr(self, old))}
-        if given:
+        earlier = {new: getattr(self, old) for old, new in _EARLIER.items()}
+        if given := {new: e for new, e in earlier.items() if e != getattr(self._spelled, new)}:
             force_setattr(self, "concerns", replace(self.concerns, **given))
+        force_setattr(self, "_spelled", self.concerns)
+        for old, new in _EARLIER.items():  # released programs also read them
+            force_setattr(self, old, getattr(self.concerns, new))
         if not self.body.__module__.startswith("p2pmed."):
             warn_of_class_names(self.body)
 
