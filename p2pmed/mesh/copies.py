@@ -265,7 +265,7 @@ def _want(act: Act[EntryWant], view: View) -> None:
 
 @_transaction(CITE, EntryCite, _check)
 def _cite(act: Act[EntryCite], view: View) -> None:
-    """A node writes it beside a dispute's evidence, and beside a search that has opened another
+    """A node writes it beside a dispute's evidence, a shipment, or a search that has opened another
     place's patient. Refused `malformed` outside a copy log, or with a subject.
     """
 

@@ -45,7 +45,7 @@ from p2pmed.medical.supply.drugs.custody import Ship
 from p2pmed.medical.supply.drugs.ending import DestroyPacks
 from p2pmed.medical.supply.drugs.queries import shelf_of
 from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UnitState, unit_key
-from p2pmed.medical.supply.stockbook import Kept, StockMove, shelves
+from p2pmed.medical.supply.stockbook import Kept, StockMove, cite_deliveries, shelves
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.seats import STANDING, nodes_of
@@ -140,6 +140,8 @@ class Closure:
             bodies = await self._bodies(closing)
             for subject, body in bodies:
                 await self._node.submit(body, patient=subject)
+                if isinstance(body, StockMove):
+                    await cite_deliveries(self._desk, body)
             waits = await self._settle(closing, patience_s)
             await self._node.catch_up()
             counts = _counted(len(patients.grants), [body for _, body in bodies])

@@ -46,7 +46,12 @@ if TYPE_CHECKING:  # what other functions may import
         unfit,
         which_lot,
     )
-    from p2pmed.medical.supply.stockbook.lineage import coded, warm_percent, ways_of
+    from p2pmed.medical.supply.stockbook.lineage import (
+        cite_deliveries,
+        coded,
+        warm_percent,
+        ways_of,
+    )
     from p2pmed.medical.supply.stockbook.lot_names import lot_number
     from p2pmed.medical.supply.stockbook.lot_packs import item_meant
     from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, record
@@ -127,6 +132,7 @@ __all__ = [
     "answers_for",
     "balance",
     "book",
+    "cite_deliveries",
     "coded",
     "copy_recorded",
     "counted",

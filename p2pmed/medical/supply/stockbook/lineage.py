@@ -7,17 +7,28 @@ shelf, nobody can tell them apart, and each past is possible.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import gtin_check_digit
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import HoldRow, Item, Stage, lot_holds, used_of
 from p2pmed.medical.supply.stockbook.queries import item_of
-from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept
-from p2pmed.medical.supply.stockbook.views import moves_of_lot, passed
+from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove, topics_of
+from p2pmed.medical.supply.stockbook.views import entries_of_lot, passed
+
+if TYPE_CHECKING:
+    from p2pmed.node.desk import NodeDesk
 
 GTIN_DIGITS: Final = 14
+
+
+class _Delivery(NamedTuple):
+    day: int
+    origin: str
+    """The sender; empty for what came from outside, or what nobody wrote down."""
+    entries: tuple[bytes, ...]
+    """The ids of its sending and its receiving."""
 
 
 def ways_of(
@@ -25,7 +36,7 @@ def ways_of(
 ) -> Iterator[tuple[Stage, ...]]:
     """For each delivery of a lot of which some may be left, the places where it lay, in order."""
     last, begins = desk.days.this_day() if until is None else until, desk.days.begins_ms
-    for day, origin in _deliveries(desk, item, place, last):
+    for day, origin in dict.fromkeys(each[:2] for each in _deliveries(desk, item, place, last)):
         stage = Stage(place, begins(day), begins(last + 1))
         known = origin and (day < last or origin not in seen)
         before = ways_of(desk, item, origin, day, seen | {place}) if known else iter([()])
@@ -33,25 +44,53 @@ def ways_of(
             yield *way, stage
 
 
-def _deliveries(desk: Desk, item: Item, place: str, last: int) -> list[tuple[int, str]]:
-    """Day and sender of each; without a sender, what came from outside, or nobody wrote down."""
+async def cite_deliveries(desk: Desk, sent: StockMove) -> None:
+    """Have the county send a shipment's receiver the entries by which its lots came here.
+
+    The receiver gets no other movement of this place, and could not work out where they lay.
+    """
+    found = [
+        name
+        for move in sent.moves
+        if move.target.kind is Kept.WAY
+        for item in coded(desk.state(), move.item, move.lot)
+        for name in _earlier_entries(desk, item, move.source.place, sent.day, frozenset())
+    ]
+    await cast("NodeDesk", desk).cite(topics_of(sent), found)
+
+
+def _earlier_entries(
+    desk: Desk, item: Item, place: str, last: int, seen: frozenset[str]
+) -> Iterator[bytes]:
+    for day, origin, entries in _deliveries(desk, item, place, last):
+        yield from entries
+        if origin and (day < last or origin not in seen):
+            yield from _earlier_entries(desk, item, origin, day, seen | {place})
+
+
+def _deliveries(desk: Desk, item: Item, place: str, last: int) -> list[_Delivery]:
+    """The deliveries of a lot to a place, up to a day, of which some may be left."""
     way, lying, coming = End(place=place, kind=Kept.WAY), 0, 0
-    sent, found = list[tuple[int, str]](), list[tuple[int, str]]()
-    state, rows = desk.state(), moves_of_lot(desk, place, item.lot)
-    for row in sorted(rows, key=lambda row: (row.day, row.hlc)):
+    sent, found = list[_Delivery](), list[_Delivery]()
+    state, rows = desk.state(), entries_of_lot(desk, place, item.lot, None)
+    for name, row in sorted(rows, key=lambda each: (each[1].day, each[1].hlc)):
         for move in () if row.day > last else row.moves:
             if move.lot != item.lot or item not in coded(state, move.item, move.lot):
                 continue
             came, went = passed(move, place)
             if move.target == way:
-                sent = [*(sent if coming > 0 else ()), (row.day, move.source.place)]
+                sent = [
+                    *(sent if coming > 0 else ()),
+                    _Delivery(row.day, move.source.place, (name,)),
+                ]
             elif came and not went:
                 origin = move.source.place if move.source.kind in SHELVES else ""
-                new = sent if move.source == way else [(row.day, origin)]
+                new = sent if move.source == way else [_Delivery(row.day, origin, ())]
+                new = [each._replace(entries=(*each.entries, name)) for each in new]
                 found = [*(found if lying > 0 else ()), *new]
             lying += move.quantity * (came - went)
             coming += move.quantity * ((move.target == way) - (move.source == way))
-    return list(dict.fromkeys(found)) or [(0, "")]
+    return found or [_Delivery(0, "", ())]
 
 
 def warm_percent(desk: Desk, code: str, lot: str, place: str) -> int:

@@ -11,6 +11,7 @@ from p2pmed.functions.function import is_on_page
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
 from p2pmed.medical.supply.stockbook.keeping import unfit, which_lot
+from p2pmed.medical.supply.stockbook.lineage import cite_deliveries
 from p2pmed.medical.supply.stockbook.lot_names import dated_lot
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
 from p2pmed.medical.supply.stockbook.publishing import write
@@ -111,7 +112,9 @@ async def record(desk: Desk, asked: Asked) -> Moved:
     """Write it down. Raises ``ConfigError`` where something has to be said first."""
     is_arrival = (asked.source.kind, asked.target.kind) == (Kept.WAY, Kept.STORE)
     if not (is_arrival and came_by_note(desk, asked.goods.code, _lot(desk, asked), asked.quantity)):
-        return _told(desk, asked, await write(desk, _written(desk, asked)))
+        receipt = await write(desk, body := _written(desk, asked))
+        await cite_deliveries(desk, body)
+        return _told(desk, asked, receipt)
     # Its note has brought it from outside, so the shipment ends there.
     outside = End(place=asked.target.place, kind=Kept.OUTSIDE)
     settled = _written(desk, replace(asked, target=outside, reason=Why.RECEIVED))

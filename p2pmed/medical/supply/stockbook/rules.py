@@ -503,7 +503,7 @@ def _check_moves(act: Act[Any], view: View) -> Checked:
     return None if is_party(act.member, act.body.moves) else Rejection.NOT_THE_PARTY
 
 
-def _ways(body: StockMove) -> list[bytes]:
+def topics_of(body: StockMove) -> list[bytes]:
     """Deliveries to a place are a topic, so a sender hears that its goods have come."""
     ends = (end for move in body.moves for end in (move.source, move.target))
     places = dict.fromkeys(end.place for end in ends if end.kind is Kept.WAY)
@@ -521,7 +521,7 @@ def _addressee(body: StockMove) -> str:
     StockMove,
     _check_moves,
     ordered=False,
-    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=_ways),
+    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=topics_of),
     prunable=True,
     title="movement of stock",
 )

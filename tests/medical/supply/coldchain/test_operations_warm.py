@@ -110,3 +110,36 @@ async def test_a_loggers_file_corrects_what_was_typed(places):
     assert [each.percent for each in typed.warmed] == [16]
     await log(county, "fridge-1", (0, 4), (5, 12), (5 + 1 / 12, 4), (12, 4))
     assert warm(county) == {"L1": 0}
+
+
+async def test_a_village_learns_where_a_lot_lay_before_its_sender(places, opened, carry):
+    """Half of its time at the county; then to a clinic, and from there to a third place."""
+    clinic, county, at, log = places
+    third = await opened("Tam clinic", place="shan/tam")
+    await carry(third, clinic, county)
+    await county.stock.receive("hpv", "100", lot="L1")
+    await at(2 * DAY)
+    await log(county, "fridge-1", (0, 4), (1, 20), (13, 20), (37, 4), (47, 4))
+    await at(3 * DAY)
+    await county.stock.move("hpv", "40", "shan/mu", lot="L1")
+    await at(4 * DAY)
+    await clinic.stock.receive("hpv", "40", lot="L1", sent=True)
+    await at(5 * DAY)
+    await clinic.stock.move("hpv", "10", "shan/tam", lot="L1")
+    await carry(third, clinic, county)
+    await third.stock.receive("hpv", "10", lot="L1", sent=True)
+    assert warm(third) == {"L1": 50}
+
+
+async def test_a_village_does_not_count_a_delivery_that_its_sender_had_used_up(places):
+    clinic, county, at, log = places
+    await county.stock.receive("hpv", "100", lot="L1")
+    await at(2 * DAY)
+    await log(county, "fridge-1", (0, 4), (1, 20), (13, 20), (37, 4), (47, 4))
+    await county.stock.move("hpv", "100", "lost", lot="L1")
+    await at(3 * DAY)
+    await county.stock.receive("hpv", "40", lot="L1")
+    await county.stock.move("hpv", "40", "shan/mu", lot="L1")
+    await at(4 * DAY)
+    await clinic.stock.receive("hpv", "40", lot="L1", sent=True)
+    assert warm(clinic) == {"L1": 0}
