@@ -164,8 +164,9 @@ class TwinJudge:
 
     def holds_no_stranger(self, site):
         for laptop in site.devices:
-            found = Counter(filter(None, map(self.forbidden[site].get, held_by(laptop.node))))
-            self.truth.require(not found, "disk", laptop, f"has entries of strangers: {[*found]}")
+            node, forbidden = laptop.node, self.forbidden[site]
+            found = {(forbidden[e], node.find(e).kind) for e in held_by(node) & forbidden.keys()}
+            self.truth.require(not found, "disk", laptop, f"has entries of strangers: {found}")
 
     async def compare(self, site, cases, *, is_calm=True):
         """When all is calm the answers are equal. Else they may differ if the chart says why."""

@@ -16,7 +16,7 @@ import skipping_time
 from county_continuity import GTIN
 from county_story import SLACK_MS, Story
 from county_world import COUNTY, Site, Stalled, World
-from twin_judge import HBA1C, Case, TwinJudge, held_by
+from twin_judge import HBA1C, STAYS_HOME, Case, TwinJudge, held_by
 
 from p2pmed.errors import P2pmedError
 from p2pmed.node.home.setup import init_home, self_enrol
@@ -120,6 +120,8 @@ class TwinStory(Story):
         await self.sync()
         if dice.random() < 0.5:
             await self.end_sharing(*dice.choice([(case, first), (other, second)]))
+        if dice.random() < 0.3:
+            await self.referred_across(first, second)
         for site in world.villages:
             await self.judge.compare(site, self.cases)
 
@@ -138,6 +140,8 @@ class TwinStory(Story):
         yield
         ids = [e.id for e in logs.entries(own, start, logs.next_seq(own)) if e.envelope.subject]
         case.entries.extend(ids)
+        # The search for a namesake opens other patients too, and their villages are told of that.
+        ids = [each for each in ids if device.node.find(each).kind != STAYS_HOME]
         for site in self.world.villages:
             if site not in case.readers:
                 self.judge.forbidden[site] |= dict.fromkeys(ids, case.name)
@@ -173,7 +177,8 @@ class TwinStory(Story):
         letter = {"patient": case.id, "reason": "E11", "categories": CATEGORIES}
         with self.about(case, sender):
             sent = await self.world.do(sender, "refer.send", to=receiver.place, **letter)
-        await self.world.spread()
+        for _ in range(1 if sender.site.by_line or receiver.site.by_line else 2):
+            await self.world.spread()
         with self.about(case, receiver):
             await self.world.do(receiver, "refer.accept", referral=sent["id"])
         case.end = sender, "refer.close", {"referral": sent["id"]}
@@ -192,6 +197,20 @@ class TwinStory(Story):
         self.open_to(case, site)
         await self.refer(case, self.world.hospital, site.first)
         return case
+
+    async def referred_across(self, sender, receiver):
+        """One village refers to the other, which sees her; each has a stranger to the other."""
+        self.told.append(f"referred_across {sender.name}")
+        for site in (receiver, sender):
+            await self.a_visit_at_home(await self.new_case(site.first), site)
+        case = await self.new_case(sender.first)
+        await self.a_visit_at_home(case, sender)
+        self.open_to(case, receiver)
+        await self.world.spread()
+        await self.refer(case, sender.first, receiver.first)
+        await self.a_visit_at_home(case, receiver)
+        await self.world.spread()
+        await self.sync()
 
     async def granted_later(self, site):
         case = await self.new_case(hospital := self.world.hospital)

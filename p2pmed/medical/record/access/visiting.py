@@ -165,6 +165,8 @@ async def refresh(node: Records, patient: bytes) -> None:
         is_awaited = has_waited and any(map(node.desk.asking.is_awaited, both))
         # Keys that a card or a grant opens during a call make it a new question.
         keys = frozenset(key.key_id for _, key in naming_keys(node, thing.subject))
+        if not keys and node.desk.scope.has_sharing_ended(thing.subject):
+            continue
         with asking_once((thing.subject, keys)) as is_new:
             if is_new and not is_awaited:
                 await _fetch_with_names(node, thing)

@@ -243,12 +243,13 @@ class KeptAnswers:
 
     def open_questions(self, now_ms: int) -> list[Kept]:
         """Those that a drive takes along: the unanswered, and the records of recent visitors."""
+        has_ended = self._node.scope.has_sharing_ended
         return [
             kept
             for kept in self.kept.values()
             if now_ms < kept.asked.time + OPEN_MS
             and (
-                kept.asked.is_record
+                (kept.asked.is_record and not has_ended(kept.asked.subject))
                 or kept.written
                 or not (kept.is_answered and kept.statement)
                 or kept.statement.asked < kept.asked.time

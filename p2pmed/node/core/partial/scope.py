@@ -121,6 +121,13 @@ class Scope:
         may, _ = self._node.gossip_driver.openings.readers(self._node.overlay.state(), patient)
         return any(covers(self.own_place, place) for place in may)
 
+    def has_sharing_ended(self, patient: bytes) -> bool:
+        """Whether copies about a patient once came here, and her record is no longer open here.
+
+        The county is not asked about her then: a new grant would come by its list.
+        """
+        return any(self._node.logs.copies.about(patient)) and not self.follows(patient)
+
     def shared_patients(self, first: bytes) -> Iterator[bytes]:
         """The patients that begin with these bytes, and were ever open at another place too."""
         return self._node.gossip_driver.openings.shared(self._node.overlay.state(), first)
