@@ -19,8 +19,8 @@ from p2pmed.bench.village import printed_by
 WORK: Final = Path(__file__).with_name("sync_work.py")
 VISITS, HOSPITALS_DAY, DAYS = 30, 100, 30
 """A village's new patients of a day, of whom it refers one; the hospital's; a month."""
-EARLIER, VILLAGES, BYTES_PER_S = 5_000, 200, 5_000
-IDLE_MB: Final = 23
+VILLAGES, BYTES_PER_S, STRANGERS_MAX = 200, 5_000, 100
+IDLE_MB: Final = 22
 """Of a month, as ``tox -e lines`` measures it with real packets."""
 FIGURES: Final = (
     ("a village's line for a month", "MB", "<= 40 MB"),
@@ -30,16 +30,16 @@ FIGURES: Final = (
     ("its line with ten times the hospital's work", "times", "<= 1.1 times"),
     ("its disk for a month", "MB", ""),
     ("its disk with ten times the hospital's work", "times", "<= 1.1 times"),
-    ("its first answer, as measured", "kB", ""),
-    (f"its first answer at 40 kbit/s after {EARLIER:,} patients", "s", "<= 60 s"),
+    ("a new village's first answer, with all that it brings", "kB", ""),
+    ("that at 40 kbit/s, without round trips", "s", "<= 60 s"),
     (f"the county's processor time for {VILLAGES} villages' day", "s", "<= 1.2 of version 0.8.0"),
 )
 
 
 async def sync_bench(machine: Machine, size: Size) -> list[Result]:
-    """The hospital sees a tenth of ``size.patients``. ``size.against`` is measured first."""
-    visits, strangers = min(VISITS, size.visits), max(1, size.patients // 10)
-    words = ("-P", str(WORK), "measure", str(visits), str(strangers))
+    """The hospital ends with ``size.patients``. ``size.against`` is measured first."""
+    visits, strangers = min(VISITS, size.visits), min(STRANGERS_MAX, max(1, size.patients // 10))
+    words = ("-P", str(WORK), "measure", *map(str, (visits, strangers, size.patients)))
     *theirs, ours = [
         extrapolated(await printed_by(*words, package=each), visits, strangers)
         for each in packages_of(size.against)
@@ -68,8 +68,6 @@ def extrapolated(found: dict[str, Any], visits: int, strangers: int) -> list[flo
 
     line, disk = ([each * DAYS / 1e6 for each in a_day(meter)] for meter in ("line", "disk"))
     month, (*own, hospitals) = IDLE_MB + sum(line), a_day("cpu")
-    # Each further patient counts as much as she costs a village that is connected meanwhile.
-    answer = found["answer"] + found["strangers"]["line"] * max(0, EARLIER / strangers - 1)
     return [
         month,
         *line,
@@ -77,6 +75,6 @@ def extrapolated(found: dict[str, Any], visits: int, strangers: int) -> list[flo
         sum(disk),
         1 + 9 * disk[2] / sum(disk),
         found["answer"] / 1e3,
-        answer / BYTES_PER_S,
+        found["answer"] / BYTES_PER_S,
         VILLAGES * sum(own) + hospitals,
     ]

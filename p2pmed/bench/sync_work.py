@@ -1,6 +1,6 @@
 """The work that ``p2pmed bench sync`` counts, in a process of its own.
 
-    python -P sync_work.py measure VISITS STRANGERS
+    python -P sync_work.py measure VISITS STRANGERS EARLIER
 
 It is run by its path, and uses only names that version 0.8.0 has, so that the same file measures
 whichever package is first on ``PYTHONPATH``. The county is a further process, so that its processor
@@ -28,8 +28,9 @@ PACKET_BYTES: Final = 1_400
 OVERHEAD_BYTES: Final = 126
 """Of each packet: IP and TCP headers with time stamps (52), its acknowledgement, and TLS (22)."""
 QUIET_S, QUIET_BYTES = 3.0, 1_000
-WAIT_S: Final = 900.0
+WAIT_S: Final = 3_600.0
 REFERRALS: Final = 3
+IN_FLIGHT: Final = 50
 HOSPITAL: Final = "shan/town"
 
 
@@ -83,13 +84,12 @@ async def serve(home: Path) -> None:
             print(time.process_time(), flush=True)
 
 
-async def _once_known(call: Callable[[], Awaitable[Any]]) -> None:
+async def _once_known(call: Callable[[], Awaitable[Any]]) -> Any:
     """A call is refused while what it names has not arrived."""
     async with asyncio.timeout(WAIT_S):
         while True:
             with suppress(P2pmedError):
-                await call()
-                return
+                return await call()
             await asyncio.sleep(0.2)
 
 
@@ -97,6 +97,10 @@ async def _visit(node: Node, patient: bytes) -> Any:
     readings = Measurements(systolic=128, diastolic=82)
     visit = ClinicVisit(measurements=readings, diagnoses=(VisitDiagnosis("Gout"),))
     return (await node.visits.save(patient, visit)).receipt
+
+
+def _is_stored(node: Node, entry_id: bytes) -> bool:
+    return node.desk.logs.find(entry_id) is not None
 
 
 class County:
@@ -140,17 +144,30 @@ class County:
             await (receipt.final if node is self.hospital else receipt.anchored)(timeout=WAIT_S)
         return patient
 
-    async def refer(self, village: Node, patient: bytes) -> None:
+    async def see_quickly(self, count: int) -> None:
+        """The hospital's earlier patients, with a visit each."""
+        for left in reversed(range(count)):
+            name = f"Aung{left}"
+            patient, _ = await self.hospital.patients.register(family=name, birth_date="1970-02-03")
+            receipt = await _visit(self.hospital, patient)
+            if left % IN_FLIGHT == 0:
+                await receipt.final(timeout=WAIT_S)
+
+    async def refer(self, village: Node, patient: bytes) -> bytes:
         """The hospital accepts her and records a visit, until that has reached the village."""
-        sent = await village.referrals.send(patient, HOSPITAL, reason="A swollen knee")
+        sent = await _once_known(lambda: village.referrals.send(patient, HOSPITAL, reason="A knee"))
         await _once_known(lambda: self.hospital.referrals.accept(sent.receipt.id))
         answer = await _visit(self.hospital, patient)
         await until(lambda: village.find(answer.id), "the answer", seconds=WAIT_S)
+        return bytes(answer.id)
 
     async def first_answer(self, name: str) -> tuple[Node, Line, int]:
-        """A new village, and its bytes from its first dial to the answer to its first referral."""
+        """A new village, and its bytes until all has come that its first referral brings."""
         village, line = await self.village(name)
-        await self.refer(village, await self.see(village))
+        answer = await self.refer(village, await self.see(village))
+        # Version 0.8.0 may show it sooner, by a question, while the hospital's log still comes.
+        await until(lambda: _is_stored(village, answer), "the answer's log", seconds=WAIT_S)
+        await line.rest()
         return village, line, line.bytes
 
     async def cost(self, village: Node, line: Line, work: Awaitable[Any]) -> dict[str, float]:
@@ -168,7 +185,7 @@ class County:
         return {"line": line.bytes, "disk": sum(len(k) + len(v) for k, v in rows), "cpu": seconds}
 
 
-async def measure(visits: int, strangers: int) -> None:
+async def measure(visits: int, strangers: int, earlier: int) -> None:
     """One village shares a patient from the start; another refers only after the strangers."""
 
     async def refer_each(patients: list[bytes]) -> None:
@@ -185,6 +202,8 @@ async def measure(visits: int, strangers: int) -> None:
             "referrals": await county.cost(village, line, refer_each(patients)),
             "strangers": await county.cost(village, line, county.see(county.hospital, strangers)),
         }
+        village.inner.shell.set_online(False)  # version 0.8.0 would fetch all of them here too
+        await county.see_quickly(earlier - strangers)
         found["answer"] = (await county.first_answer("tam"))[2]
     print(json.dumps(found))
 

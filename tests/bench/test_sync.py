@@ -19,12 +19,12 @@ COUNTED = {
 
 async def test_each_count_is_scaled_to_its_share_of_a_month(monkeypatch):
     async def printed_by(*words, package):
-        assert words[-2:] == ("10", "50")
+        assert words[-3:] == ("10", "50", "500")
         return COUNTED
 
     monkeypatch.setattr(sync, "printed_by", printed_by)
     results = await sync.sync_bench(None, replace(QUICK, visits=10, patients=500))
-    month, disk = 23 + 9 + 3 + 3, 4.5 + 1.5 + 6
+    month, disk = 22 + 9 + 3 + 3, 4.5 + 1.5 + 6
     line = [month, 9, 3, 3, (month + 27) / month]
-    expected = [*line, disk, (disk + 54) / disk, 50, 5_000_000 / 5_000, 200 * 3.5 + 4]
+    expected = [*line, disk, (disk + 54) / disk, 50, 50_000 / 5_000, 200 * 3.5 + 4]
     assert [each.value for each in results] == pytest.approx(expected)
