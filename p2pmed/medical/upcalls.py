@@ -74,6 +74,9 @@ class Hooks(Protocol):
     async def lot_calls(self, code: str, lot: str) -> dict[bytes, str]:
         """Who got loose goods or an implant of a lot, each with what came of the call."""
 
+    async def lot_prescribed(self, code: str, lot: str) -> list[tuple[int, int]]:
+        """Day and amount of each prescription that was filled from a loose lot for a customer."""
+
     async def note_lot_call(self, code: str, lot: str, patient: bytes, outcome: str) -> None:
         """Store what came of the call to somebody whom ``lot_calls`` lists."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
 
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.node_types import Node
@@ -12,11 +13,16 @@ from p2pmed.medical.supply.drugs import devices_among, is_recalled
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls, doubt_text
 from p2pmed.medical.supply.medicines.rules import pack_name
-from p2pmed.medical.supply.stockbook import held_in
+from p2pmed.medical.supply.stockbook import Shelf, held_in, lot_number
 from p2pmed.medical.supply.stockbook.queries import expiry_of
 from p2pmed.medical.supply.stockbook.rules import SHELVES, Kept
+from p2pmed.medical.supply.stockbook.usable import sealed_packs
 from p2pmed.medical.supply.stockbook.waiting import shelves_now
 from p2pmed.values import Value
+from p2pmed.web.pages.seen_notices import unseen
+
+SOLD_DAYS: Final = 30
+"""So long after a recall a first page says that some of the lot was sold."""
 
 
 class RecalledHere(Value, kw_only=True):
@@ -88,17 +94,43 @@ def recalled_on_shelf(node: Node) -> list[tuple[str, str, str]]:
     recalls, place = Recalls(node.desk), own_place(node.desk)
     if not recalls.has_any:
         return []
-    lying = (e for e in shelves_now(node.desk, place) if e.quantity > 0 and e.end.kind in SHELVES)
-    found = [(recalls.name_of(e.item), e.lot, e.item) for e in lying if recalls.of(e.item, e.lot)]
-    return [*dict.fromkeys(found), *_recalled_packs(node, recalls)]
+    lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELVES]
+    lying = (each for each in lots if each.quantity > 0 and recalls.of(each.item, each.lot))
+    found = [(recalls.name_of(each.item), each.lot, each.item) for each in lying]
+    return [*dict.fromkeys((*found, *_recalled_packs(node, recalls, lots)))]
 
 
-def _recalled_packs(node: Node, recalls: Recalls) -> Iterator[tuple[str, str, str]]:
-    state = node.state()
-    shelf = shelf_of(state, node.key)
-    for gtin, lot in recalls.pack_lots():
-        if any(each.held and each.holder in shelf for each in holders_of_lot(state, gtin, lot)):
-            yield pack_name(state, own_place(node.desk), gtin), lot, ""
+def _recalled_packs(
+    node: Node, recalls: Recalls, lots: list[Shelf]
+) -> Iterator[tuple[str, str, str]]:
+    for each in sealed_packs(node.desk, lots):
+        if each.is_barred and not each.is_coming and recalls.of(each.gtin, each.lot):
+            yield pack_name(node.state(), own_place(node.desk), each.gtin), each.lot, ""
+
+
+async def recalled_and_sold(node: Node) -> list[tuple[str, str, str, str]]:
+    """Name, lot and code of each newly recalled lot that went to buyers without a name.
+
+    The last value is the mark that ends its notice, since there is no call to tick off.
+    """
+    desk, recalls, found = node.desk, Recalls(node.desk), list[tuple[str, str, str, str]]()
+    since = desk.days.begins_ms(desk.days.this_day() - SOLD_DAYS)
+    entries = filter(None, map(node.find, sorted(recalls.entries)))
+    marks = {
+        e.id: unseen(desk.disk, "sold", e.id.hex()) for e in entries if e.envelope.wall > since
+    }
+    for recall, (code, lot) in _lots_by_recall(node, recalls) if any(marks.values()) else ():
+        accounts = await node.drugs.lot_accounts(code, lot) if marks.get(recall) else ()
+        if any(each.sold or each.perhaps_sold_on for each in accounts):
+            found.append((recalls.name_of(code), lot, code, marks[recall]))
+    return found
+
+
+def _lots_by_recall(node: Node, recalls: Recalls) -> Iterable[tuple[bytes, tuple[str, str]]]:
+    place = own_place(node.desk)
+    here = ((each.item, lot_number(each.lot)) for each in held_in(node.state(), place))
+    lots = (*recalls.pack_lots(), *here)
+    return {min(ids): each for each in lots if (ids := recalls.of(*each))}.items()
 
 
 def holders_of_recalled(node: Node) -> dict[bytes, Counter[tuple[str, str]]]:

@@ -37,7 +37,12 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.intake.store import takes_hl7, untied_referrals, waiting_gravities
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.desks import roles_of
-from p2pmed.medical.pages.recalls import recall_doubts, recalled_here, recalled_on_shelf
+from p2pmed.medical.pages.recalls import (
+    recall_doubts,
+    recalled_and_sold,
+    recalled_here,
+    recalled_on_shelf,
+)
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.typed_fields import DIED
@@ -165,6 +170,7 @@ def add_today(site: Site, saved: Saved) -> None:
             to_count=_to_count(site),
             **_of_staff(site),
             **_recalls(site),
+            sold_recalls=await recalled_and_sold(site.node) if site.may("drugs.patients") else (),
             **await _of_trials(site),
             **from_home,
         )

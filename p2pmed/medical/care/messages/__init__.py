@@ -33,7 +33,7 @@ FUNCTION: Final = Function(
     ),
     tasks=("keep",),
     woken_by=tuple(f"p2pmed.medical.care.messages.rows:{e}" for e in ("MODEM", "IN", "ERASED")),
-    hooks=("lot_calls", "lot_implants", "note_lot_call"),
+    hooks=("lot_calls", "lot_implants", "lot_prescribed", "note_lot_call"),
     views=("p2pmed.medical.care.messages.resources:TEXTED",),
     erase="p2pmed.medical.care.messages.rows:erase",
     pages=("p2pmed.medical.care.messages.pages:add_messages",),

@@ -81,7 +81,15 @@ async def customers(
     Without an ``asked`` lot, every recalled one is meant. Hand-overs in ``passed`` are not opened,
     and those of other lots are added to it.
     """
-    passed = set() if passed is None else passed
+    found = await fills_of_lots(node, asked, set() if passed is None else passed)
+    known = await owners_of(node, [each[0] for each in found])
+    return [LotRecipient(known.get(e.subject, e.subject), c, lot_number(n)) for e, c, n in found]
+
+
+async def fills_of_lots(
+    node: MessagesContext, asked: tuple[str, str] | None, passed: set[bytes]
+) -> list[tuple[Fill, str, str]]:
+    """The hand-overs behind ``customers``, each with its code and lot."""
     desk, is_meant, found = node.desk, _test(Recalls(node.desk), asked), []
     rows = written_here(desk, desk.now_ms() - LOT_DAYS * DAY_MS)
     async for key in desk.paced([row[0] for row in rows if row[0] not in passed], 16):
@@ -91,8 +99,7 @@ async def customers(
         found += lots
         if not lots:
             passed.add(key)
-    known = await owners_of(node, [each[0] for each in found])
-    return [LotRecipient(known.get(e.subject, e.subject), c, lot_number(n)) for e, c, n in found]
+    return found
 
 
 def _sold_loose(fill: Fill) -> list[tuple[str, str]]:

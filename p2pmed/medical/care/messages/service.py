@@ -35,7 +35,12 @@ from p2pmed.medical.care.messages.answers import (
 from p2pmed.medical.care.messages.call_notes import tell_call
 from p2pmed.medical.care.messages.due import MUST_SPEAK, TOLD, Agreed, Due, Occasions
 from p2pmed.medical.care.messages.inbox import NO_HEADERS, Inbox
-from p2pmed.medical.care.messages.recipients import customers, product_name, recipients
+from p2pmed.medical.care.messages.recipients import (
+    customers,
+    fills_of_lots,
+    product_name,
+    recipients,
+)
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
 from p2pmed.medical.care.messages.spool import STAGED, Spool
@@ -427,6 +432,11 @@ class Messages:
     async def lot_calls(self, code: str, lot: str) -> dict[bytes, str]:
         """Who got loose goods or an implant of a lot, each with what came of the call."""
         return {each.patient: each.outcome for each in await self._got(code, lot)}
+
+    async def lot_prescribed(self, code: str, lot: str) -> list[tuple[int, int]]:
+        """Day and amount of each prescription that was filled from a loose lot for a customer."""
+        found = await fills_of_lots(self._node, (code, lot), set())
+        return [(each.day, each.goods.count) for each in {e.id: e for e, _, _ in found}.values()]
 
     async def lot_implants(self, gtin: str, lot: str) -> dict[bytes, Implant]:
         """Find the implants of a GTIN and lot, by patient."""

@@ -12,13 +12,16 @@ from aiohttp import web
 
 from p2pmed.errors import Conflict, P2pmedError
 from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.typed_numbers import count_or_all
 from p2pmed.medical.care.prescriptions.answers import Gave, Shown
 from p2pmed.medical.care.prescriptions.questions import BoxUnseen
 from p2pmed.medical.care.prescriptions.shelf_lots import in_units, proposed_lots
 from p2pmed.medical.care.prescriptions.words import NO_ANSWER
+from p2pmed.medical.pages.desks import desks_of
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.recalls import recalled_here, recalled_on_shelf
+from p2pmed.medical.pages.recalls import recalled_and_sold, recalled_here, recalled_on_shelf
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.medicines.checks.findings import is_caveat
 from p2pmed.medical.supply.medicines.checks.patient import FREE_COMPLAINTS
@@ -114,9 +117,16 @@ async def _page(page: FormPage) -> web.StreamResponse:
         **({} if page.typed["code"] else await _recalls(page.site)),
         no_answer=NO_ANSWER,
         is_for_prescriber=_is_for_prescriber,
-        here=page.node.desk.describe(page.node.key).place,
+        here=own_place(node.desk),
+        is_on_counter=found is not None and _is_given_today(node.desk, found),
         waiting=None if found else await page.node.prescriptions.listed(),
     )
+
+
+def _is_given_today(desk: Desk, found: Shown) -> bool:
+    """Whether its last supply was made here today, and so may still be taken back."""
+    today = own_place(desk), day_text(desk.days.this_day())
+    return any((each.place, each.day) == today for each in found.gifts[-1:])
 
 
 def _is_for_prescriber(gap: str) -> bool:
@@ -126,12 +136,13 @@ def _is_for_prescriber(gap: str) -> bool:
 
 async def _recalls(site: Site) -> dict[str, Any]:
     """This is a pharmacist's first page. Those who use *Today* find the recalls there."""
-    has_today = any(each.name == "visits" for each in site.node.offered())
+    has_today = "/today" in desks_of(site.node)
     sold = await site.node.messages.recalled_sales()  # *Today* knows no customers
     if has_today and site.may("messages.due"):
         return {"sold_lots": sold}
     return {
         "sold_lots": sold,
+        "sold_recalls": await recalled_and_sold(site.node) if site.may("drugs.patients") else (),
         "recalled_stock": recalled_on_shelf(site.node) if site.may("stock.move") else (),
         "recalled": [each for each in recalled_here(site.node) if each.reached < each.given],
         "loose_lots": [e for e in await site.node.messages.recalled_goods() if e not in sold],

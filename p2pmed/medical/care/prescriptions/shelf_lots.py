@@ -31,7 +31,7 @@ async def proposed_lots(
         lots, _ = checked_lots(desk, medicines.loose, row.code, shown.offered, unit=shown.unit)
     except Against as against:  # the hand-over asks its own questions
         return [], against if against.grave else None
-    return [(lot, units) for lot, units in lots if lot], None
+    return [(lot, units) for at, (lot, units) in enumerate(lots) if lot and (units or not at)], None
 
 
 def in_units(

@@ -32,7 +32,7 @@ from p2pmed.medical.supply.drugs import (
     typed_code,
 )
 from p2pmed.medical.supply.medicines.billing import donated_units
-from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, Taken, lowers_stock
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, Lots, Taken, lowers_stock
 from p2pmed.medical.supply.medicines.bottles import bottle_size
 from p2pmed.medical.supply.medicines.counter_lots import barred, careful, checked_lots
 from p2pmed.medical.supply.medicines.gate import Against
@@ -199,7 +199,7 @@ class SoldGoods:
         )
         self.notes += [
             *notes,
-            *(say("{0}: lot {1}", say_as("medicine", line.item), e) for e, _ in lots if e),
+            *(say("{0}: lot {1}", say_as("medicine", line.item), e) for e in _named(lots) if e),
         ]
         if not (count and lowers_stock(lots)):
             self.notes.append(_not_lowered(line))
@@ -304,6 +304,11 @@ def _substance_called(known: KnownProducts, name: str) -> frozenset[str]:
 def _begins(row: Medicine, name: str) -> bool:
     """The fee for an "injection" is no medicine, though many names have that word."""
     return any(each.casefold().startswith(name.casefold()) for each in names_of(row))
+
+
+def _named(lots: Lots) -> list[str]:
+    """The lots to hand over, without the further ones that a box may be of."""
+    return [name for name, many in lots if many] or [name for name, _ in lots[:1]]
 
 
 def _lot(line: SoldItem) -> str:

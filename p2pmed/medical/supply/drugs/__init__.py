@@ -28,7 +28,13 @@ if TYPE_CHECKING:  # what other functions may import
     )
     from p2pmed.medical.supply.drugs.dispensed import GTIN_SYSTEM, is_customer
     from p2pmed.medical.supply.drugs.keeping import kept_cold
-    from p2pmed.medical.supply.drugs.listing import PackHolding, pack_stays, packs_at
+    from p2pmed.medical.supply.drugs.listing import (
+        PackHolding,
+        PackStay,
+        gtins_at,
+        pack_stays,
+        packs_at,
+    )
     from p2pmed.medical.supply.drugs.ordering import (
         COVER_MONTHS,
         MONTH_DAYS,
@@ -48,7 +54,18 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
     from p2pmed.medical.supply.drugs.queries import UnitStatus, holders_of_lot, pedigree, shelf_of
     from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code, typed_code
-    from p2pmed.medical.supply.drugs.rows import LOTS, SHIPMENTS, lot_key
+    from p2pmed.medical.supply.drugs.rows import (
+        LOT_UNITS,
+        LOTS,
+        OPENED,
+        PARTS,
+        SHIPMENTS,
+        UNITS,
+        Pack,
+        UnitState,
+        lot_key,
+        unit_key,
+    )
     from p2pmed.medical.supply.drugs.sales import lot_of_pack, pack_sale, sales_undone
     from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
     from p2pmed.medical.supply.drugs.tracing import lot_standing, lots_on, patient_of
@@ -61,21 +78,29 @@ __all__ = [
     "FUNCTION",
     "GTIN_SYSTEM",
     "LOTS",
+    "LOT_UNITS",
     "MONTH_DAYS",
+    "OPENED",
+    "PARTS",
     "REACHED",
     "SHIPMENTS",
+    "UNITS",
     "WATCHED_DAYS",
     "DroppedPack",
     "OrderLine",
+    "Pack",
     "PackCode",
     "PackHolding",
     "PackLine",
+    "PackStay",
     "Transfer",
+    "UnitState",
     "UnitStatus",
     "copy_pack",
     "devices_among",
     "drop_pack",
     "full_months",
+    "gtins_at",
     "has_packs",
     "holders_of_lot",
     "implant_of",
@@ -111,6 +136,7 @@ __all__ = [
     "to_order",
     "typed_code",
     "typed_expiry",
+    "unit_key",
 ]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())

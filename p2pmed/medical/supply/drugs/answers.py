@@ -147,6 +147,8 @@ class ShelfLot(Value, kw_only=True):
     """Packs that somebody has to check first, or to destroy."""
     unreleased: bool
     """Whether the maker has not released the lot."""
+    unscanned: int = 0
+    """So many of ``serials`` were given or opened by name; ``packs`` and ``left`` lack them."""
 
 
 class Stock(Value, kw_only=True):
@@ -406,6 +408,38 @@ class PackPatient(Discreet, kw_only=True):
     phone: str
 
 
+class SoldOnDay(Value):
+    """So much of a lot went to buyers without a name."""
+
+    day: str
+    quantity: int
+
+
+class LotAccount(Value, kw_only=True):
+    """How much of a lot came to this place, and where it went."""
+
+    unit: str
+    """What the figures count, such as ``tablet``; ``pack`` if its contents are not known."""
+    came: int
+    here: int
+    to_patients: int
+    """To those whose names this place has."""
+    sold: int
+    """To buyers without a name."""
+    sold_on: tuple[SoldOnDay, ...]
+    perhaps_sold_on: tuple[str, ...]
+    """The days on which unscanned boxes of the medicine were sold, and booked to another lot."""
+    returned: int
+    """What buyers brought back; it is in ``here`` or ``discarded`` too."""
+    used: int
+    """Without a name in the stock book: on a ward, or as vaccine doses."""
+    discarded: int
+    sent: int
+    """To another place, or back to the supplier."""
+    missing: int
+    """What counts did not find; below zero, more went out than was entered."""
+
+
 class LotPatients(NotedAnswer, Discreet, kw_only=True):
     """To whom this place gave packs of a lot."""
 
@@ -414,3 +448,5 @@ class LotPatients(NotedAnswer, Discreet, kw_only=True):
     reached: int
     """How many of them have been reached."""
     patients: tuple[PackPatient, ...]
+    accounts: tuple[LotAccount, ...] = ()
+    """The whole lot, once for each unit in which it is counted; empty if it never came here."""

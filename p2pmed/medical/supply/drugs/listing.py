@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Desk
@@ -14,11 +14,12 @@ from p2pmed.medical.supply.drugs.barring import bars
 from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.ordering import Lot, Stay, pick
 from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of, stock, unit_status
-from p2pmed.medical.supply.drugs.rivals import COPIES
+from p2pmed.medical.supply.drugs.rivals import COPIES, Copy
 from p2pmed.medical.supply.drugs.rows import (
     OPENED,
     PARTS,
     SHIPMENTS,
+    STOCK,
     UNITS,
     OpenedRow,
     Pack,
@@ -32,7 +33,7 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Picks,
     Signature,
 )
-from p2pmed.medical.supply.drugs.views import packs_of, packs_since, under_way
+from p2pmed.medical.supply.drugs.views import GTIN_DIGITS, packs_of, packs_since, under_way
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
@@ -71,6 +72,10 @@ class PackHolding(Value, kw_only=True):
     """Whether the pack may not be given: expired, recalled, set aside or not released."""
     is_coming: bool
     opened: OpenedRow | None = None
+    serial: str = ""
+    lot: str = ""
+    last: bytes = b""
+    """The transaction that last moved it."""
 
 
 def _shelf_at(desk: Desk, place: str) -> tuple[bytes, ...]:
@@ -85,33 +90,58 @@ def _is_barred(desk: Desk, state: Readable, pack: Pack, row: UnitRow) -> bool:
     return any(bars(state, pack.gtin, pack.serial, row, desk.days.this_day() * DAY_MS))
 
 
-def packs_at(desk: Desk, place: str = "") -> Iterator[PackHolding]:
+def gtins_at(desk: Desk, place: str) -> set[str]:
+    """The products of which a facility holds packs."""
+    state = desk.state()
+    held = (key for device in _shelf_at(desk, place) for key, _ in STOCK.scan(state, device))
+    return {key[:GTIN_DIGITS].decode("ascii") for key in held}
+
+
+def packs_at(
+    desk: Desk, place: str = "", gtins: Container[str] | None = None
+) -> Iterator[PackHolding]:
     """List the packs in this device's stock or in transit to it; with ``place``, a facility's."""
     state, shelf = Recalls(desk, place).marked(), _shelf_at(desk, place)
     here = [(pack, False) for device in shelf for pack, _ in stock(state, device)]
     sent = [(pack, True) for _, row in under_way(desk) if row.to in shelf for pack in row.units]
     copies = {Pack(e.gtin, e.serial): e for _, e in COPIES.scan(state) if e.holder in shelf}
     for pack, is_coming in dict.fromkeys((*here, *sent, *((each, False) for each in copies))):
-        row, size = UNITS.get(state, unit_key(pack.gtin, pack.serial)), _size(state, pack.gtin)
-        left = _left(state, pack, size)
-        if row is not None and not is_coming and (copy := copies.get(pack)):
-            row, left = replace(row, lot=copy.lot), size if copy.left is None else copy.left
-        elif row is not None and not is_coming and row.state is not UnitState.HELD:
-            continue
+        if gtins is None or pack.gtin in gtins:
+            yield from _holding(desk, state, pack, copies.get(pack), is_coming=is_coming)
+
+
+def _holding(
+    desk: Desk, state: Readable, pack: Pack, copy: Copy | None, *, is_coming: bool
+) -> Iterator[PackHolding]:
+    row, size = UNITS.get(state, unit_key(pack.gtin, pack.serial)), _size(state, pack.gtin)
+    left = _left(state, pack, size)
+    if row is None:  # it was shipped in another ledger
         yield PackHolding(
-            gtin=pack.gtin,
-            holds=min(size, left),
-            expiry=row.expiry if row else 0,
-            is_barred=row is not None and _is_barred(desk, state, pack, row),
-            is_coming=is_coming,
-            opened=OPENED.get(state, unit_key(pack.gtin, pack.serial)),
+            gtin=pack.gtin, holds=size, expiry=0, is_barred=False, is_coming=is_coming
         )
+        return
+    if copy and not is_coming:
+        row, left = replace(row, lot=copy.lot), size if copy.left is None else copy.left
+    elif not is_coming and row.state is not UnitState.HELD:
+        return
+    yield PackHolding(
+        gtin=pack.gtin,
+        holds=min(size, left),
+        expiry=row.expiry,
+        is_barred=_is_barred(desk, state, pack, row),
+        is_coming=is_coming,
+        opened=OPENED.get(state, unit_key(pack.gtin, pack.serial)),
+        serial=pack.serial,
+        lot=row.lot,
+        last=row.last,
+    )
 
 
 class PackStay(Value, kw_only=True):
     """A pack's time on this shelf."""
 
     gtin: str
+    lot: str
     name: str
     size: int
     holds: int
@@ -133,6 +163,7 @@ def pack_stays(desk: Desk, since: int, place: str = "") -> Iterator[PackStay]:
         name = pack_name(state, place or own_place(desk), pack.gtin)
         yield PackStay(
             gtin=pack.gtin,
+            lot=row.lot,
             name=f"{name} ({product.unit if product else 'pack'})" if name else pack.gtin,
             size=size,
             holds=min(size, _left(state, pack, size)) if row.state is UnitState.HELD else 0,

@@ -37,7 +37,7 @@ from p2pmed.medical.supply.medicines.listing import row_for, unlisted
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.shared_answers import bodies_of, pack_answer, units_in_pack
 from p2pmed.medical.supply.products import product_of
-from p2pmed.medical.supply.stockbook import own_size
+from p2pmed.medical.supply.stockbook import name_item, own_size
 from p2pmed.medical.supply.stockbook.pages import delivery_shown
 from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say, say_check
@@ -77,6 +77,8 @@ class Told(Discreet, kw_only=True):
     calls: tuple[Any, ...] = ()
     """Who got packs of a lot that was recalled."""
     reached: int = 0
+    account: tuple[str, ...] = ()
+    """Where all of that lot went."""
     lot: tuple[str, str] = ("", "")
     """GTIN and lot of the recall."""
     about: tuple[str, str, str] = ("", "", "")
@@ -227,6 +229,7 @@ async def _note_contents(node: Node, gtin: str, typed: int) -> list[str]:
         return []
     units = typed or own_size(desk, row.code)
     await desk.submit_all(bodies_of(desk, [pack_answer(gtin, units)] if units else []))
+    await name_item(desk, row.code, row, units)
     if typed or not units:
         return []
     return [
@@ -311,6 +314,7 @@ async def _calls(site: Site, request: web.Request, typed: Form) -> Told:
         done="calls",
         calls=got.patients,
         reached=got.reached,
+        account=tuple(line for each in got.accounts for line in words.account(plain(each))),
         lot=(typed["pack"], typed["lot"]),
     )
 

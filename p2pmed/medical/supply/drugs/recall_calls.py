@@ -14,6 +14,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import STOCK
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, taken_over
 from p2pmed.medical.record.access.recall_contacts import Contact, contacts, phones_of
@@ -26,7 +27,7 @@ from p2pmed.medical.supply.drugs.alerts import (
     CalledPatient,
     CallOutcome,
 )
-from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
+from p2pmed.medical.supply.drugs.answers import LotAccount, LotPatients, PackPatient
 from p2pmed.medical.supply.drugs.asked import LotNumber, ScannedOrNamed
 from p2pmed.medical.supply.drugs.elsewhere import late_hand_overs
 from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
@@ -36,6 +37,7 @@ from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
 from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.recalls import code_on_label, is_a_name
+from p2pmed.medical.supply.stockbook import LotAccounts
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
@@ -72,6 +74,7 @@ class RecallCalls:
     async def patients(self, gtin: ScannedOrNamed, lot: LotNumber = "") -> LotPatients:
         """List whom to call about a lot: who got it here, and own patients who got it elsewhere.
 
+        It also says how much of the lot came here, and where it went.
         Who they are is read from their records, which is audited as any read. Of a recalled lot
         it also names those who have ended this clinic's access, if they left a contact.
         """
@@ -84,7 +87,17 @@ class RecallCalls:
             lot=lot,
             reached=sum(each.outcome in _REACHED for each in found),
             patients=tuple(sorted(found, key=lambda each: (bool(each.outcome), each.wall or 0))),
+            accounts=await self.accounts(code, lot),
         )
+
+    async def accounts(self, code: str, lot: str) -> tuple[LotAccount, ...]:
+        """Internal: how much of a lot came here, and where it went."""
+        prescribed = await self._node.hooks.lot_prescribed(code, lot)
+        return LotAccounts(self._desk, self._is_named).of(code, lot, prescribed)
+
+    def _is_named(self, handed: Entry) -> bool:
+        """The pack of a sale is handed to nobody."""
+        return patient_of(self._desk, handed) is not None
 
     def _lot_named(self, gtin: str, lot: str) -> tuple[str, str]:
         """The code of a listed medicine, or else a GTIN; and the lot's number."""

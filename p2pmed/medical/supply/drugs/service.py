@@ -33,6 +33,7 @@ from p2pmed.medical.supply.drugs.alerting import Alerts
 from p2pmed.medical.supply.drugs.answers import (
     HandedOut,
     HeldPack,
+    LotAccount,
     LotTrace,
     PackAtFault,
     PackTrace,
@@ -107,7 +108,12 @@ from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.products import Product, product_of
-from p2pmed.medical.supply.stockbook import Orders, may_lack_dispensings
+from p2pmed.medical.supply.stockbook import (
+    Orders,
+    may_lack_dispensings,
+    read_some_notes,
+    without_opened,
+)
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -156,7 +162,7 @@ class Drugs:
         self._node = node
         self._makers = Makers(node.desk)
         self._boxes = Boxes(node.desk)
-        self._shelves = Shelves(node.desk, self._orders)
+        self._shelves = Shelves(node, self._orders)
         self._alerts = Alerts(node.desk)
         self._calls = RecallCalls(node)
         self._checks = PackChecks(node)
@@ -199,6 +205,10 @@ class Drugs:
 
     def _orders(self) -> Orders:
         return Orders(self._desk, self._node.medicines.rows(), self._node.medicines.loose)
+
+    async def lot_accounts(self, code: str, lot: str) -> tuple[LotAccount, ...]:
+        """Internal: how much of a lot came here, and where it went."""
+        return await self._calls.accounts(code, lot)
 
     def lots_of_packs(self) -> Sequence[ShelfLot]:
         """The lots on this place's shelf."""
@@ -378,11 +388,13 @@ class Drugs:
         self, *, holder: Annotated[DeviceKey | None, Says(help="another device's")] = None
     ) -> Stock:
         """What is on the shelf, and what is coming."""
+        read_some_notes(self._node)
         device = holder or self._desk.key
         shelf = shelf_of(self._desk.state(), device)
         own = shelf if self._desk.key in shelf else ()
         elsewhere = filter(self._desk.is_judged_elsewhere, own)
-        lots, place = tuple(lots_on(self._desk, shelf)), self._desk.describe(device).place
+        place = self._desk.describe(device).place
+        lots = tuple(without_opened(self._desk, lots_on(self._desk, shelf), place))
         return Stock(
             holder=self._desk.describe(device),
             lots=lots,

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import Annotated, Final
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.asked import ReasonCode, When
 from p2pmed.functions.dated import OneOrMore
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, STOCK
@@ -40,10 +40,13 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Picks,
 )
 from p2pmed.medical.supply.drugs.tracing import lots_on
-from p2pmed.medical.supply.stockbook import Orders, expiring_here
+from p2pmed.medical.supply.stockbook import Orders, PackLoss, expiring_here, without_opened
 from p2pmed.mesh.asks import Thing
 from p2pmed.sentences import say
 from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.supply.drugs.context import DrugsContext
 
 PACK: Final = "09506000134352"
 SOON_DAYS: Final = 90
@@ -56,9 +59,12 @@ Several = Annotated[tuple[str, ...], Says(metavar="SERIAL", items=UNITS_MAX, tog
 class Shelves:
     """What ``node.drugs`` does with a shelf."""
 
-    def __init__(self, desk: Desk, orders: Callable[[], Orders]) -> None:
-        self._desk = desk
+    def __init__(self, node: DrugsContext, orders: Callable[[], Orders]) -> None:
+        self._node, self._desk = node, node.desk
         self._orders = orders
+
+    def _loss(self, packs: Mapping[Pack, int | None]) -> PackLoss:
+        return PackLoss(self._desk, self._node.medicines.loose, packs)
 
     def _on_shelf(self, gtin: str = "", lot: str = "") -> list[Pack]:
         """Packs that the ledger has on this shelf now, without those given since a count."""
@@ -164,6 +170,9 @@ class Shelves:
         at: int | None,
     ) -> CountedShelf:
         gone, back = _serials(missing), _serials(found)
+        loss = self._loss(dict.fromkeys(missing))
+        if loss.explained and loss.explained == len(missing) + len(found):
+            reason = reason or "given-by-name"
         if (missing or found) and not reason:
             hint = "look again, then say why (--reason)"
             if not back:
@@ -182,6 +191,8 @@ class Shelves:
             reason=reason or "no-difference",
         )
         receipt = await self._desk.submit(built(lambda: body))
+        if receipt.verdict.applied:
+            await loss.book()
         return CountedShelf(
             receipt=receipt, counted=counted, book=len(book), missing=gone, again=back
         )
@@ -209,7 +220,10 @@ class Shelves:
         if is_sealed and self._desk.knows(CONTENTS, 1):  # it may have been opened in another mesh
             book = full_size(book, full)
             body = PackContents(unit=pack, size=book, left=left, reason=reason)
+        loss = self._loss({pack: book - left})
         receipt = await self._desk.submit(built(lambda: body))
+        if receipt.verdict.applied:
+            await loss.book()
         return CountedShelf(receipt=receipt, counted=left, book=book, missing=(), again=())
 
     @act(STOCK, name="return", example=f"{PACK} A0001 not-needed", words=words.moved_packs)
@@ -264,7 +278,10 @@ class Shelves:
             else:
                 own.append(pack)
         if own:
+            loss = self._loss(dict.fromkeys(own))
             receipts.append(await self._desk.submit(replace(body, units=tuple(own))))
+            if receipts[-1].verdict.applied:
+                await loss.book(were_here=True)
         return MovedPacks(receipt=receipts[-1], packs=len(units), do="")
 
     async def _taken_back(self, code: PackCode) -> Thing | None:
@@ -286,7 +303,8 @@ class Shelves:
         """List packs and loose goods here that expire soon or have expired."""
         until = day_text(self._desk.days.this_day() + days)
         lots = lots_on(self._desk, shelf_of(self._desk.state(), self._desk.key))
-        soon = [lot for lot in lots if lot.expiry is not None and lot.expiry <= until]
+        lots = without_opened(self._desk, lots, own_place(self._desk))
+        soon = [e for e in lots if e.packs and e.expiry is not None and e.expiry <= until]
         return Ending(
             until=until,
             lots=tuple(sorted(soon, key=lambda lot: lot.expiry or "")),

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import columns, death, verdict_lines, when, who
 from p2pmed.medical.supply.behind import behind_lines
+from p2pmed.medical.supply.stockbook import in_unit
 from p2pmed.sentences import joined, say, say_check, say_code, say_count, say_instead, say_stop
 
 SERIALS_SHOWN: Final = 12
@@ -173,7 +174,42 @@ def patients(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["patients"]
     ]
     reached = [say("{0} of {1} reached", answer["reached"], len(rows))] if rows else []
-    return [*columns(rows, empty=say("this place gave no pack of this lot to anybody")), *reached]
+    accounts = [line for each in answer.get("accounts", ()) for line in account(each)]
+    return [*accounts, *columns(rows, empty=nobody_named(accounts)), *reached]
+
+
+def nobody_named(accounts: Sequence[object]) -> str:
+    """Stands for an empty list of people to call. The lot may have left all the same."""
+    if accounts:
+        return say("No patient with a name is known to have got it.")
+    return say("The stock book has never had this lot, and no patient’s record names it.")
+
+
+def account(answer: Mapping[str, Any]) -> list[str]:
+    """Where a lot went, a sentence for each figure."""
+
+    def much(quantity: int) -> str:
+        return in_unit(quantity, answer["unit"])
+
+    lines = [
+        say("Received: {0}. Still here: {1}.", much(answer["came"]), much(answer["here"])),
+        say("Given to patients with a name: {0}.", much(answer["to_patients"])),
+    ]
+    lines += (
+        say("Sold without a name on {0}: {1}.", each["day"], much(each["quantity"]))
+        for each in answer["sold_on"]
+    )
+    if days := ", ".join(answer["perhaps_sold_on"]):
+        lines.append(say("Boxes that were sold without a scan may be of this lot: {0}.", days))
+    others = (
+        (answer["returned"], say("Brought back: {0}.", much(answer["returned"]))),
+        (answer["used"], say("Used, without names in the stock book: {0}.", much(answer["used"]))),
+        (answer["discarded"], say("Thrown away: {0}.", much(answer["discarded"]))),
+        (answer["sent"], say("Sent on, or back to the supplier: {0}.", much(answer["sent"]))),
+        (answer["missing"], say("Not found at a count: {0}.", much(answer["missing"]))),
+        (-answer["missing"], say("More than was received: {0}.", much(-answer["missing"]))),
+    )
+    return [*lines, *(line for quantity, line in others if quantity > 0)]
 
 
 NO_ANSWER: Final = say("whether it is still good: the county has not answered")

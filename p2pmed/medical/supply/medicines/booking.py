@@ -27,12 +27,12 @@ from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.fhir import booking_of
-from p2pmed.medical.supply.medicines.old_items import is_counted_in
+from p2pmed.medical.supply.medicines.lot_choice import LotChoice
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
-from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
+    Shelf,
     StockMove,
     StockUndo,
     Why,
@@ -40,11 +40,10 @@ from p2pmed.medical.supply.stockbook import (
     item_of,
     moves_of,
     own_place,
-    warm_percent,
 )
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, WaitingMove, handed_at
-from p2pmed.medical.supply.stockbook.keeping import unfit
+from p2pmed.medical.supply.stockbook.packs import name_item
 from p2pmed.medical.supply.stockbook.patients import (
     had_before,
     patient_of,
@@ -59,7 +58,7 @@ from p2pmed.medical.supply.stockbook.shelf_notes import (
     tell_new_readers,
 )
 from p2pmed.medical.supply.stockbook.undeducted import SUPPLIED
-from p2pmed.medical.supply.stockbook.views import bookings, entries_of_lot, lots_after
+from p2pmed.medical.supply.stockbook.views import bookings, entries_of_lot
 from p2pmed.medical.supply.stockbook.waiting import (
     BACK,
     UNBOOKED,
@@ -77,7 +76,7 @@ from p2pmed.medical.supply.stockbook.waiting import (
     unbooked,
     unbooked_moves,
 )
-from p2pmed.sentences import error_text, say
+from p2pmed.sentences import say
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -90,6 +89,7 @@ NUMBER_BYTES: Final = 12
 NEVER: Final = 10**9
 
 Lots: TypeAlias = tuple[tuple[str, int], ...]
+"""Each with its quantity; 0 for a lot that is only named, since the goods may be of it."""
 Rows: TypeAlias = list[tuple[bytes, bytes | None]]
 Taken: TypeAlias = Counter[tuple[End, str, str]]
 """By shelf, item and lot."""
@@ -141,17 +141,24 @@ class LooseGoods:
     def lying(
         self, source: End, returned: Taken | None = None, *, item: str = ""
     ) -> dict[str, dict[str, tuple[int, int]]]:
-        """Return the quantity and expiry of each lot at one stock location, by item.
+        """Return the quantity and expiry of each lot on a shelf, loose or boxed, by item.
 
         The ``returned`` goods are counted too. With an ``item``, it has only that.
         """
+        found = dict[str, dict[str, tuple[int, int]]]()
+        for each in self._lots(source, returned, item):
+            found.setdefault(each.item, {})[each.lot] = each.at_hand, each.expiry or NEVER
+        return found
+
+    def _lots(self, source: End, returned: Taken | None, item: str) -> Iterator[Shelf]:
         read_some_notes(self._node)
-        found, waiting = dict[str, dict[str, tuple[int, int]]](), unbooked(self._node.desk, item)
+        waiting = unbooked(self._node.desk, item)
         waiting.subtract(returned or {})
         for each in shelves_now(self._node.desk, source.place, waiting, item=item):
-            if each.end == source and item in ("", each.item):
-                found.setdefault(each.item, {})[each.lot] = each.quantity, each.expiry or NEVER
-        return found
+            # The serial numbers of a lot that was given by name outlast it.
+            is_spent = each.opened and not (each.quantity or each.boxes)
+            if each.end == source and (not is_spent or (source, each.item, each.lot) in waiting):
+                yield each
 
     def pick(
         self,
@@ -165,45 +172,12 @@ class LooseGoods:
         days: int,
         returned: Taken | None = None,
     ) -> tuple[Lots, list[Finding]]:
-        """The lots to take from, and what speaks against them: the one that is named, else what
-        was warm or ends first. Nothing of an item that did not lie there on ``day``.
+        """The lots to take from, and what speaks against them: see ``LotChoice``.
 
-        ``returned`` comes back to the shelf in the same step. If the book does not count the item
-        in ``unit``, one lot is still checked and named, with the quantity 0.
+        ``returned`` comes back to the shelf in the same step.
         """
-        desk, lying = self._node.desk, self.lying(source, returned, item=item)
-        is_past = day < desk.days.this_day() and not lot
-        later = lots_after(desk, source.place, item, day) if is_past else set()
-        there = {name: held for name, held in lying.get(item, {}).items() if name not in later}
-        warm = {name: warm_percent(desk, item, name, source.place) for name in there}
-        order = sorted(there, key=lambda name: (-warm[name], there[name][1], name))
-        names = [lot] if lot else [name for name in order if there[name][0] > 0] or order[-1:]
-        barred = {name: unfit(desk, item, name, day) for name in names}
-        good = [name for name in names if not barred[name]]
-        level = Level.NOTE if good else Level.STOP
-        found = [
-            Finding(level=level, text=say("Lot {0}. {1}", name or "-", error_text(why)))
-            for name, why in barred.items()
-            if why
-        ]
-        taken = dict(_shares(good or names[:1], there, quantity))
-        if not is_counted_in(item_of(desk.state(), item), unit):
-            taken = dict.fromkeys([*taken][:1], 0)
-        for name in taken:
-            left, last = there.get(name, (0, NEVER))
-            if name in good and last < day + days - 1:
-                text = say("Lot {0} ends before the treatment does.", name or "-")
-                found.append(Finding(level=Level.ASK, text=text))
-            # A name whose substances are not known may be the recalled medicine's.
-            recalls = Recalls(desk, source.place)
-            for code in recalls.doubted(item, name) if name in good else ():
-                text = say(
-                    "Lot {0} of {1} is recalled. Is it this one?", name, recalls.name_of(code)
-                )
-                found.append(Finding(level=Level.ASK, text=text))
-            if taken[name] > left:
-                found.append(Finding(level=Level.NOTE, text="The book has too few. Count them."))
-        return tuple(taken.items()), found
+        choice = LotChoice(self._node.desk, source, item, self._lots(source, returned, item), day)
+        return choice.pick(quantity, unit=unit, lot=lot, days=days)
 
     def rows(
         self,
@@ -222,6 +196,7 @@ class LooseGoods:
         """
         desk = self._node.desk
         state = desk.state()
+        lots = tuple(each for each in lots if each[1])
         parts = (LotPart(lot, count, last_count(state, source, item, lot)) for lot, count in lots)
         is_told = patient and desk.readers_at(source.place)
         told = tell_place(desk, patient, source.place) if is_told else ()
@@ -243,12 +218,20 @@ class LooseGoods:
             await self._node.catch_up()
             due = [(e, row) for e, row in self._own_rows() if item in ("", row.item)]
             due = [(number, row) for number, row in due if row.day < before]
+            await self._name_items({row.item for _, row in due})
             for number, row in due:
                 gone = [(UNBOOKED.prefix + number, None)]
                 await self._node.catch_up()
                 draft = Draft(body=self._moved(number, row))
                 await self._node.submit_drafts([draft], local=lambda _, gone=gone: gone)  # type: ignore[misc]
             return len(due)
+
+    async def _name_items(self, codes: Iterable[str]) -> None:
+        """Medicines that have only come in scanned boxes may have no name in the book yet."""
+        desk = self._node.desk
+        for code in sorted(each for each in codes if item_of(desk.state(), each) is None):
+            if row := self._node.medicines.rows().get(code):
+                await name_item(desk, code, row)
 
     def _own_rows(self) -> list[tuple[bytes, Dispensing]]:
         """The dispensings that this computer must book. Deletes the rows that the book has."""
@@ -432,17 +415,6 @@ class LooseGoods:
 def lowers_stock(lots: Lots) -> bool:
     """Whether dispensing from these lots reduces the recorded stock."""
     return any(quantity for _, quantity in lots)
-
-
-def _shares(
-    names: Sequence[str], there: dict[str, tuple[int, int]], quantity: int
-) -> Iterator[tuple[str, int]]:
-    """The last lot gives what the others lack, also if the book has less."""
-    for name in names:
-        part = quantity if name == names[-1] else min(quantity, there[name][0])
-        quantity -= part
-        if part > 0:
-            yield name, part
 
 
 def shelf_notes(

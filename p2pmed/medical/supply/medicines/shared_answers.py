@@ -45,13 +45,13 @@ def pack_answer(gtin: str, units: int) -> Row:
     return Row(id=_PACK + gtin, kind="item", about=(str(units),))
 
 
-def units_in_pack(desk: Desk, gtin: str) -> int:
+def units_in_pack(desk: Desk, gtin: str, place: str = "") -> int:
     """How many units a pack holds, as published or else as said here; 0 if nobody has said."""
     if not gtin.isascii():
         return 0
     if (product := product_of(desk.state(), gtin)) and product.units:
         return product.units
-    row = defined.row_for_place(desk.state(), own_place(desk), _PACK + gtin)
+    row = defined.row_for_place(desk.state(), place or own_place(desk), _PACK + gtin)
     return next((int(each[:7]) for each in (row.about if row else ()) if each.isdecimal()), 0)
 
 

@@ -33,6 +33,7 @@ from p2pmed.functions.function import GOODS, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.answers import Moved
+    from p2pmed.medical.supply.stockbook.box_counts import PackLoss
     from p2pmed.medical.supply.stockbook.finding import (
         Goods,
         end_text,
@@ -52,16 +53,17 @@ if TYPE_CHECKING:  # what other functions may import
         warm_percent,
         ways_of,
     )
+    from p2pmed.medical.supply.stockbook.lot_account import LotAccounts
     from p2pmed.medical.supply.stockbook.lot_names import lot_number
     from p2pmed.medical.supply.stockbook.lot_packs import item_meant
     from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, record
     from p2pmed.medical.supply.stockbook.norms import CLASSES, is_published, norm, norms_under
     from p2pmed.medical.supply.stockbook.orders import Orders
     from p2pmed.medical.supply.stockbook.own_packs import item_at, own_size
-    from p2pmed.medical.supply.stockbook.packs import in_lot_packs
+    from p2pmed.medical.supply.stockbook.packs import in_lot_packs, name_item
     from p2pmed.medical.supply.stockbook.patients import patient_of
     from p2pmed.medical.supply.stockbook.publishing import write
-    from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity
+    from p2pmed.medical.supply.stockbook.quantities import counted, in_unit, read_quantity
     from p2pmed.medical.supply.stockbook.queries import (
         Shelf,
         balance,
@@ -92,12 +94,17 @@ if TYPE_CHECKING:  # what other functions may import
         is_party,
     )
     from p2pmed.medical.supply.stockbook.sharing import moves_of
-    from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
+    from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings, read_some_notes
     from p2pmed.medical.supply.stockbook.short_names import shortened
     from p2pmed.medical.supply.stockbook.showing import expiring_here
     from p2pmed.medical.supply.stockbook.signing import Second, Signed, second_signed, who
     from p2pmed.medical.supply.stockbook.undeducted import copy_recorded, supplied_row
-    from p2pmed.medical.supply.stockbook.usable import NO_STOCK, in_store, usable_stock
+    from p2pmed.medical.supply.stockbook.usable import (
+        NO_STOCK,
+        in_store,
+        usable_stock,
+        without_opened,
+    )
     from p2pmed.medical.supply.stockbook.views import moves_of_gift
     from p2pmed.medical.supply.stockbook.waiting import Unbooked, shelves_now
     from p2pmed.medical.supply.stockbook.words import moved as moved_lines
@@ -115,9 +122,11 @@ __all__ = [
     "End",
     "Goods",
     "Kept",
+    "LotAccounts",
     "Move",
     "Moved",
     "Orders",
+    "PackLoss",
     "Second",
     "Shelf",
     "Signed",
@@ -145,6 +154,7 @@ __all__ = [
     "history",
     "in_lot_packs",
     "in_store",
+    "in_unit",
     "is_held",
     "is_party",
     "is_published",
@@ -160,12 +170,14 @@ __all__ = [
     "moved_lines",
     "moves_of",
     "moves_of_gift",
+    "name_item",
     "norm",
     "norms_under",
     "own_place",
     "own_size",
     "patient_of",
     "read_quantity",
+    "read_some_notes",
     "record",
     "second_signed",
     "shelves",
@@ -178,6 +190,7 @@ __all__ = [
     "ways_of",
     "which_lot",
     "who",
+    "without_opened",
     "write",
 ]
 if not TYPE_CHECKING:

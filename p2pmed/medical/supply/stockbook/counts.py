@@ -8,7 +8,7 @@ is in there twice. This module finds by how much the book is off. Readers add th
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
 from p2pmed.functions.desk import Desk
@@ -22,13 +22,15 @@ from p2pmed.medical.supply.stockbook.count_rules import (
     StockSettle,
     newest_count,
 )
-from p2pmed.medical.supply.stockbook.reasons import Why
+from p2pmed.medical.supply.stockbook.reasons import IN_PACKS, Why
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
+    Counted,
     End,
     Hlc,
     Kept,
+    Move,
     StockCount,
     TimedCount,
     goods_key,
@@ -75,18 +77,38 @@ def has_timed_counts(desk: Desk) -> bool:
     return desk.knows("stock.count", 2)
 
 
-def timed(desk: Desk, count: StockCount, moment: int = 0) -> StockCount:
-    """A count in the newest form that this mesh knows."""
-    if not has_timed_counts(desk):
-        return count
-    return TimedCount(count.day, count.at, count.counted, count.moves, moment)
+def timed(
+    desk: Desk,
+    count: StockCount,
+    moment: int = 0,
+    in_packs: Mapping[tuple[str, str], int] | None = None,
+) -> StockCount:
+    """A count in the newest form that this mesh knows, less what it has counted ``in_packs``."""
+    loose = {e: e.quantity - (in_packs or {}).get((e.item, e.lot), 0) for e in count.counted}
+    counted = tuple(Counted(e.item, e.lot, max(0, units)) for e, units in loose.items())
+    ends = End(count.at.place, Kept.LOSS, IN_PACKS), End(count.at.place, Kept.LOSS)
+    marks = [
+        Move(e.item, e.lot, -n, *ends, IN_PACKS, b"", 0, "") for e, n in loose.items() if n < 0
+    ]
+    # An earlier release would settle a marked count to zero, and leaves a plain difference alone.
+    if not has_timed_counts(desk) or (marks and not desk.knows("cashier.settle", 1)):
+        return StockCount(count.day, count.at, counted, count.moves)
+    return TimedCount(count.day, count.at, counted, (*count.moves, *marks), moment)
+
+
+def _below_zero(state: Readable, goods: LotAt, count: LotCount) -> int:
+    """How much had been given by name from a lot's boxes when it was counted."""
+    entry = MOVED.get(state, count.id) if count.id and not count.quantity else None
+    marks = (each for each in (entry.moves if entry else ()) if each.reason == IN_PACKS)
+    return sum(each.quantity for each in marks if (each.item, each.lot) == goods[1:])
 
 
 def book_by(
     desk: Desk, goods: LotAt, count: LotCount, waiting: Iterable[WaitingMove]
 ) -> int | None:
     """The balance that the book must have by a count; ``None`` if a time is not known here."""
-    state, key, total = desk.state(), goods_key(*goods), count.quantity
+    state, key = desk.state(), goods_key(*goods)
+    total = count.quantity - _below_zero(state, goods, count)
     differences = {row.id for _, row in SETTLED.scan(state, key)}
     for entry, number, change in changes_after(desk, key, count.day, count.moment):
         if number:

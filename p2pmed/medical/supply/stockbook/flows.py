@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from fractions import Fraction
@@ -18,14 +18,15 @@ from p2pmed.medical.supply.drugs import (
     pack_stays,
     to_order,
 )
-from p2pmed.medical.supply.medicines.listing import medicines_at, stock_code
+from p2pmed.medical.supply.medicines.listing import as_item, medicines_at, stock_code
 from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.rules import joined_to
+from p2pmed.medical.supply.stockbook.box_history import Stays, openings, stays_by_lot
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import book_excess
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
-from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, JOINED, OPENING_STOCK
+from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, JOINED, OPENING_STOCK, SCANNED
 from p2pmed.medical.supply.stockbook.rules import SHELVES, Kept, Move, held_in
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed
 from p2pmed.medical.supply.stockbook.waiting import unbooked_moves
@@ -34,6 +35,7 @@ from p2pmed.values import Value, replace
 
 Pending: TypeAlias = Iterable[tuple[int, str, str, int]]
 """What patients got and the book lacks yet: day, item, lot and quantity."""
+UNPACKED: Final = "unpacked"
 _MEASURE: Final = {Kept.PATIENT: "used", Kept.WASTE: "discarded"}
 
 
@@ -43,12 +45,17 @@ class Change(Value, kw_only=True):
     day: int
     quantity: int
     measure: str
-    """``opening``, ``received``, ``used``, ``discarded`` or ``adjusted``."""
+    """``opening``, ``received``, ``used``, ``discarded``, ``adjusted`` or ``unpacked``."""
     expiry: int = 0
+    lot: str = ""
     is_barred: bool = False
     """Its lot is recalled or set aside now."""
     joined: tuple[str, int] | None = None
     """The item to which this one was joined, and how many of that make one of this."""
+
+
+Named: TypeAlias = tuple[str, str, Change]
+"""A change, after the code and the name of its item or product."""
 
 
 def with_joined(changes: Mapping[str, Sequence[Change]]) -> dict[str, list[Change]]:
@@ -185,12 +192,39 @@ def stock_changes(
 ) -> tuple[dict[str, list[Change]], dict[str, str]]:
     """By item or GTIN, what ``measures`` needs and its name: of ``place``, or of this one."""
     changes, names = dict[str, list[Change]](), dict[str, str]()
-    loose = loose_changes(desk, place or own_place(desk), pending, first)
-    for item, name, change in (*loose, *pack_changes(desk, place, first)):
+    loose, packed = shelf_changes(desk, place, pending, first)
+    for item, name, change in (*loose, *packed):
         if change.day <= last:
             changes.setdefault(item, []).append(change)
             names[item] = name
     return changes, names
+
+
+def shelf_changes(
+    desk: Desk, place: str, pending: Pending, first: int
+) -> tuple[list[Named], list[Named]]:
+    """The changes of loose goods and of packs. A box that is opened passes from these to those."""
+    at = place or own_place(desk)
+    loose, packed = [*loose_changes(desk, at, pending, first)], [*pack_changes(desk, place, first)]
+    stays = stays_by_lot(desk, at, first) if packed else {}
+    of_lot = defaultdict[tuple[str, str], list[Named]](list)
+    for each in loose:
+        of_lot[each[0], each[2].lot].append(each)
+    for goods in [each for each in of_lot if each in stays]:
+        packed += _open_boxes(of_lot[goods], stays[goods])
+    return [each for some in of_lot.values() for each in some], packed
+
+
+def _open_boxes(loose: list[Named], packs: Stays) -> Iterator[Named]:
+    """Add the opened boxes to one lot's ``loose`` changes, and yield what its packs lose."""
+    (code, name, like), names = loose[0], {each.gtin: each.name for each, _ in packs}
+    expiry = like.expiry or packs[0][0].expiry
+    loose[:] = [(code, name, replace(each, expiry=expiry)) for _, _, each in loose]
+    for day, units, lost in [*openings(packs, ((e.day, e.quantity) for _, _, e in loose))]:
+        change = replace(like, day=day, quantity=units, measure=UNPACKED, expiry=expiry)
+        loose.append((code, name, change))
+        for gtin, many in lost.items():
+            yield gtin, names[gtin], replace(change, quantity=-many, joined=None)
 
 
 def loose_changes(
@@ -209,6 +243,8 @@ def loose_changes(
     for day, code, lot, many, measure in moves:
         if (code, lot) not in lots:
             item = item_of(state, code)
+            if item is None and (row := medicines_at(state, place).get(code)):
+                item = as_item(row)  # it has only come in scanned boxes
             name = f"{item.name} ({item.units[0].one})" if item else code
             lots[code, lot] = (
                 name,
@@ -221,6 +257,7 @@ def loose_changes(
             quantity=many,
             measure=measure,
             expiry=expiry,
+            lot=lot,
             is_barred=barred,
             joined=joins.get(code),
         )
@@ -258,7 +295,7 @@ def _booked(
     for day, move in since:
         came, went = passed(move, place)
         other = (move.source if came else move.target).kind
-        is_received = came and _is_delivery(move)
+        is_received = _is_delivery(move) if came else move.reason == SCANNED
         measure = "received" if is_received else _MEASURE.get(other, "adjusted")
         if is_received and move.evidence == OPENING_STOCK:
             measure = "opening"

@@ -12,6 +12,7 @@ from p2pmed.functions.finding import day_at, day_text, own_place
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.stockbook.boxes import boxed_lots
 from p2pmed.medical.supply.stockbook.finding import Goods as Typed
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_percent
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
@@ -103,13 +104,18 @@ def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
     if held := is_held(desk, code, lot, own_place(desk)):
         return error_text(say_check("This lot is set aside ({0}): do not use it.", say(held)))
-    last = expiry_of(desk.state(), code, lot)
+    last = expiry_of(desk.state(), code, lot) or _expiry_of_boxes(desk, code, lot)
     expired = last and (desk.days.this_day() if day is None else day) > last
     return (
         error_text(say_check("It expired on {0}: do not use it.", day_text(last)))
         if expired
         else ""
     )
+
+
+def _expiry_of_boxes(desk: Desk, code: str, lot: str) -> int:
+    boxes = boxed_lots(desk, own_place(desk), code).get((code, lot), ()) if lot else ()
+    return min((each.expiry for each in boxes), default=0)
 
 
 def lots_to_give(desk: Desk, code: str, typed: str = "") -> list[str]:

@@ -32,13 +32,15 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.supply.medicines.rules import compared_lot
 from p2pmed.medical.supply.medicines.spare_columns import may_say_packs
 from p2pmed.medical.supply.medicines.table_products import Decided, TableOf, decided
+from p2pmed.medical.supply.stockbook.box_counts import Compared, compared_with
+from p2pmed.medical.supply.stockbook.box_history import contents_on, stays_by_lot
 from p2pmed.medical.supply.stockbook.count_rules import LotCount, newest_count
 from p2pmed.medical.supply.stockbook.counts import book_by, by_lot, has_timed_counts, timed
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot, lot_number
 from p2pmed.medical.supply.stockbook.lot_packs import item_meant, lot_item
 from p2pmed.medical.supply.stockbook.quantities import counted, packs_in, read_quantity
-from p2pmed.medical.supply.stockbook.queries import expiry_of
+from p2pmed.medical.supply.stockbook.queries import Shelf, expiry_of
 from p2pmed.medical.supply.stockbook.reasons import Why
 from p2pmed.medical.supply.stockbook.rules import (
     QUANTITY_MAX,
@@ -133,11 +135,28 @@ class _Lots:
         self.dates: dict[_Goods, int] = {}
         self.lying = defaultdict[str, dict[str, int]](dict)
         self._coming = defaultdict[str, dict[str, int]](dict)
+        self._shelf: dict[_Goods, Shelf] = {}
         for each in shelves_now(desk, self.store.place):
             if each.end.kind is Kept.WAY and each.quantity > 0:
                 self._coming[each.item][each.lot] = each.quantity
             if each.end == self.store:
-                self.lying[each.item][each.lot] = each.quantity
+                self.lying[each.item][each.lot] = each.quantity + each.boxed
+                self._shelf[each.item, each.lot] = each
+
+    def compared(self) -> dict[_Goods, Compared]:
+        """What each counted number is compared with."""
+        return {e: compared_with(self._shelf.get(e), many) for e, many in self.amounts.items()}
+
+    def in_packs(self, day: int) -> dict[_Goods, int]:
+        """By lot, the counted units that the ledger of packs had at the end of a day."""
+        found = {goods: each.in_packs for goods, each in self.compared().items()}
+        if day < self.day:
+            for goods, packs in stays_by_lot(self._desk, self.store.place, day).items():
+                lot = self._shelf.get(goods)
+                # Unless the count has left its sealed boxes out.
+                if goods in found and not (lot and lot.boxed and found[goods] == lot.unpacked):
+                    found[goods] = sum(units for units, _, _ in contents_on(packs, day))
+        return found
 
     def add(self, row: Cells) -> None:
         """Raises ``ConfigError``."""
@@ -330,9 +349,9 @@ def _when_counted(desk: Desk, text: str) -> tuple[int, int]:
 def _missing(desk: Desk, lots: _Lots, day: int, moment: int) -> dict[_Goods, int]:
     """By lot, how much less was counted than the shelf had at that time."""
     state, waiting, found = desk.state(), by_lot(unbooked_moves(desk)), dict[_Goods, int]()
-    off = unbooked(desk)
-    for goods, quantity in lots.amounts.items():
-        lot = lots.store, *goods
+    off, in_packs = unbooked(desk), lots.in_packs(day)
+    for goods, there in lots.amounts.items():
+        lot, quantity = (lots.store, *goods), there - in_packs[goods]
         due = (
             book_by(desk, lot, LotCount(b"", day, moment, quantity), waiting[lot])
             if moment
@@ -527,7 +546,8 @@ class MonthlyTables:
         counts = await desk.reading(
             table, partial(_counts, lots=lots, differences=missing, day=day)
         )
-        bodies = [*lots.lines.bodies(), *(timed(desk, each, moment) for each in counts)]
+        in_packs = lots.in_packs(day)
+        bodies = [*lots.lines.bodies(), *(timed(desk, each, moment, in_packs) for each in counts)]
         lying = ((code, lot) for code, some in lots.lying.items() for lot in some if some[lot])
         return StocktakeLoaded(
             receipt=await write_table(desk, STOCKTAKE, bodies, len(lots.amounts)),
@@ -535,6 +555,9 @@ class MonthlyTables:
             lots=len(lots.amounts),
             differences=tuple(_differences(lots, missing)),
             not_counted=sum(each not in lots.amounts for each in lying),
-            warnings=tuple(lots.warnings),
+            warnings=(
+                *lots.warnings,
+                *(e for one in lots.compared().values() for e in one.warnings),
+            ),
             left_out=left_out,
         )

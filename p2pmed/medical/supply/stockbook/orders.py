@@ -17,10 +17,11 @@ from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import OrderLine, full_months, to_order
 from p2pmed.medical.supply.medicines.rules import Medicine, pack_name
 from p2pmed.medical.supply.products import product_of, singular
+from p2pmed.medical.supply.stockbook.boxes import boxed_products
 from p2pmed.medical.supply.stockbook.flows import (
-    loose_changes,
-    pack_changes,
+    UNPACKED,
     recent_need,
+    shelf_changes,
     with_joined,
 )
 from p2pmed.medical.supply.stockbook.own_packs import item_at
@@ -44,9 +45,9 @@ class Orders:
         self._since, self._until = full_months(today)
         self.stock = usable_stock(desk, loose.waiting())  # that reads colleagues' notes
         self._undeducted = last_days(desk, self._since, today)
-        changes = loose_changes(desk, self._place, loose.pending(), self._since)
-        self._of_loose = with_joined(_by_code(changes))
-        self._of_packs = _by_code(pack_changes(desk, "", self._since))
+        changes, packed = shelf_changes(desk, "", loose.pending(), self._since)
+        self._of_loose, self._of_packs = with_joined(_by_code(changes)), _by_code(packed)
+        self._boxed = boxed_products(desk, self._place, self._of_packs)
 
     def packs(self) -> list[OrderLine]:
         """Build a reorder line for each product in serialised packs, the most urgent first.
@@ -63,7 +64,29 @@ class Orders:
         if unbooked and self._loose.is_kept:
             packed = self._of_packs.keys()
             codes += (code for code in unbooked if packed.isdisjoint(self._rows[code].gtins))
-        return [*map(self._of_item, codes)]
+        return [self._with_boxes(self._of_item(code)) for code in codes]
+
+    def _with_boxes(self, line: OrderLine) -> OrderLine:
+        """A medicine that is given by name from scanned boxes needs no order while those last."""
+        if not _has_unpacked(self._of_loose.get(line.code, ())):
+            return line
+        gtins = (gtin for gtin, each in self._boxed.items() if each.code == line.code)
+        packs = [*map(self._of_product, gtins)]
+        whole = self.joined([line, *packs])
+        # Their own lines order what is scanned out.
+        ordered = sum(each.order * self._scale(line, each) for each in packs)
+        order, size = max(0, whole.order - ordered), self._box(line.code)
+        now = whole.now and bool(order)
+        return replace(line, order=order, packs=-(-order // size) if size else 0, now=now)
+
+    def _scale(self, first: OrderLine, line: OrderLine) -> int:
+        """How many of the first line's units make one of a line's; 0 if that is not known."""
+        if unit_of(line) == unit_of(first):
+            return 1
+        product = self._boxed.get(line.gtin) if first.code else None
+        if product is None or not product.units:
+            return 0
+        return 1 if product_of(self._desk.state(), line.gtin) else product.units
 
     def supplies(self) -> list[OrderLine]:
         """Build a reorder line for each stocked item that is not on the medicine list."""
@@ -72,26 +95,32 @@ class Orders:
     def joined(self, parts: Sequence[OrderLine]) -> OrderLine:
         """Merge the reorder lines of one medicine into a single line.
 
-        The need is unknown unless all lines count in the same unit.
+        The need is unknown unless all lines can be counted in the same unit.
         The need comes from all their movements at once: the shelf is empty only when all are.
         """
         first, use, changes = parts[0], None, []
-        if len({*map(unit_of, parts)}) == 1:
-            own = (self._of_loose if e.code else self._of_packs for e in parts)
-            codes = [each.code or each.gtin for each in parts]
-            changes = [e for by, code in zip(own, codes, strict=True) for e in by.get(code, ())]
-            use, _ = self._need(changes, codes)
+        scales = [self._scale(first, each) for each in parts]
+        scaled = [(each, scale or 1) for each, scale in zip(parts, scales, strict=True)]
+        if all(scales):
+            changes = [one for each in scaled for one in self._changes(*each)]
+            use, _ = self._need(changes, [each.code or each.gtin for each in parts])
         line = replace(
             first,
-            stock=sum(each.stock for each in parts),
-            barred=sum(each.barred for each in parts),
-            coming=sum(each.coming for each in parts),
+            stock=sum(each.stock * scale for each, scale in scaled),
+            barred=sum(each.barred * scale for each, scale in scaled),
+            coming=sum(each.coming * scale for each, scale in scaled),
             not_deducted=any(each.not_deducted for each in parts),
         )
         return _with_order(self._at_least(line, changes), use, self._box(first.code))
 
+    def _changes(self, line: OrderLine, scale: int) -> list[Change]:
+        own = self._of_loose.get(line.code) if line.code else self._of_packs.get(line.gtin)
+        return [replace(each, quantity=each.quantity * scale) for each in own or ()]
+
     def _booked(self, *, shelved: bool) -> list[str]:
         days = first_days(self._desk, self._place, shelved=shelved)
+        opened = (e for e, some in self._of_loose.items() if _has_unpacked(some))
+        days = dict.fromkeys(opened, self._until) | days  # today's hand-overs are not booked yet
         return sorted(days, key=lambda code: (days[code], code))
 
     def _box(self, code: str) -> int:
@@ -150,6 +179,10 @@ class Orders:
         """A missed deduction hides some use and some lack, so the book's figures are the least."""
         known = _with_order(line, self._need(changes, ())[0] if line.not_deducted else None, 0)
         return replace(line, monthly_at_least=known.monthly or 0, order_at_least=known.order)
+
+
+def _has_unpacked(changes: Iterable[Change]) -> bool:
+    return any(each.measure == UNPACKED for each in changes)
 
 
 def unit_of(line: OrderLine) -> str:

@@ -7,6 +7,8 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.countries import country_at
 from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.listing import as_item, medicines_at
+from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.stockbook.finding import Goods
 from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.lot_names import is_unnumbered
@@ -14,8 +16,8 @@ from p2pmed.medical.supply.stockbook.lot_packs import assumed, item_meant, lot_i
 from p2pmed.medical.supply.stockbook.own_packs import own_size, with_packs
 from p2pmed.medical.supply.stockbook.publishing import write
 from p2pmed.medical.supply.stockbook.quantities import pack_in, packs_in, read_quantity
-from p2pmed.medical.supply.stockbook.queries import item_of
-from p2pmed.medical.supply.stockbook.rules import End, Kept
+from p2pmed.medical.supply.stockbook.queries import item_of, items
+from p2pmed.medical.supply.stockbook.rules import End, Kept, Unit
 from p2pmed.medical.supply.stockbook.unnumbered import by_expiry
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
 from p2pmed.values import replace
@@ -25,6 +27,16 @@ def pack_of(desk: Desk, code: str, country: str) -> int:
     """How many units are in this place's last pack, or else the starter list's; 0 if neither."""
     usual = starter.pack_of(code, country)
     return own_size(desk, code) or (usual[1] if usual else 0)
+
+
+async def name_item(desk: Desk, code: str, row: Medicine, box: int = 0) -> None:
+    """Name a listed medicine in the book, with the size of its ``box``, unless it has a name."""
+    state = desk.state()
+    if item_of(state, code) is None:
+        listed = medicines_at(state, own_place(desk)).values()
+        item = as_item(row, (*(each.name for each in listed), *(e.name for e in items(state))))
+        packs = [Unit("box", "boxes", box)] if box > 1 else []
+        await write(desk, with_packs(replace(item, item=code), packs))
 
 
 async def with_pack(

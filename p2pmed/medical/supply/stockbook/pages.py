@@ -24,10 +24,11 @@ from p2pmed.medical.supply.drugs import full_months
 from p2pmed.medical.supply.medicines import words
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Lying, Moved, Step
+from p2pmed.medical.supply.stockbook.entered_twice import answer_twice, entered_twice
 from p2pmed.medical.supply.stockbook.flows import loose_changes, measures
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item
-from p2pmed.medical.supply.stockbook.quantities import counted, is_outer_pack
+from p2pmed.medical.supply.stockbook.quantities import counted, in_unit, is_outer_pack
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.sent_goods import fate_of
 from p2pmed.medical.supply.stockbook.sheet_pages import (
@@ -40,8 +41,8 @@ from p2pmed.medical.supply.stockbook.sheet_pages import (
 from p2pmed.medical.supply.stockbook.shelf_notes import absent_givers, may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import not_counted_at
 from p2pmed.medical.supply.stockbook.stock_value import stock_value
-from p2pmed.medical.supply.stockbook.table import StockLine, in_unit, stock_table
-from p2pmed.medical.supply.stockbook.waiting import unbooked_moves
+from p2pmed.medical.supply.stockbook.table import StockLine, stock_table
+from p2pmed.medical.supply.stockbook.waiting import shelves_now, unbooked_moves
 from p2pmed.medical.supply.stockbook.words import end_name, late_move, moved
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -72,17 +73,21 @@ def add_supplies(site: Site) -> None:
         Button("stock.move", _move),
         Button("stock.move", _throw, value="waste"),
         Button("stock.move", _return, value="return"),
-        Button("stock.count", at="source", fixed={"reason": "count"}),
+        Button("stock.count", at="source", fixed={"reason": "count", "with_packs": False}),
         Button("stock.count", at="source", fixed={"reason": "used"}, value="used"),
         Button("medicines.recall", medicine="item", fixed={"reason": "other"}),
         Button("stock.join"),
         undo,
     ]
     receiving = [Button("stock.receive", receive_all, value="deliver"), came, name, ADD_MEDICINE]
+    twice = [
+        Button("stock.move", partial(_answer_twice, e == "one"), value=e) for e in ("one", "two")
+    ]
+    receiving += twice
     missing = Button("stock.move", value="missing", fixed={"to": "lost", "reason": "lost"})
     receiving.append(_while_on_its_way(missing))
     for path, template, buttons, shows, scan in (
-        ("/stock", "stock.html", [undo, name], table_shown, "item"),
+        ("/stock", "stock.html", [undo, name, *twice], table_shown, "item"),
         ("/stock/item", "stock-item.html", of_lots, _item_shown, "item"),
         ("/stock/receive", "stock-receive.html", receiving, delivery_shown, "item0"),
     ):
@@ -146,6 +151,8 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "alerts": node.drugs.alerts().packs,
         "recalled": recalled_here(node),
         "recall_doubts": recall_doubts(node),
+        "twice": [*entered_twice(node.desk)],
+        "boxed": _boxed_lots(site),
         "steps": node.stock.book(steps=STEPS).steps,
         "end_name": partial(end_name, name_of=partial(place_named, site.node)),
     }
@@ -217,6 +224,20 @@ def _fate(site: Site, step: Step) -> list[str] | None:
     )
 
 
+def _boxed_lots(site: Site) -> dict[tuple[str, str], tuple[int, str, str]]:
+    """By medicine and lot: the whole amount of a lot that has boxes, its words, and a GTIN."""
+    desk, rows = site.node.desk, site.node.medicines.rows()
+    lots = ((e, e.quantity + e.boxed) for e in shelves_now(desk, own_place(desk)) if e.boxed)
+    return {(e.item, e.lot): (n, rows[e.item].unit.many(n), e.boxes[0].gtin) for e, n in lots}
+
+
+async def _answer_twice(is_one: bool, site: Site, typed: Form) -> Told:
+    for each in [*entered_twice(site.node.desk, typed["item"])]:
+        if each.lot.lot == typed["lot"]:
+            await answer_twice(site.node.desk, each, is_one=is_one)
+    return Told(done=True)
+
+
 async def _undo(site: Site, typed: Form) -> Told:
     told = await Button("stock.undo").press(site, typed)
     return Told(done=True, lines=(say("taken back"), *told.lines)) if told.done else told
@@ -234,6 +255,7 @@ async def delivery_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "coming": _coming(site),
         "shipments": node.drugs.stock().coming,
         "taken": None,
+        "twice": [*entered_twice(node.desk)],
     }
 
 

@@ -178,3 +178,9 @@ def plural(unit: str) -> str:
     if singular(unit) != unit or not unit[-1:].isascii():
         return unit
     return unit + ("es" if unit.endswith(_HISSING) else "s")
+
+
+def in_unit(quantity: int, unit: str) -> str:
+    """So much of a product, in the unit that was published for it; else in packs."""
+    one = singular(unit) or "pack"
+    return say_amount(quantity, one if quantity == 1 or one == "ml" else plural(one))

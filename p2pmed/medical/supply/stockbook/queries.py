@@ -31,6 +31,19 @@ LATE_DAYS: Final = 180
 """So long before the newest count of a place late entries are looked for."""
 
 
+class Box(Value):
+    """A scanned pack of a medicine."""
+
+    gtin: str
+    serial: str
+    units: int
+    """What it holds, as the stock counts it; 0 if nobody has said."""
+    expiry: int
+    is_barred: bool
+    last: bytes
+    """The transaction that last moved it."""
+
+
 class Shelf(Value, kw_only=True):
     """One lot at one end, with all gifts in it."""
 
@@ -45,6 +58,35 @@ class Shelf(Value, kw_only=True):
     """The day of the last count."""
     to_count: str
     """Why somebody has to count it: ``negative``, or ``late`` entries from before the count."""
+    boxes: tuple[Box, ...] = ()
+    """The scanned packs that lie here beside ``quantity``."""
+    opened: tuple[Box, ...] = ()
+    """Stand-ins for the packs from which goods were given by name; ``quantity`` has their rest."""
+
+    @property
+    def boxed(self) -> int:
+        """The units in ``boxes``."""
+        return sum(each.units for each in self.boxes)
+
+    @property
+    def unpacked(self) -> int:
+        """The units that were in ``opened``."""
+        return sum(each.units for each in self.opened)
+
+    @property
+    def at_hand(self) -> int:
+        """The loose units, and those in boxes that may be given."""
+        return self.quantity + sum(each.units for each in self.boxes if not each.is_barred)
+
+    @property
+    def is_scanned(self) -> bool:
+        """Whether the ledger of packs has boxes of the lot here."""
+        return bool(self.boxes or self.opened)
+
+    @property
+    def is_left(self) -> bool:
+        """Whether any of the lot lies here."""
+        return self.quantity > 0 or bool(self.boxes)
 
 
 def balance(state: Readable, end: End, item: str, lot: str | None = None) -> int:

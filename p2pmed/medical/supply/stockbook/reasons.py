@@ -33,6 +33,12 @@ class Why(StrEnum):
 
 JOINED: Final = "joined"
 """The reason of the movements by which stock gets another product's code. Nobody picks it."""
+SCANNED: Final = "scanned"
+"""The reason with which typed goods leave the book, because their packs were scanned in too."""
+REFUNDED: Final = "refunded"
+"""The reason with which sold goods come back, to the shelf or to waste."""
+IN_PACKS: Final = "in-packs"
+"""Marks by how much a count leaves a lot's loose balance below zero. It moves no shelf."""
 BROUGHT_ALONG: Final = "joined a clinic"
 """The evidence of the movements by which a laptop's stock becomes its new clinic's."""
 OPENING_STOCK: Final = "opening stock"

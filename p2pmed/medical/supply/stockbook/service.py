@@ -27,12 +27,15 @@ from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.behind import BEHIND
 from p2pmed.medical.supply.medicines.asked import Because, Second
 from p2pmed.medical.supply.medicines.known_products import KnownProducts
-from p2pmed.medical.supply.medicines.listing import as_item, name_like, stock_code
+from p2pmed.medical.supply.medicines.listing import name_like, stock_code
 from p2pmed.medical.supply.medicines.matching import names_a_pack
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
+from p2pmed.medical.supply.stockbook.box_counts import compared_with
+from p2pmed.medical.supply.stockbook.boxes import boxed_lots
 from p2pmed.medical.supply.stockbook.counts import timed
+from p2pmed.medical.supply.stockbook.entered_twice import warnings_of
 from p2pmed.medical.supply.stockbook.finding import (
     Goods,
     end_text,
@@ -60,6 +63,7 @@ from p2pmed.medical.supply.stockbook.own_packs import items_used_here
 from p2pmed.medical.supply.stockbook.packs import (
     has_known_packs,
     in_lot_packs,
+    name_item,
     store_packs,
     with_pack,
 )
@@ -91,7 +95,7 @@ from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import book_of, low_at, lying_at, not_counted_at
 from p2pmed.medical.supply.stockbook.unnumbered import by_expiry, spread
-from p2pmed.medical.supply.stockbook.waiting import amount_on
+from p2pmed.medical.supply.stockbook.waiting import lots_at
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -253,7 +257,8 @@ class Stockbook:
         if sent and not again and (booked := booked_by_note(self._desk, asked)):
             return booked
         moved = await self._record(asked)
-        return replace(moved, warnings=(*moved.warnings, *assumed, *doubts))
+        twice = warnings_of(self._desk, goods.code, moved.lot)
+        return replace(moved, warnings=(*moved.warnings, *assumed, *doubts, *twice))
 
     async def _as_delivered(
         self, goods: Goods, quantity: str, pack: int, source: End
@@ -304,9 +309,7 @@ class Stockbook:
             there = [row for _, row in MEMBERS.scan(self._desk.state()) if row.place == end.place]
             if there and all(row.revoked for row in there):
                 raise Invalid.of("to", "{0} is revoked, and receives nothing", end.place)
-        goods, assumed = in_lot_packs(
-            self._desk, find_goods(self._desk, self._as_listed(item), lot), quantity, begin
-        )
+        goods, assumed = in_lot_packs(self._desk, await self._to_move(item, lot), quantity, begin)
         asked = Asked(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
@@ -326,6 +329,13 @@ class Stockbook:
         moved = await self._record(asked)
         behind = [BEHIND] if moved.left and self._is_behind([goods.code]) else []
         return replace(moved, warnings=(*moved.warnings, *assumed, *behind))
+
+    async def _to_move(self, text: str, lot: str) -> Goods:
+        """A medicine that has only come in scanned boxes may have no name in the book yet."""
+        desk, row = self._desk, self._node.medicines.row_of(text)
+        if row and boxed_lots(desk, own_place(desk), row.code):
+            await name_item(desk, row.code, row)
+        return find_goods(desk, self._as_listed(text), lot)
 
     async def _book_waiting(self, code: str) -> None:
         """Enter what patients got. Nobody typed that here, so no refusal calls it a saved part."""
@@ -411,10 +421,7 @@ class Stockbook:
         # This place goes on with an item of its own. Another place's boxes do not bind it.
         if is_open and (own := self._own_item(text, row.code)):
             return find_goods(self._desk, own, lot, expiry)
-        if item_of(state, code) is None:
-            listed = (each.name for each in self._node.medicines.rows().values())
-            item = as_item(row, (*listed, *(each.name for each in items(state))))
-            await write(self._desk, replace(item, item=code))
+        await name_item(self._desk, code, row)
         return find_goods(self._desk, code, lot, expiry)
 
     def _as_listed(self, text: str) -> str:
@@ -459,8 +466,13 @@ class Stockbook:
         lot: LotTyped = "",
         reason: Annotated[Why, Says(help="if it differs from the book")] = Why.COUNT,
         evidence: Evidence = "",
+        with_packs: Annotated[bool | None, Says(hidden=True)] = None,
     ) -> CountedShelf:
-        """Record a stock count; the stock book is adjusted, and keeps the difference."""
+        """Record a stock count; the stock book is adjusted, and keeps the difference.
+
+        Of a lot that lies both loose and in scanned packs, the number includes the packs if that
+        is nearer to the book, unless ``with_packs`` says it.
+        """
         desk, place = self._desk, own_place(self._desk)
         item, quantity = after_join(desk, self._node.medicines.rows(), item, quantity)
         end, goods = find_end(desk, at, place), await self._goods(item, lot)
@@ -470,7 +482,12 @@ class Stockbook:
         there = read_quantity(quantity, goods.item)
         await self._book_waiting(goods.code)
         lots = _counted_lots(desk, goods, end, there)
-        books = {each: amount_on(desk, end, goods.code, each) for each in lots}
+        lying = lots_at(desk, end, goods.code)
+        books, in_packs = dict[str, int](), dict[tuple[str, str], int]()
+        for name, many in lots.items():
+            compared = compared_with(lying.get(name), many, with_packs)
+            books[name], in_packs[goods.code, name] = compared.book, compared.in_packs
+            assumed += compared.warnings
         book = sum(books.values())
         # Gloves are counted once a month, and what is gone was used.
         loss = End(place=place, kind=Kept.PATIENT if reason is Why.USED else Kept.LOSS)
@@ -495,7 +512,7 @@ class Stockbook:
             moves=moves,
         )
         return CountedShelf(
-            receipt=await write(self._desk, built(lambda: timed(desk, body))),
+            receipt=await write(self._desk, built(lambda: timed(desk, body, 0, in_packs))),
             item=goods.name,
             lot="" if len(lots) > 1 else next(iter(lots)),
             at=end_text(end, place),

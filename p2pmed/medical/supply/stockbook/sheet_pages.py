@@ -13,6 +13,7 @@ from io import StringIO
 from typing import Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages.form_page import Fields
@@ -27,6 +28,7 @@ from p2pmed.medical.supply.stockbook.lot_packs import item_meant
 from p2pmed.medical.supply.stockbook.monthly_tables import taken
 from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.quantities import pack_in, read_quantity
+from p2pmed.medical.supply.stockbook.rules import End
 from p2pmed.medical.supply.stockbook.waiting import shelves_now
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -117,24 +119,29 @@ async def count_all(site: Site, typed: Form) -> Told:
     """
     desk, names = site.node.desk, [e for e in typed if e.startswith(COUNTED) and typed[e]]
     store, table = find_end(desk, "store", own_place(desk)), [("item", "lot", "quantity")]
-    amounts = {
-        (e.item, e.lot): e.quantity for e in shelves_now(desk, store.place) if e.end == store
-    }
+    amounts, boxed = _amounts(desk, store)
 
     async def count(name: str) -> Told:
         code, _, lot = name.removeprefix(COUNTED).partition(" ")
         if typed[f"shown {name}"] not in ("", str(amounts.get((code, lot), 0))):
             raise Conflict("some came or went while you counted: look at the shelf again")
-        if len(names) <= COUNTED_SINGLY_MAX:
-            return told_of(
-                await site.node.stock.count(code, typed[name], lot=lot or NO_NUMBER), words.counted
-            )
+        if len(names) <= COUNTED_SINGLY_MAX or (code, lot) in boxed:
+            stock, lot = site.node.stock, lot or NO_NUMBER
+            answer = await stock.count(code, typed[name], lot=lot, with_packs=True)
+            return told_of(answer, words.counted)
         item = item_at(desk, code)
         item = item and item_meant(desk, item, typed[name], [lot])[0]
         table.append((code, lot, str(read_quantity(typed[name], item))))
         return Told(done=True)
 
     return await _with_table(site, typed, {(e,): partial(count, e) for e in names}, table)
+
+
+def _amounts(desk: Desk, store: End) -> tuple[dict[tuple[str, str], int], set[tuple[str, str]]]:
+    """By item and lot, the whole amounts in the store; and which lots have scanned boxes."""
+    lots = {(e.item, e.lot): e for e in shelves_now(desk, store.place) if e.end == store}
+    amounts = {goods: each.quantity + each.boxed for goods, each in lots.items()}
+    return amounts, {goods for goods, each in lots.items() if each.boxes}
 
 
 async def _with_table(

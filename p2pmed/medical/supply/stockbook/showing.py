@@ -8,7 +8,10 @@ from typing import TYPE_CHECKING
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.identity.credentials import covers
+from p2pmed.medical.supply.medicines.listing import as_item, medicines_at
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
+from p2pmed.medical.supply.products import product_of
 from p2pmed.medical.supply.stockbook import waiting
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Book, Low, Lying, Step
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
@@ -19,6 +22,7 @@ from p2pmed.medical.supply.stockbook.norms import norm
 from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.quantities import counted
 from p2pmed.medical.supply.stockbook.queries import least_of
+from p2pmed.medical.supply.stockbook.reasons import IN_PACKS
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
@@ -32,6 +36,7 @@ from p2pmed.medical.supply.stockbook.rules import (
 )
 from p2pmed.medical.supply.stockbook.usable import (
     LooseLot,
+    UsableStock,
     in_store,
     loose_lots,
     usable_stock,
@@ -89,6 +94,7 @@ def low_at(
         item, row = item_at(desk, code, place), medicines.get(code)
         gtins = (*(item.gtins if item else ()), *(row.gtins if row else ()))
         there = in_store(desk, stock, code, item.units[0].one if item else "", gtins)[0] or 0
+        there += sum(_in_boxes(desk, stock, each) for each in dict.fromkeys(gtins))
         if there < least:
             yield Low(
                 item=item.name if item else code,
@@ -96,6 +102,12 @@ def low_at(
                 there=counted(item, there),
                 least=counted(item, least),
             )
+
+
+def _in_boxes(desk: Desk, stock: UsableStock, gtin: str) -> int:
+    """The units of a product that was not published, and whose stock therefore counts packs."""
+    is_counted_in_packs = gtin in stock.packs and product_of(desk.state(), gtin) is None
+    return stock.packs[gtin].in_store * units_in_pack(desk, gtin) if is_counted_in_packs else 0
 
 
 def book_of(desk: Desk, place: str, code: str, since: int, most: int) -> Book:
@@ -163,7 +175,7 @@ def _steps(desk: Desk, place: str, code: str, entry_id: bytes, row: BookRow) -> 
     is_shown = any(code in ("", each.item) for each in row.moves)
     tied = _tied_lots(desk, place, row) if is_shown else {}
     for move in row.moves:
-        if code in ("", move.item):
+        if code in ("", move.item) and move.reason != IN_PACKS:
             item = lot_item(desk, move.item, move.lot, place)
             yield Step(
                 id=entry_id,
@@ -196,6 +208,8 @@ def _tied_lots(desk: Desk, place: str, row: BookRow) -> dict[tuple[str, str], st
 def _lying(desk: Desk, place: str, lot: LooseLot) -> Lying:
     shelf = lot.shelf
     item = lot_item(desk, shelf.item, shelf.lot, shelf.end.place)
+    if item is None and shelf.opened:  # it is named when the day's hand-overs are booked
+        item = as_item(medicines_at(desk.state(), shelf.end.place)[shelf.item])
     days = shelf.expiry - desk.days.this_day()
     is_soon = bool(shelf.expiry) and 0 <= days < norm(desk.state(), "stock.soon-days")
     return Lying(

@@ -8,11 +8,13 @@ from fractions import Fraction
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
-from p2pmed.medical.supply.drugs import PackHolding, packs_at
+from p2pmed.medical.supply.drugs import PackHolding
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.prices import listed_price, loose_price
 from p2pmed.medical.supply.stockbook.table import StockLine
+from p2pmed.medical.supply.stockbook.usable import sealed_packs
+from p2pmed.medical.supply.stockbook.waiting import shelves_now
 
 
 def stock_value(
@@ -20,7 +22,8 @@ def stock_value(
 ) -> tuple[dict[str, int], int]:
     """Add up the stock's table: minor units by currency, and how many items lack a price."""
     codes, packs = {gtin: row.code for row in rows for gtin in row.gtins}, defaultdict(list)
-    for pack in (e for e in packs_at(desk, "") if not (e.is_barred or e.is_coming)):
+    lots = shelves_now(desk, own_place(desk))
+    for pack in (e for e in sealed_packs(desk, lots) if not (e.is_barred or e.is_coming)):
         packs[pack.gtin].append(pack)
     sums, unpriced = defaultdict[str, Fraction](Fraction), 0
     for line in lines:
@@ -36,7 +39,8 @@ def _of_line(
 ) -> list[tuple[str, Fraction] | None]:
     own = [pack for gtin in line.gtins for pack in packs[gtin]]
     values = [_of_pack(desk, each, codes.get(each.gtin, line.code)) for each in own]
-    loose = line.figures.stock - sum(each.holds for each in own)
+    usable = (each for each in line.lots if not (each.expired or each.set_aside))
+    loose = sum(max(0, each.quantity) for each in usable) if own else line.figures.stock
     return [*values, _of_units(desk, line.code, loose)] if loose > 0 else values
 
 

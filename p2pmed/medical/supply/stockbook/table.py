@@ -16,12 +16,11 @@ from p2pmed.medical.supply.drugs import OrderLine, full_months
 from p2pmed.medical.supply.drugs.answers import ShelfLot
 from p2pmed.medical.supply.medicines.listing import name_in
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Low, Lying
 from p2pmed.medical.supply.stockbook.norms import norm
 from p2pmed.medical.supply.stockbook.orders import Orders, unit_of
 from p2pmed.medical.supply.stockbook.own_packs import item_at
-from p2pmed.medical.supply.stockbook.quantities import counted, plural, read_unit
+from p2pmed.medical.supply.stockbook.quantities import counted, in_unit, read_unit
 from p2pmed.medical.supply.stockbook.rules import StockItem
 from p2pmed.medical.supply.stockbook.undeducted import last_days
 from p2pmed.medical.supply.stockbook.usable import UsableStock
@@ -190,9 +189,3 @@ def _ordered(line: OrderLine, item: StockItem | None) -> str:
         return _in_words(line, item, line.order)
     unit = max(item.units, key=lambda each: each.size) if item else read_unit("pack")
     return say_amount(line.packs, unit.one if line.packs == 1 else unit.many)
-
-
-def in_unit(quantity: int, unit: str) -> str:
-    """So much of a product, in the unit that was published for it; else in packs."""
-    one = singular(unit) or "pack"
-    return say_amount(quantity, one if quantity == 1 or one == "ml" else plural(one))

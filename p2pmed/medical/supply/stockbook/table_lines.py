@@ -39,7 +39,7 @@ from p2pmed.medical.supply.stockbook.own_packs import (
     with_packs,
 )
 from p2pmed.medical.supply.stockbook.quantities import counted, packs_in, read_quantity, read_unit
-from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of, items
+from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.medical.supply.stockbook.rules import Kept, StockItem, StockPacks, Unit
 from p2pmed.medical.supply.stockbook.stock_lists import prepare
 from p2pmed.medical.supply.stockbook.waiting import shelves_now
@@ -77,9 +77,11 @@ def _lots_to_count(desk: Desk) -> str:
     state, text, lines = desk.state(), StringIO(), []
     rows, language = listing.listed(state, own_place(desk)), country_of(desk).language
     for each in shelves_now(desk, own_place(desk)):
-        if each.end.kind is Kept.STORE and each.quantity and (item := item_of(state, each.item)):
-            last = expiry_of(state, each.item, each.lot)
-            lot = lot_number(each.lot), day_text(last) if last else ""
+        item = item_of(state, each.item)
+        if item is None and each.item in rows:  # it has only come in scanned boxes
+            item = listing.as_item(rows[each.item])
+        if each.end.kind is Kept.STORE and each.quantity + each.boxed and item:
+            lot = lot_number(each.lot), day_text(each.expiry) if each.expiry else ""
             name = listing.name_in(rows[each.item], language) if each.item in rows else item.name
             lines.append((name, item.item, item.units[0].one, "", *lot))
     csv.writer(text).writerows(

@@ -15,7 +15,8 @@ from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
-from p2pmed.medical.supply.drugs import packs_at
+from p2pmed.medical.supply.drugs import PackHolding, packs_at
+from p2pmed.medical.supply.drugs.answers import ShelfLot
 from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
@@ -23,7 +24,7 @@ from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import Shelf, item_of
 from p2pmed.medical.supply.stockbook.rules import Kept
 from p2pmed.medical.supply.stockbook.waiting import Unbooked, shelves_now
-from p2pmed.values import Value
+from p2pmed.values import Value, replace
 
 _PIECES: Final = frozenset({"piece", "tablet", "capsule"})
 """Units that count the same things, so that their amounts may be added."""
@@ -73,9 +74,14 @@ def loose_lots(
 
     With ``below``, it covers a whole area.
     """
+    return _loose(desk, shelves_now(desk, place, unbooked, below=below), unbooked)
+
+
+def _loose(desk: Desk, lots: Iterable[Shelf], unbooked: Unbooked) -> Iterator[LooseLot]:
     today, recalls_at = desk.days.this_day(), cache(partial(Recalls, desk))
-    for each in shelves_now(desk, place, unbooked, below=below):
-        if each.quantity or (each.end, each.item, each.lot) not in unbooked:
+    for each in lots:
+        is_spent = (each.end, each.item, each.lot) in unbooked or each.is_scanned
+        if each.quantity or not is_spent:
             yield LooseLot(
                 shelf=each,
                 set_aside=is_held(
@@ -87,17 +93,34 @@ def loose_lots(
 
 def usable_stock(desk: Desk, unbooked: Unbooked, place: str = "") -> UsableStock:
     """Compute the usable stock of each item in the local store, or at the facility ``place``."""
-    lots = loose_lots(desk, place or own_place(desk), unbooked)
+    lots = [*shelves_now(desk, place or own_place(desk), unbooked)]
     loose = (
         (e.item, e.end.kind, quantity, e.expiry, lot.is_expired or bool(lot.set_aside))
-        for lot, quantity in _without_deficits([*lots])
+        for lot, quantity in _without_deficits([*_loose(desk, lots, unbooked)])
         for e in [lot.shelf]
     )
     packs = (
         (e.gtin, Kept.WAY if e.is_coming else Kept.STORE, e.holds, e.expiry, e.is_barred)
-        for e in packs_at(desk, place)
+        for e in sealed_packs(desk, lots, place)
     )
     return UsableStock(loose=_added(loose), packs=_added(packs))
+
+
+def sealed_packs(desk: Desk, lots: Iterable[Shelf], place: str = "") -> Iterator[PackHolding]:
+    """As ``packs_at``, without as many packs of these lots as were opened to give goods by name."""
+    opened = {(box.gtin, box.serial) for each in lots for box in each.opened}
+    return (each for each in packs_at(desk, place) if (each.gtin, each.serial) not in opened)
+
+
+def without_opened(desk: Desk, packs: Iterable[ShelfLot], place: str) -> Iterator[ShelfLot]:
+    """Lower each lot of packs by those that were given or opened without a scan."""
+    packs = [*packs]
+    lots = shelves_now(desk, place) if packs else ()
+    opened = {(box.gtin, box.serial): box.units for each in lots for box in each.opened}
+    for each in packs:
+        gone = [opened[each.gtin, e] for e in each.serials if (each.gtin, e) in opened]
+        left = max(0, each.left - sum(gone))
+        yield replace(each, packs=each.packs - len(gone), left=left, unscanned=len(gone))
 
 
 def _without_deficits(lots: list[LooseLot]) -> Iterator[tuple[LooseLot, int]]:

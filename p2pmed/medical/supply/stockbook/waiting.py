@@ -1,4 +1,4 @@
-"""The one amount of a shelf: the stock book, with the dispensings and returns that it lacks yet.
+"""The one shelf: the stock book, the dispensings and returns that it lacks yet, and scanned boxes.
 
 A request that names a patient never writes the public stock book, since every member would see
 whose movement it is. It stores a local row, which ``medicines/booking.py`` enters later.
@@ -11,7 +11,7 @@ Rows of ``Space.LOCAL``, under a number that only the patient's record has too:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Final, Self, TypeAlias
 
@@ -23,6 +23,7 @@ from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.supply.stockbook.boxes import boxed_lots, with_boxes
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.counts import (
     RECENT_DAYS,
@@ -32,7 +33,7 @@ from p2pmed.medical.supply.stockbook.counts import (
     handed_at,
     has_timed_counts,
 )
-from p2pmed.medical.supply.stockbook.queries import Shelf, balance, empty_shelf, shelves
+from p2pmed.medical.supply.stockbook.queries import Box, Shelf, balance, empty_shelf, shelves
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
@@ -41,6 +42,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     BookRow,
     CountRow,
     End,
+    Kept,
     Move,
     Quantity,
     goods_key,
@@ -223,43 +225,66 @@ def unbooked(desk: Desk, item: str = "") -> Counter[tuple[End, str, str]]:
     return found
 
 
+def lots_at(desk: Desk, shelf: End, item: str) -> dict[str, Shelf]:
+    """One item's lots on one shelf, as ``shelves_now`` has them."""
+    return {e.lot: e for e in shelves_now(desk, shelf.place, item=item) if e.end == shelf}
+
+
 def amount_on(desk: Desk, shelf: End, item: str, lot: str) -> int:
-    """How much of one lot lies on a shelf now."""
-    return balance(desk.state(), shelf, item, lot) - unbooked(desk, item)[shelf, item, lot]
+    """How much of one lot lies on a shelf now, loose or in boxes."""
+    if shelf.kind not in SHELVES:
+        return balance(desk.state(), shelf, item, lot)
+    found = lots_at(desk, shelf, item).get(lot)
+    return found.quantity + found.boxed if found else 0
 
 
 def lots_on(desk: Desk, shelf: End, item: str) -> list[str]:
-    """The lots of an item of which something lies on a shelf now, or else by the book."""
-    booked, now = Counter[str](), Counter[str]()
+    """The lots of an item that lie loose on a shelf now; else in boxes, or else by the book."""
+    lots, booked = lots_at(desk, shelf, item).values(), Counter[str]()
     for each in there(desk.state(), shelf, item):
         booked[each.lot] += each.quantity
-    for (end, code, lot), quantity in unbooked(desk, item).items():
-        now[lot] -= quantity if (end, code) == (shelf, item) else 0
+    now = [e.lot for e in lots if e.quantity > 0] or [e.lot for e in lots if e.boxes]
     # Whoever counts a lot that ran out today still means that lot.
-    return [*((booked + now) or +booked)]
+    return now or [*+booked]
 
 
 def shelves_now(
     desk: Desk, place: str, waiting: Unbooked | None = None, *, below: bool = False, item: str = ""
 ) -> Iterator[Shelf]:
-    """Yield each lot at a place, or on its way there, with the amount that it has now.
+    """Yield each lot at a place, or on its way there, with its loose amount and its scanned boxes.
 
     A lot that ran out today is among them with 0. With ``below``, it covers a whole area.
     With an ``item``, the book's other items are not read.
     """
-    state, waiting = desk.state(), unbooked(desk) if waiting is None else waiting
+    state, waiting = desk.state(), unbooked(desk, item) if waiting is None else waiting
     booked = {
         (each.end, each.item, each.lot): each
         for each in shelves(state, place, below=below, item=item)
     }
     # The book has no row for a balance of zero, to which goods may have come back.
     here = (e for e in waiting if (covers(place, e[0].place) if below else place == e[0].place))
+    boxed = _boxed(desk, place, booked.values(), item)
     unsure = lots_to_recount(desk, item)
-    for goods in dict.fromkeys((*booked, *here)):
+    for goods in dict.fromkeys((*booked, *here, *boxed)):
+        if item not in ("", goods[1]):
+            continue
         shelf = booked.get(goods) or empty_shelf(state, *goods)
-        left = shelf.quantity - waiting.get(goods, 0)
+        shelf = replace(shelf, quantity=shelf.quantity - waiting.get(goods, 0))
+        shelf = with_boxes(shelf, boxed[goods]) if goods in boxed else shelf
         doubt = "late" if goods in unsure else shelf.to_count.replace("negative", "")
-        yield replace(shelf, quantity=left, to_count="negative" if left < 0 else doubt)
+        yield replace(shelf, to_count="negative" if shelf.quantity < 0 else doubt)
+
+
+def _boxed(
+    desk: Desk, place: str, booked: Iterable[Shelf], item: str
+) -> dict[tuple[End, str, str], Sequence[Box]]:
+    """A place's boxes, and those of the places below it that may have opened some."""
+    places = dict.fromkeys((place, *(each.end.place for each in booked if each.quantity < 0)))
+    return {
+        (End(at, Kept.STORE), *goods): boxes
+        for at in filter(None, places)
+        for goods, boxes in boxed_lots(desk, at, item).items()
+    }
 
 
 def recount_key(count: bytes, shelf: End, item: str, lot: str) -> bytes:

@@ -1,0 +1,200 @@
+"""Where all of one lot went at this place, loose or in packs: what a recall begins with."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Final, NamedTuple
+
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_at, day_text, own_place
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.supply.drugs import (
+    LOT_UNITS,
+    OPENED,
+    PARTS,
+    UNITS,
+    UnitState,
+    lot_key,
+    pedigree,
+    unit_key,
+)
+from p2pmed.medical.supply.drugs.answers import LotAccount, SoldOnDay
+from p2pmed.medical.supply.medicines.listing import medicines_at
+from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.stockbook.box_history import stays_by_lot
+from p2pmed.medical.supply.stockbook.boxes import boxed_products
+from p2pmed.medical.supply.stockbook.queries import item_of
+from p2pmed.medical.supply.stockbook.reasons import JOINED, REFUNDED, SCANNED
+from p2pmed.medical.supply.stockbook.rules import SHELVES, Kept, Move, held_in
+from p2pmed.medical.supply.stockbook.views import entries_of_lot, number_of, passed
+from p2pmed.medical.supply.stockbook.waiting import LotPart, dispensings, returns, shelves_now
+
+PACK: Final = "pack"
+_LEFT_FOR: Final = {Kept.WASTE: "discarded", Kept.WAY: "sent", Kept.OUTSIDE: "sent"}
+
+
+class _Part(NamedTuple):
+    """So much of a lot belongs under one figure of its account."""
+
+    unit: str
+    figure: str
+    quantity: int
+    day: int = 0
+
+
+class LotAccounts:
+    """Adds up lots. Make one for each request."""
+
+    def __init__(self, desk: Desk, is_named: Callable[[Entry], bool]) -> None:
+        """``is_named`` says whether this place knows who got a pack."""
+        self._desk, self._state, self._place = desk, desk.state(), own_place(desk)
+        self._recalls, self._is_named = Recalls(desk), is_named
+        self._waiting = [row for _, row in dispensings(desk)]
+        self._back = {entry for _, row in returns(desk) for entry in row.entries}
+        booked = ((each.item, each.lot) for each in held_in(self._state, self._place))
+        given = ((row.item, part.lot) for row in self._waiting for part in row.parts)
+        self.lots = [*dict.fromkeys((*booked, *given))]
+        """Code and name of each lot that the stock book has had here."""
+
+    def of(
+        self, code: str, lot: str, prescribed: Iterable[tuple[int, int]] = ()
+    ) -> tuple[LotAccount, ...]:
+        """One account for each unit in which the lot is counted.
+
+        ``prescribed`` has day and amount of each prescription that was filled from it for a
+        customer: the stock book has those as it has sales.
+        """
+        loose = [each for each in self.lots if self._recalls.is_same_lot((code, lot), each)]
+        packs, named = self._recalls.packs_of_lot(code, lot), Counter(prescribed)
+        parts = [part for each in loose for part in self._loose(*each, named)]
+        parts += (part for each in packs for part in self._packed(*each))
+        by_unit = defaultdict[str, list[_Part]](list)
+        for part in parts:
+            by_unit[part.unit].append(part)
+        return tuple(_account(unit, some) for unit, some in by_unit.items())
+
+    def _unit(self, code: str) -> str:
+        if item := item_of(self._state, code):
+            return item.units[0].one
+        row = medicines_at(self._state, self._place).get(code)
+        return row.unit.value if row else "piece"
+
+    def _loose(self, code: str, lot: str, named: Counter[tuple[int, int]]) -> Iterator[_Part]:
+        unit = self._unit(code)
+        for each in shelves_now(self._desk, self._place, item=code):
+            if each.lot == lot and each.end.kind in SHELVES:
+                yield _Part(unit, "here", each.quantity - each.unpacked)
+        for day, is_told, whole, quantity in self._given(code, lot):
+            is_prescribed = not is_told and named[day, whole] > 0
+            named[day, whole] -= is_prescribed
+            yield _Part(unit, "to_patients" if is_told or is_prescribed else "sold", quantity, day)
+        for _, row in entries_of_lot(self._desk, self._place, lot, code):
+            for move in (e for e in row.moves if (e.item, e.lot) == (code, lot)):
+                for figure, sign in self._figures(move, is_told=row.patient):
+                    yield _Part(unit, figure, sign * move.quantity, row.day)
+
+    def _given(self, code: str, lot: str) -> Iterator[tuple[int, bool, int, int]]:
+        """Each dispensing: its day, whether it names a patient, its amount, and this lot's part."""
+        for each in (
+            e for e in self._waiting if (code, lot) in ((e.item, one.lot) for one in e.parts)
+        ):
+            yield each.day, bool(each.told), *_whole_and_part(each.parts, lot)
+        for key, row in entries_of_lot(self._desk, self._place, lot, code):
+            if number_of(row.moves[0]) and key not in self._back:
+                yield row.day, row.patient, *_whole_and_part(row.moves, lot)
+
+    def _figures(self, move: Move, *, is_told: bool) -> Iterator[tuple[str, int]]:
+        """What a movement adds to or takes from, unless it is a dispensing or a count."""
+        (came, went), source, target = passed(move, self._place), move.source.kind, move.target.kind
+        if move.reason == REFUNDED:
+            yield "returned", 1
+            yield "discarded", int(not came)
+        elif came and source in (Kept.OUTSIDE, Kept.WAY):
+            yield "came", 1
+        elif went and move.reason in (SCANNED, JOINED):
+            yield "came", -1
+        elif Kept.PATIENT in (source, target) and not number_of(move):
+            yield "to_patients" if is_told else "used", went - came
+        elif came != went and (figure := _LEFT_FOR.get(target if went else source)):
+            yield figure, went - came
+
+    def _packed(self, gtin: str, lot: str) -> Iterator[_Part]:
+        product = boxed_products(self._desk, self._place, [gtin]).get(gtin)
+        size = product.units if product else 0
+        unit = self._unit(product.code) if product and size else PACK
+        for serial, _ in LOT_UNITS.scan(self._state, lot_key(gtin, lot), b"\x00"):
+            for figure, quantity, day in self._of_pack(gtin, serial.decode("ascii"), size):
+                yield _Part(unit, figure, quantity, day)
+        if product and size:
+            yield from (_Part(unit, "perhaps", 1, e) for e in self._sold_beside(product.code, lot))
+
+    def _of_pack(self, gtin: str, serial: str, size: int) -> Iterator[tuple[str, int, int]]:
+        """Without a ``size`` it counts as one, which goes where its last part goes."""
+        key = unit_key(gtin, serial)
+        row, opened = UNITS.get(self._state, key), OPENED.get(self._state, key)
+        if row is None or not self._was_here(gtin, serial, row.holder):
+            return
+        full = size or 1
+        yield "came", full, 0
+        parts = [*PARTS.scan(self._state, key, b"\x00")] if size else []
+        for entry, part in parts:
+            yield self._handed(entry, part.quantity)
+        left = opened.left if opened and size else full
+        if not self._is_here(row.holder) or row.state is UnitState.IN_TRANSIT:
+            yield "sent", left, 0
+        elif row.state is UnitState.DISPENSED:
+            yield self._handed(row.last, left)
+        elif row.state is not UnitState.LOST:
+            yield "here" if row.state is UnitState.HELD else "discarded", left, 0
+
+    def _is_here(self, device: bytes) -> bool:
+        return self._desk.describe(device).place == self._place
+
+    def _was_here(self, gtin: str, serial: str, holder: bytes) -> bool:
+        steps = filter(None, map(self._desk.find, pedigree(self._state, gtin, serial)))
+        sent = (each.author for each in steps if each.kind == "drug.ship")
+        return self._is_here(holder) or any(map(self._is_here, sent))
+
+    def _handed(self, key: bytes, quantity: int) -> tuple[str, int, int]:
+        entry = self._desk.find(key) or self._desk.find_held_back(key)
+        if entry is None or not self._is_here(entry.author):
+            return "sent", quantity, 0
+        day = day_at(self._desk.days, entry.envelope.wall)
+        return "to_patients" if self._is_named(entry) else "sold", quantity, day
+
+    def _sold_beside(self, code: str, lot: str) -> Iterator[int]:
+        """The days on which other boxes were sold by name while this lot's lay beside them."""
+        stays = stays_by_lot(self._desk, self._place, 1)
+        own = [each.stay for each, _ in stays.get((code, lot), ())]
+        for other in (name for item, name in stays if item == code and name != lot):
+            for day, is_told, _, _ in self._given(code, other):
+                if not is_told and any(e.came <= day <= (e.left or day) for e in own):
+                    yield day
+
+
+def _whole_and_part(parts: Sequence[LotPart | Move], lot: str) -> tuple[int, int]:
+    return sum(e.quantity for e in parts), sum(e.quantity for e in parts if e.lot == lot)
+
+
+def _account(unit: str, parts: Iterable[_Part]) -> LotAccount:
+    sums, days = Counter[str](), defaultdict[str, Counter[int]](Counter)
+    for part in parts:
+        sums[part.figure] += part.quantity
+        days[part.figure][part.day] += part.quantity
+    sums["here"] = max(0, sums["here"])
+    gone = sum(sums[each] for each in ("to_patients", "sold", "used", "discarded", "sent"))
+    return LotAccount(
+        unit=unit,
+        came=sums["came"],
+        here=sums["here"],
+        to_patients=sums["to_patients"],
+        sold=sums["sold"],
+        sold_on=tuple(SoldOnDay(day_text(e), many) for e, many in sorted((+days["sold"]).items())),
+        perhaps_sold_on=tuple(map(day_text, sorted(days["perhaps"]))),
+        returned=sums["returned"],
+        used=sums["used"],
+        discarded=sums["discarded"],
+        sent=sums["sent"],
+        missing=sums["came"] + sums["returned"] - sums["here"] - gone,
+    )

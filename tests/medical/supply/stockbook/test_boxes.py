@@ -1,0 +1,162 @@
+"""Scanned boxes and loose goods are one shelf."""
+
+import re
+
+import pytest
+from homes import PASSPHRASE
+from scanned_boxes import scan_in, trace_code
+from served_pages import pages_of
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.supply.stockbook import Why
+from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
+from p2pmed.medical.supply.stockbook.table import stock_table
+
+NAME, PRODUCT = "Captopril 25 mg tablet", "8123456"
+
+
+@pytest.fixture
+async def clinic(opened_at):
+    node = await opened_at("a", ("county", "clinic", "pharmacy"), "shan/mu")
+    await node.medicines.country("cn")
+    await node.medicines.adopt()
+    async with pages_of(node, PASSPHRASE) as pages:
+        yield pages
+
+
+def words_of(page):
+    return " ".join(re.sub("<[^>]*>|[\u2066-\u2069]", "", page).split())
+
+
+def on_shelf(node):
+    """By lot, the loose tablets and the sealed boxes."""
+    loose = {each.lot: each.quantity for each in node.stock.show().lying}
+    packs = {each.lot: each.packs for each in node.drugs.stock().lots}
+    return {lot: (loose.get(lot, 0), packs.get(lot, 0)) for lot in {*loose, *packs}}
+
+
+async def give(node, units, family="Zhou", **how):
+    patient = (await node.patients.receive(family=family, age="50")).patient
+    return patient, await node.medicines.give(patient, NAME, quantity=units, happened=True, **how)
+
+
+async def sell(node, units):
+    line = f"{NAME}:{units}:1.00"
+    return await node.cashier.sell(lines=(line,), currency="CNY", from_stock=True)
+
+
+async def test_a_box_that_is_given_by_name_lowers_the_shelf_and_keeps_its_number(clinic):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 3)
+    _, given = await give(node, 60)
+    assert on_shelf(node) == {"K1": (40, 2)}
+    await sell(node, 140)
+    await node.medicines.book()
+    assert on_shelf(node) == {"K1": (0, 1)}
+    [lot], [line] = node.drugs.stock().lots, stock_table(node, "en")
+    assert (len(lot.serials), lot.unscanned) == (3, 2)
+    assert (line.figures.stock, line.to_count) == (100, False)
+    today = node.desk.days.this_day()
+    changes, _ = stock_changes(node.desk, (), today, today)
+    figures = [measures(each, today, today) for each in changes.values()]
+    assert [(each["used"], each["closing"]) for each in figures] == [(200, 0), (0, 1)]
+    await node.medicines.undo(given.receipt.id)
+    assert on_shelf(node) == {"K1": (60, 1)}
+
+
+@pytest.mark.parametrize("size", [100, 0])
+async def test_recalled_boxes_are_not_sold_by_name_unless_good_ones_lie_beside(clinic, size):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 1, size=size, expiry="2080-01")
+    await node.medicines.recall(NAME, "K1", "contamination")
+    with pytest.raises(ConfigError, match="recalled"):
+        await sell(node, 10)
+    await scan_in(clinic, NAME, PRODUCT, "K2", 1, size=size, first=2)
+    await sell(node, 10)
+    assert on_shelf(node) == {"K1": (0, 1), "K2": (90, 0) if size else (0, 1)}
+
+
+async def test_expired_boxes_are_not_sold_by_name(clinic):
+    await scan_in(clinic, NAME, PRODUCT, "K1", 1, expiry="2020-01")
+    with pytest.raises(ConfigError, match="expired on 2020-01-31"):
+        await sell(clinic.node, 10)
+
+
+async def test_a_patient_is_listed_for_each_lot_that_her_box_may_be_of(clinic):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 1, expiry="2080-01")
+    await scan_in(clinic, NAME, PRODUCT, "K2", 2, first=2)
+    first, _ = await give(node, 100)
+    await node.medicines.book()
+    second, _ = await give(node, 100, "Sun")
+    third, _ = await give(node, 10, "Li", lot="k2")
+    for lot, patients in (("K1", {first, second}), ("K2", {first, second, third})):
+        await node.medicines.recall(NAME, lot, "contamination")
+        assert {e.patient for e in (await node.drugs.patients(NAME, lot)).patients} == patients
+    assert on_shelf(node) == {"K1": (0, 0), "K2": (90, 0)}
+
+
+async def test_each_way_to_count_leaves_what_was_counted(clinic):
+    node, code = clinic.node, clinic.node.medicines.row_of(NAME).code
+    await scan_in(clinic, NAME, PRODUCT, "K1", 4)
+    await give(node, 160)
+    assert "240 tablets" in words_of(await clinic.get("/stock/count"))
+    await clinic.post("/stock/count", **{"act": "count-all", f"count {code} K1": "235"})
+    assert on_shelf(node) == {"K1": (35, 2)}
+    assert (await node.stock.count(NAME, "30")).difference == -5  # the loose ones
+    loaded = await node.stock.stocktake(f"name,lot,quantity\n{NAME},K1,220\n")
+    assert [each.difference for each in loaded.differences] == [-10]
+    await node.medicines.book()
+    assert on_shelf(node) == {"K1": (20, 2)}
+    counted = await node.drugs.stocktake([trace_code(PRODUCT, each) for each in (1, 2, 4)])
+    assert len(counted.missing) == 1
+    assert on_shelf(node) == {"K1": (20, 2)}
+    for each in (1, 2, 4):
+        await node.drugs.destroy(trace_code(PRODUCT, each), "expired")
+    assert on_shelf(node) == {}
+
+
+@pytest.mark.parametrize(("answer", "left"), [("one", (0, 2)), ("two", (200, 2))])
+async def test_a_delivery_that_was_typed_and_scanned_is_asked_about(clinic, answer, left):
+    node, asks = clinic.node, "the stock has 200 tablets"
+    await node.stock.receive(NAME, "200", lot="K1")
+    assert asks in words_of(await scan_in(clinic, NAME, PRODUCT, "K1", 2))
+    for _ in range(2):
+        code = node.medicines.row_of(NAME).code
+        _, _, page = await clinic.post("/stock", act=answer, item=code, lot="K1")
+        assert asks not in words_of(page)
+    assert on_shelf(node) == {"K1": left}
+    await scan_in(clinic, NAME, PRODUCT, "K2", 2, first=3)
+    assert asks in words_of((await node.stock.receive(NAME, "200", lot="K2")).warnings[0])
+
+
+async def test_a_recall_accounts_for_the_whole_lot(clinic):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 4)
+    await node.stock.receive(NAME, "50", lot="K1")
+    await give(node, 30)
+    await sell(node, 48)
+    await node.medicines.book()
+    await sell(node, 2)
+    line = f"{trace_code(PRODUCT, 4)}:1:4.00"
+    await node.cashier.sell(lines=(line,), currency="CNY", from_stock=True)
+    await node.drugs.destroy(trace_code(PRODUCT, 3), "broken")
+    await node.stock.move(NAME, "5", "waste", reason=Why.BROKEN)
+    await node.stock.count(NAME, "164")
+    await scan_in(clinic, NAME, PRODUCT, "K2", 1, first=5, expiry="2091-01")
+    for lot in ("K1", "K2"):
+        await node.medicines.recall(NAME, lot, "contamination")
+    [got], today = (await node.drugs.patients(NAME, "K1")).accounts, node.cashier.day().day
+    figures = got.came, got.here, got.to_patients, got.sold, got.discarded, got.missing
+    assert (got.unit, figures) == ("tablet", (450, 164, 30, 150, 105, 1))
+    assert [(each.day, each.quantity) for each in got.sold_on] == [(today, 150)]
+    [other] = (await node.drugs.patients(NAME, "K2")).accounts
+    assert (other.here, other.sold, other.perhaps_sold_on) == (100, 0, (today,))
+    _, _, page = await clinic.post("/medicines", act="calls", pack=NAME, lot="K1")
+    assert "Sold without a name on" in words_of(page)
+    notice = r'(?s)Buyers without a name.*?name="mark" value="(\w+)"'
+    marks = re.findall(notice, await clinic.get("/today"))
+    assert len(marks) == 2
+    for mark in marks:
+        await clinic.post("/seen", mark=mark, to="/today")
+    assert "Buyers without a name" not in await clinic.get("/today")
