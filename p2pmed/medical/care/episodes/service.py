@@ -22,7 +22,7 @@ from p2pmed.medical.care.episodes import resources as fhir
 from p2pmed.medical.care.episodes import words
 from p2pmed.medical.care.episodes.answers import Born, EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
-from p2pmed.medical.care.prescriptions import number_of
+from p2pmed.medical.care.prescriptions import facts_of, number_of
 from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
 from p2pmed.medical.care.visits.danger import find_danger
 from p2pmed.medical.care.visits.numbers import read_numbers
@@ -36,6 +36,7 @@ from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import Chart, Ended, Item, Listed, could_bear
 from p2pmed.medical.patient.chart.medicines import may_still_be_taken, medicine_of
+from p2pmed.medical.patient.chart.origins import origins_of
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.noting import note_drafts
@@ -314,21 +315,34 @@ class Episodes:
         ]
         over = {each.record for each in before.past if each.ended is not Ended.ALLERGY}
         ended = [e for e in after.past if e.ended is Ended.RECORD and e.record not in over]
-        node, prescribed = self._node, list(filter(_is_open_prescription, ended))
+        node, prescribed = self._node, self._to_cancel(opened, ended)
         notes = []
         if prescribed:  # a pseudonym beside its cancellation would say whose it is
-            owner = next(each.patient for each in opened.items if each.id == prescribed[0].record)
-            notes = await note_drafts(node, owner, prescribed[0].record, written.filed)
+            owner = next(each.patient for each in opened.items if each.id == prescribed[0])
+            notes = await note_drafts(node, owner, prescribed[0], written.filed)
         receipt = (await (node.submit_drafts(notes) if notes else written.write()))[-1]
         done: dict[bool, list[str]] = {True: [], False: []}
-        for item in prescribed:
-            done[await self._cancel(item.record)].append(number_of(item.record))
+        for each in prescribed:
+            done[await self._cancel(each)].append(number_of(each))
         return EpisodeEnded(
             receipt=receipt,
             ended=_names(ended),
             cancelled=tuple(done[True]),
             still_open=tuple(done[False]),
         )
+
+    def _to_cancel(self, opened: Opened, ended: Sequence[Item]) -> list[bytes]:
+        """The open prescriptions of ended medicines, and expired ones of which a rest is owed."""
+        state, today, order = (
+            self._node.state(),
+            self._node.desk.days.this_day(),
+            origins_of(opened).order,
+        )
+        facts = (
+            facts_of(state, e) for e in dict.fromkeys(order.get(e.record, e.record) for e in ended)
+        )
+        owed = (each.id for each in facts if each.row and each.is_owed_late(today))
+        return [*(each.record for each in ended if _is_open_prescription(each)), *owed]
 
     async def _cancel(self, prescription: bytes) -> bool:
         try:

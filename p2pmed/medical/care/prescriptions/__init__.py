@@ -39,7 +39,7 @@ if TYPE_CHECKING:  # what other functions may import
         papers_of,
         prescribed_line,
     )
-    from p2pmed.medical.care.prescriptions.rows import State, was_given
+    from p2pmed.medical.care.prescriptions.rows import State, facts_of, was_given
     from p2pmed.medical.care.prescriptions.sheet import number_of
 
 __all__ = [
@@ -52,6 +52,7 @@ __all__ = [
     "State",
     "VisitOrder",
     "billed_with",
+    "facts_of",
     "fill_of",
     "fills_under",
     "is_own_request",

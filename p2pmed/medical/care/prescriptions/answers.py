@@ -127,6 +127,8 @@ class Line(Discreet, kw_only=True):
     """How much is left to give, with its unit."""
     until: str
     """The last day on which it is valid."""
+    is_owed_late: bool = False
+    """It has expired, and a pharmacy still owes ``left``: that needs a new prescription."""
 
 
 class Waiting(NotedAnswer, kw_only=True):

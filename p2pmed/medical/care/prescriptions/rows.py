@@ -133,6 +133,12 @@ class Facts(Value, kw_only=True):
         assert self.row is not None
         return standing(self.row.terms.supply, self.gifts, day)
 
+    def is_owed_late(self, day: int) -> bool:
+        """Whether it has expired while a begun supply was not complete, and nobody has ended it."""
+        assert self.row is not None
+        is_begun = self.standing(day).given % self.row.terms.quantity
+        return bool(is_begun) and self.state(day) is State.EXPIRED
+
     def holder(self, day: int) -> HoldRow | None:
         """Who is preparing it on ``day``: who says nothing more is not, after ``HOLD_DAYS``."""
         return self.held if self.held and day <= self.held.day + HOLD_DAYS else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Container
 from contextlib import suppress
 from typing import Final
@@ -10,6 +11,7 @@ from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, own_place
+from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.prescriptions.answers import Given, Line, Shown, Waiting
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed, open_handed, told_key
@@ -17,7 +19,14 @@ from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_words, pres
 from p2pmed.medical.care.prescriptions.finding import Found, as_of, opened
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
 from p2pmed.medical.care.prescriptions.questions import given_this_week, is_abroad, refusal, week_of
-from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, Facts, GivenRow, State, facts_of
+from p2pmed.medical.care.prescriptions.rows import (
+    GIVEN,
+    PRESCRIPTIONS,
+    Facts,
+    GivenRow,
+    State,
+    facts_of,
+)
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.substitutes import count_in
@@ -156,33 +165,48 @@ def handed_of(desk: Desk, given: bytes, key: bytes | None = None) -> Handed | No
 def unfinished(desk: Desk, closed: Container[bytes] = ()) -> Waiting:
     """Prescriptions that this place issued, prepares, owes a part of, or alone may fill, and that
     are not over: the newest ones, and how many more there are. Those that are ``closed`` show no
-    content.
+    content. What it owes comes first in that choice, and stays when the prescription expires.
     """
     here, day, state = own_place(desk), desk.days.this_day(), desk.state()
     waiting, places = [], set(places_of(state, here))  # a laptop brings its prescriptions along
+    given = _given_in_all(state)
     for each, row in PRESCRIPTIONS.scan(state):
-        if day > row.terms.until:
-            continue
-        facts = facts_of(state, each)
-        holder = facts.holder(day)
-        ours = not places.isdisjoint(
-            (row.place, row.terms.pharmacy, holder.place if holder else None)
-        )
-        if (ours or _owes(facts, here)) and facts.state(day) not in OVER:
-            waiting.append((row.terms.written, each))
-    waiting.sort(reverse=True)
+        if day <= row.terms.until or given[each] % row.terms.quantity:
+            facts = facts_of(state, each)
+            if _waits(facts, places, day):
+                waiting.append((_owes(facts, places), row.terms.written, each))
+    chosen = sorted((e[1:] for e in sorted(waiting, reverse=True)[:LISTED_MAX]), reverse=True)
     lines = []
-    for _, each in waiting[:LISTED_MAX]:
+    for _, each in chosen:
         with suppress(ConfigError):  # its entry may have been deleted here
             found = opened(desk, each)
-            lines.append(line(desk, replace(found, prescribed=None) if each in closed else found))
-    lines = [each for each in lines if each.state not in OVER]  # voided with their visits
+            if found.prescribed or day <= found.terms.until:  # else its patient was erased
+                lines.append(
+                    line(desk, replace(found, prescribed=None) if each in closed else found)
+                )
+    lines = [e for e in lines if e.is_owed_late or e.state not in OVER]  # voided with their visits
     return Waiting(prescriptions=tuple(lines), more=max(0, len(waiting) - LISTED_MAX))
 
 
-def _owes(facts: Facts, place: str) -> bool:
+def _given_in_all(state: Readable) -> Counter[bytes]:
+    found = Counter[bytes]()
+    for key, row in GIVEN.scan(state):
+        found[key[:32]] += 0 if row.undone else row.quantity
+    return found
+
+
+def _waits(facts: Facts, places: set[str], day: int) -> bool:
+    assert facts.row is not None
+    if facts.state(day) in OVER:
+        return facts.is_owed_late(day) and _owes(facts, places)
+    holder = facts.holder(day)
+    concerned = facts.row.place, facts.row.terms.pharmacy, holder.place if holder else None
+    return not places.isdisjoint(concerned) or _owes(facts, places)
+
+
+def _owes(facts: Facts, places: Container[str]) -> bool:
     """Whether a place gave the last part of a supply that is not complete."""
-    if not (facts.row and facts.given and facts.given[-1][1].place == place):
+    if not (facts.row and facts.given and facts.given[-1][1].place in places):
         return False
     return bool(sum(each.quantity for each in facts.gifts) % facts.row.terms.quantity)
 
@@ -198,4 +222,5 @@ def line(desk: Desk, found: Found) -> Line:
         medicine=said.medicine,
         left=counted(found.prescribed, found.facts.standing(day).left),
         until=day_text(found.terms.until),
+        is_owed_late=found.facts.is_owed_late(day),
     )

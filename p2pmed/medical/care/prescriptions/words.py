@@ -66,7 +66,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
     rows = [
         (
             row["number"],
-            say(row["state"]),
+            say("needs a new prescription") if row.get("is_owed_late") else say(row["state"]),
             row["patient"],
             row["medicine"],
             row["left"],

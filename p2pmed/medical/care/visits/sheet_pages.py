@@ -355,9 +355,19 @@ async def _prescriptions(
     return {
         "papers": papers,
         "past_lines": await _past_lines(site, person, visit, ended, papers),
-        "stale": stale,
+        "stale": [*stale, *_still_owed(site, patient, ended)],
         "signers": staff_of(site, PRESCRIBER),
     }
+
+
+def _still_owed(site: Site, patient: bytes, ended: Container[bytes]) -> list[Line]:
+    """This clinic's stopped prescriptions that have expired, and are still on a pharmacy's list."""
+    node = site.node
+    lines = node.prescriptions.unfinished(patient=patient).prescriptions if ended else ()
+    owed = (
+        (e, node.find(e.prescription)) for e in lines if e.is_owed_late and e.prescription in ended
+    )
+    return [line for line, entry in owed if entry and is_of_here(node, entry.author)]
 
 
 async def _past_lines(
