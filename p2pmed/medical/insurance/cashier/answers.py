@@ -93,11 +93,20 @@ class Issued(Written, kw_only=True):
     issued: PatientReceipt
     rest: PatientReceipt | None = None
     """Beside a claim's receipt, that for what the claim lacks. The insurer cannot read it."""
+    others: tuple[PatientReceipt, ...] = ()
+    """Of a correction: its further receipts."""
     to_do: tuple[str, ...] = ()
     """Why the visit is not settled by it, or a price may be wrong. Of a sale: the hand-overs that
     it has settled, or has left open."""
     goods: tuple[str, ...] = ()
-    """Of a sale: the lots to hand over, and warnings about the stock."""
+    """The lots to hand over, or where returned goods go; and warnings about the stock."""
+
+
+class Cancelled(Written, kw_only=True):
+    """A receipt that was cancelled."""
+
+    goods: tuple[str, ...] = ()
+    """What went back into the stock, or why it did not."""
 
 
 class BillLine(Discreet, kw_only=True):

@@ -15,12 +15,12 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, Conflict, Invalid, InvalidTransaction
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.references import references
 from p2pmed.identity.sealing import KEY_BYTES
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.insurance.cashier.follow_ups import sale_name
 from p2pmed.medical.insurance.cashier.receipts import UnsignedReceipt
-from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.supply.drugs import (
     PackCode,
     is_device,
@@ -28,7 +28,6 @@ from p2pmed.medical.supply.drugs import (
     pack_sale,
     packs_at,
     read_code,
-    sales_undone,
     typed_code,
 )
 from p2pmed.medical.supply.medicines.billing import donated_units
@@ -43,6 +42,7 @@ from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.stockbook import (
+    ask_about_amount,
     item_at,
     item_meant,
     items,
@@ -98,7 +98,11 @@ def scan_in(desk: Desk, text: str) -> PackCode | None:
 class SoldGoods:
     """Collects what must be written with one receipt."""
 
-    def __init__(self, node: CashierContext, *, is_answered: bool, buyer: bytes = b"") -> None:
+    def __init__(
+        self, node: CashierContext, *, is_answered: bool, buyer: bytes = b"", asks: bool = False
+    ) -> None:
+        """One that ``asks`` raises ``MoreThanBooked`` before it takes more than the book has."""
+        self._asks = asks
         self._node, self._desk, self._loose = node, node.desk, node.medicines.loose
         self._key, self._is_answered = node.desk.entropy.token(KEY_BYTES), is_answered
         self._buyer = buyer if buyer and node.patients.is_known(buyer) else b""
@@ -112,6 +116,11 @@ class SoldGoods:
     def with_receipt(self, sale: UnsignedReceipt) -> UnsignedReceipt:
         """Add to a receipt what takes its goods from the shelf."""
         return replace(sale, key=self._key, drafts=self.drafts, rows=self.rows)
+
+    @property
+    def sale_name(self) -> bytes:
+        """What its receipt has in place of a visit's name, if it belongs to no bill."""
+        return sale_name(self._key)
 
     def listed_name(self, name: str) -> str:
         """The list's name for a label with the same substances, strength and form."""
@@ -154,9 +163,9 @@ class SoldGoods:
         for at, line in enumerate(lines):
             if line.scan and (lot := lot_of_pack(self._desk, line.scan)):
                 self._must_be_fit(line.scan.gtin, lot)
-                await self._take_pack(_name(self._key, at), line.scan, line.quantity)
+                await self._take_pack(line_name(self._key, at), line.scan, line.quantity)
             else:
-                bought[at] = self._take_loose(_name(self._key, at)[:NUMBER_BYTES], line)
+                bought[at] = self._take_loose(line_name(self._key, at)[:NUMBER_BYTES], line)
         return bought
 
     def warn(self, lines: Sequence[SoldItem]) -> None:
@@ -171,12 +180,15 @@ class SoldGoods:
                 self.notes.append(careful(error.findings))
 
     async def _take_pack(self, name: bytes, pack: PackCode, quantity: int) -> None:
-        if quantity != 1 or (pack.gtin, pack.serial) in self._packs:
+        if quantity != 1:
+            hint = say("leave the number empty; to sell a part of it, pick the medicine by name")
+            raise Invalid(say("a scanned pack is sold whole, as one"), hint=hint)
+        if (pack.gtin, pack.serial) in self._packs:
             raise Invalid.of("packs", "one was scanned twice", hint="scan each pack once")
         if self._buyer:
             raise BelongsInRecord(SoldItem(pack.gtin, 1, scan=pack))
         self._packs.add((pack.gtin, pack.serial))
-        self.drafts.append(await _draft(self._node, pack_sale(self._node, name, pack), name))
+        self.drafts.append(await draft_of(self._node, pack_sale(self._node, name, pack), name))
 
     def _take_loose(self, number: bytes, line: SoldItem) -> Fraction:
         loose, lot, (code, unit, count) = self._loose, _lot(line), self._product(line)
@@ -204,12 +216,19 @@ class SoldGoods:
         if not (count and lowers_stock(lots)):
             self.notes.append(_not_lowered(line))
             return _ALL
+        self._ask_if_too_many(code, count, lots)
         self._taken.subtract({(loose.store, code, name): many for name, many in lots})
         day = self._desk.days.this_day()
         self.rows += loose.rows(
             number, code, lots, source=loose.store, day=day, patient=self._buyer
         )
         return _ALL - Fraction(donated_units(self._desk, loose.store, code, lots), count)
+
+    def _ask_if_too_many(self, code: str, count: int, lots: Lots) -> None:
+        if self._asks:
+            lying = self._loose.lying(self._loose.store, self._taken, item=code).get(code, {})
+            there = sum(max(0, lying[name][0]) for name, many in lots if many and name in lying)
+            ask_about_amount(item_at(self._desk, code), count, there)
 
     def _must_need_no_record(self, goods: SoldItem) -> None:
         row = self._node.medicines.rows().get(goods.item) if self._buyer else None
@@ -273,24 +292,13 @@ class SoldGoods:
         return bool(is_pack or is_medicine)
 
 
-async def cancel_sale(node: CashierContext, cancel: Wire, key: bytes, lines: int) -> Receipt:
-    """Write the cancellation of a receipt with so many ``lines``, and put back what it took."""
-    desk, loose, names = node.desk, node.medicines.loose, [_name(key, e) for e in range(lines)]
-    await loose.refresh()
-    numbers = [e[:NUMBER_BYTES] for e in names if loose.taken_under([e[:NUMBER_BYTES]], 0)]
-    back = sales_undone(desk, names)
-    if not (numbers or back):
-        return await desk.submit(cancel)
-    drafts = [await _draft(node, each) for each in (cancel, *back)]
-    async with loose.returning(numbers) as rows:
-        return (await submit_noted(node, drafts, rows))[0]
-
-
-async def _draft(node: CashierContext, body: Wire, subject: bytes = b"") -> Draft:
+async def draft_of(node: CashierContext, body: Wire, subject: bytes = b"") -> Draft:
+    """A transaction that is written with a receipt, after all that it refers to."""
     return Draft(body=body, subject=subject, refs=await references(node, body, subject, ()))
 
 
-def _name(key: bytes, line: int) -> bytes:
+def line_name(key: bytes, line: int) -> bytes:
+    """What the stock book and the ledger of packs call the goods of a receipt's line."""
     return digest("booking", cbor.encode([key, line]))[:16]
 
 

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import Conflict, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid
 from p2pmed.functions.columns import INCOMPLETE, money
-from p2pmed.functions.finding import calendar_day, own_place
+from p2pmed.functions.finding import calendar_day, day_text, own_place
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.care.visits.sheet_pages import show_sheet
 from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.added_medicine_pages import add_medicine
+from p2pmed.medical.insurance.cashier.after_sale import AfterSale
 from p2pmed.medical.insurance.cashier.answers import ReceiptLine
 from p2pmed.medical.insurance.cashier.counter import BelongsInRecord
 from p2pmed.medical.insurance.cashier.rules import LINES_MAX, Method
@@ -61,6 +63,8 @@ def add_cashier(site: Site) -> None:
         Button("cashier.take", _take),
         Button("cashier.paid-before", _paid_before),
         Button("cashier.sell", _sell),
+        Button("cashier.return", _return),
+        Button("cashier.correct", _correct),
         Button("cashier.verify", _verify),
         Button("cashier.cancel", fixed={"reason": "typing-error"}),
     ]
@@ -120,6 +124,8 @@ async def _counter(site: Site, request: web.Request) -> dict[str, Any]:
         "bill": await cashier.due(claim) if claim else None,
         "visit": await cashier.bill_of_claim(claim) if claim else None,
         "again": cashier.receipt(again) if again else None,
+        "after": await _after(site, again),
+        "this_day": day_text(node.desk.days.this_day()),
         "found": found,
         "items": [] if claim else cashier.items(),
         "offered": choices_at(node.state(), own_place(node.desk), site.language(request)),
@@ -131,6 +137,13 @@ async def _counter(site: Site, request: web.Request) -> dict[str, Any]:
         "drawn": drawn,
         "unit_for": partial(_unit_of, site),
     }
+
+
+async def _after(site: Site, receipt: bytes) -> AfterSale | None:
+    """``None`` for a receipt that was cancelled, or is another facility's."""
+    with suppress(Conflict, Denied):
+        return await site.node.cashier.after_sale(receipt) if receipt else None
+    return None
 
 
 def _unit_of(site: Site, claim: bytes | None, line: ReceiptLine, name: str) -> Unit | None:
@@ -241,9 +254,36 @@ async def _sell(site: Site, typed: Form) -> Told:
         from_stock=not typed["given"],
         lots=tuple(typed[f"lot{n}"].strip() for n, row in enumerate(rows) if any(row)),
         other_medicine=bool(typed["other_medicine"]),
+        short=bool(typed["short"]),
         **_how(typed),
     )
     return Told(done=True, lines=(*answer.goods, *answer.to_do), found=[answer.issued])
+
+
+async def _return(site: Site, typed: Form) -> Told:
+    rows = ((n, typed[f"back{n}"].strip(), typed[f"refund{n}"]) for n in range(1, LINES_MAX))
+    lines = [
+        f"{n}:{count or 0}:{refund}" for n, count, refund in rows if count.strip("0") or refund
+    ]
+    answer = await site.node.cashier.take_back(
+        site.handles.patient(typed["receipt"]),
+        lines=tuple(lines) or ("1:0:",),  # which asks how many
+        restock=typed["goods"] == "shelf",
+        method=_how(typed)["method"] if typed["method"] else None,
+        reference=typed["reference"],
+    )
+    return Told(done=True, lines=answer.goods, found=[answer.issued])
+
+
+async def _correct(site: Site, typed: Form) -> Told:
+    answer = await site.node.cashier.correct(
+        site.handles.patient(typed["receipt"]),
+        prices=tuple(f"{n}:{e}" for n in range(1, LINES_MAX) if (e := typed[f"right{n}"].strip())),
+        method=_how(typed)["method"] if typed["method"] else None,
+        reference=typed["reference"],
+        over=bool(typed["over"]),
+    )
+    return Told(done=True, found=[answer.issued, *answer.others])
 
 
 async def _verify(site: Site, typed: Form) -> Told:

@@ -82,7 +82,8 @@ class Mistakes:
         since_ms = desk.days.begins_ms(min(each.wrong.since for each in self.recent))
         rows = (e for e in book.between(since_ms, 2**62) if not e[1].body.claim)
         for receipt in book.opened(e for e in rows if e[0] not in listed):
-            yield [] if receipt.cancelled else [*self._in_sale(receipt)]
+            notes = [] if receipt.cancelled else [*self._in_sale(receipt)]
+            yield [] if notes and book.has_corrected_amount(receipt.id) else notes
 
     def _in_sale(self, receipt: PatientReceipt) -> Iterator[str]:
         for line in receipt.lines:

@@ -17,6 +17,13 @@ from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.visits import FEE, recorded_visits
 from p2pmed.medical.insurance.cashier.answers import Bill, PatientReceipt, ReceiptLine
+from p2pmed.medical.insurance.cashier.follow_ups import (
+    AMOUNT,
+    FOLLOW_UPS,
+    follow_up_name,
+    kind_of,
+    without_blanks,
+)
 from p2pmed.medical.insurance.cashier.part_payments import BALANCES, is_deferred
 from p2pmed.medical.insurance.cashier.rules import (
     CANCELLED,
@@ -203,6 +210,11 @@ class ReceiptBook:
         """Whether a receipt was cancelled as a mistake."""
         return any(True for _ in CANCELLED.scan(self._desk.state(), receipt))
 
+    def has_corrected_amount(self, receipt: bytes) -> bool:
+        """Whether a later receipt has corrected an amount of this one."""
+        names = (follow_up_name(self.key_of(e)) for _, e in issued(self._desk, "key = ?", receipt))
+        return any(kind_of(paid) == AMOUNT for _, paid in self.standing(self.of_visit(names)))
+
     def places(self) -> list[str]:
         """This facility's place, and those at which its laptops worked before they joined."""
         return places_of(self._desk.state(), own_place(self._desk))
@@ -253,12 +265,13 @@ class ReceiptBook:
         paid = decrypt(key, row.body.sealed, row.author, Paid)
         if paid is None:
             return None
+        paid = without_blanks(paid)
         code = f"RECEIPT{(receipt[:16] + key).hex().upper()}"
         if row.body.claim and self._scheme.closed_later(row.body.claim):
             paid = replace(paid, lines=tuple(replace(e, item="", name="") for e in paid.lines))
         elif not row.body.claim and self._is_restricted_since(receipt, row, paid.day):
             lines = (
-                e if e.item in (FEE, *BALANCES) else replace(e, item="", name="")
+                e if e.item in (FEE, *BALANCES, *FOLLOW_UPS) else replace(e, item="", name="")
                 for e in paid.lines
             )
             # Another member does not know whose it is, and would show the names to the code.

@@ -12,7 +12,6 @@ from itertools import chain, groupby, repeat
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, get_args
 
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, not_found
-from p2pmed.functions.answers import Written
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.calendars import EPOCH, month_days, month_of
 from p2pmed.functions.columns import money
@@ -34,10 +33,12 @@ from p2pmed.medical.care.prescriptions import (
 from p2pmed.medical.care.visits import DAYS, FEE, ChargedVisit
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.insurance.cashier import words
+from p2pmed.medical.insurance.cashier.after_sale import AfterSale
 from p2pmed.medical.insurance.cashier.answers import (
     AmountDue,
     Bill,
     BillLine,
+    Cancelled,
     CashDay,
     CashMonth,
     DayTakings,
@@ -52,8 +53,9 @@ from p2pmed.medical.insurance.cashier.answers import (
 )
 from p2pmed.medical.insurance.cashier.bills import Bills, money_to_do
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
-from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, cancel_sale, scan_in
+from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, scan_in
 from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
+from p2pmed.medical.insurance.cashier.follow_ups import kind_of
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
 from p2pmed.medical.insurance.cashier.part_payments import (
     PAID_BEFORE,
@@ -665,6 +667,7 @@ class Cashier:
         other_medicine: Annotated[
             bool, Says(help="a recalled lot of the same number is another medicine")
         ] = False,
+        short: Annotated[bool, Says(help="sell it, also if the stock book has less")] = False,
     ) -> Issued:
         """Take money for care or medicines without a claim, and sign a receipt.
 
@@ -677,11 +680,12 @@ class Cashier:
         await self._desk.catch_up()
         if visit and len(self._receipts.of_visit(visit[0])) != visit[1]:
             raise Conflict("this visit was paid meanwhile", hint=SEE)
-        goods = SoldGoods(self._node, is_answered=other_medicine)
+        goods = SoldGoods(self._node, is_answered=other_medicine, asks=is_on_page() and not short)
         paid = await self._sold_with(
             goods, lines, lots, (currency, method, reference), from_stock=from_stock
         )
-        sale = goods.with_receipt(UnsignedReceipt(paid=paid, visit=visit[0][0] if visit else b""))
+        name = visit[0][0] if visit else goods.sale_name
+        sale = goods.with_receipt(UnsignedReceipt(paid=paid, visit=name))
         to_do = list[str]()
         if not (from_stock or visit):
             found = await self._matched(paid, [e.rsplit(":", 2)[0].strip() for e in lines], goods)
@@ -762,29 +766,93 @@ class Cashier:
         found = (list_prices(self._desk, self._book, row.name(e), ())[1] for e in TEST_LANGUAGES)
         return name, next(filter(None, found), prices)
 
-    @act(BILLING, example="7d01 typing-error", does="Cancel")
-    async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Written:
-        """Cancel a receipt that was a mistake. It keeps its number; a sale's goods go back."""
+    async def after_sale(self, receipt: bytes) -> AfterSale:
+        """Internal: a receipt as its returns and corrections have left it."""
+        await self._desk.catch_up()
+        await self._node.medicines.loose.refresh()
+        return AfterSale(self._node, self._receipts, receipt)
+
+    @act(BILLING, name="return", example="7d01 --line 2:10:", words=words.issued, reads_to="show")
+    async def take_back(
+        self,
+        receipt: ReceiptId,
+        *,
+        lines: Annotated[
+            OneOrMore[str],
+            Says(
+                metavar="LINE:QUANTITY:AMOUNT",
+                help="a line's number or name, the units, and the refund; else their share",
+                items=LINES_MAX,
+                limit=200,
+                seen_by="here",
+            ),
+        ],
+        restock: Annotated[
+            bool, Says(help="the goods go back on the shelf; else to waste")
+        ] = False,
+        method: Annotated[Method | None, Says(help="how it is paid back; else as it came")] = None,
+        reference: Reference = "",
+    ) -> Issued:
+        """Take back some of a sale at the counter, and sign today's receipt for the refund.
+
+        The sale's own day stays as it is. Recalled or expired goods never go back on the shelf.
+        """
+        sale = await self.after_sale(receipt)
+        refund, notes = await sale.returned(lines, method, reference, restock=restock)
+        return replace(await self._issue([refund], over=False), goods=tuple(notes))
+
+    @act(BILLING, example="7d01 --method mobile", words=words.issued, reads_to="show")
+    async def correct(
+        self,
+        receipt: ReceiptId,
+        *,
+        prices: Annotated[
+            OneOrMore[str],
+            Says(
+                metavar="LINE:AMOUNT",
+                help="of a sale: a line's number or name, and its right amount",
+                items=LINES_MAX,
+                limit=200,
+                seen_by="here",
+            ),
+        ] = (),
+        method: Annotated[Method | None, Says(help="how it was really paid")] = None,
+        reference: Reference = "",
+        over: Over = False,
+    ) -> Issued:
+        """Correct a receipt's means of payment, or a sale's amounts, by receipts of today.
+
+        No goods move, and the receipt's own day stays as it is.
+        """
+        sale = await self.after_sale(receipt)
+        first, *rest = await self._receipts.issue(
+            sale.corrected(prices, method, reference), over=over
+        )
+        others = tuple(self.receipt(each.id) for each in rest)
+        return Issued(receipt=first, issued=self.receipt(first.id), others=others)
+
+    @act(BILLING, example="7d01 typing-error", does="Cancel", words=words.cancelled)
+    async def cancel(self, receipt: ReceiptId, reason: CareReason) -> Cancelled:
+        """Cancel a receipt that was a mistake. It keeps its number; a sale's goods go back.
+
+        That changes the takings of its own day. For a refund, use ``take_back``.
+        """
         if self._receipts.is_cancelled(receipt):
             raise Conflict("this receipt was cancelled before")
         for _, row in issued(self._desk, "key = ?", receipt):
-            rows = issued(self._desk, "visit = ? AND place = ?", row.body.visit, row.place)
-            if (
-                sum(
-                    e.total
-                    for e in self._receipts.opened(rows)
-                    if not e.cancelled and e.id != receipt
-                )
-                < 0
-            ):
+            others = (
+                e for e in self._receipts.of_visit([row.body.visit], row.place) if e[0] != receipt
+            )
+            if sum(total_of(e) for _, e in self._receipts.standing(others) if not kind_of(e)) < 0:
                 raise Conflict(
                     "money of this receipt was given back", hint="cancel that receipt first"
                 )
         body = built(lambda: CancelReceipt(receipt, reason))
-        for row, paid in self._receipts.standing(issued(self._desk, "key = ?", receipt)):
-            key = self._receipts.key_of(row)
-            return Written(receipt=await cancel_sale(self._node, body, key, len(paid.lines)))
-        return Written(receipt=await self._desk.submit(body))
+        try:
+            sale = await self.after_sale(receipt)
+        except Denied:  # the ledger decides whether this device may cancel it
+            return Cancelled(receipt=await self._desk.submit(body))
+        return await sale.cancel(body)
 
     @act(BILLING, example="RECEIPT7D01", words=words.verified, good="valid", shows=receipt_shown)
     def verify(self, code: Annotated[str, Says(help="on the paper", limit=200)]) -> Verified:

@@ -41,8 +41,10 @@ def sold_line(
     quantity = whole_number(count or "1", where)
     if is_open and item and not (name or meant(rows, item)) and fitting(rows, item):
         raise unlisted(rows, item)
-    if not item or not quantity or is_open:
+    if not item or not quantity:
         raise Invalid(say("line {0} is not whole", number), hint="what, how many, and the sum")
+    if is_open:
+        raise Invalid(say("{0} has no price yet", item), hint="name one; 0 if it is free")
     listed, due = of_line(price, quantity)
     taken = minor_units(amount, currency, where) if amount else due
     assert taken is not None  # the line is not open

@@ -33,7 +33,13 @@ def bill(answer: Answer) -> list[str]:
             money(each["paid"], currency),
         )
         if not each["item"].startswith("#")  # a debt has no units and no list price
-        else (each["name"], "", "", "", money(each["paid"], currency))
+        else (
+            follow_up(each["item"], each["name"]) or each["name"],
+            "",
+            "",
+            "",
+            money(each["paid"], currency),
+        )
         for each in answer["lines"]
     ]
     lines = [*columns(rows, empty=""), say("total: {0}", money(answer["total"], currency))]
@@ -45,6 +51,21 @@ def bill(answer: Answer) -> list[str]:
         lines += [sentence] if answer[name] else []
     lines += answer.get("to_do", ())
     return lines if answer["certain"] else [*lines, say("the insurer's share is not certain yet")]
+
+
+def follow_up(item: str, number: str) -> str:
+    """The last line of a return or a correction; empty for any other line."""
+    return {
+        "#return": say("Return of receipt {0}", number),
+        "#amount": say("Corrects the amount of receipt {0}", number),
+        "#paid-by": say("Receipt {0} was paid this way", number),
+        "#not-paid-by": say("Receipt {0} was not paid this way", number),
+    }.get(item, "")
+
+
+def cancelled(answer: Answer) -> list[str]:
+    """What became of a cancelled receipt's goods."""
+    return [*answer["goods"], *verdict_lines(answer)]
 
 
 def _number(one: Answer) -> str:
@@ -62,9 +83,11 @@ def _receipt(one: Answer) -> list[str]:
 
 def issued(answer: Answer) -> list[str]:
     """Format the receipts of a payment, with their verification codes, as text."""
-    both = [each for each in (answer["issued"], answer.get("rest")) if each]
+    both = [
+        each for each in (answer["issued"], answer.get("rest"), *answer.get("others", ())) if each
+    ]
     lines = [line for each in both for line in (*_receipt(each), each["code"])]
-    if len(both) > 1:
+    if answer.get("rest"):
         total = money(sum(each["total"] for each in both), both[0]["currency"])
         lines.append(say("both receipts together: {0}", total))
     return [*lines, *answer.get("goods", ()), *answer.get("to_do", ()), *verdict_lines(answer)]

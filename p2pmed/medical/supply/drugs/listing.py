@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
+from itertools import pairwise
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.desk import Desk
@@ -12,6 +13,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs.barring import bars
 from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
+from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.medical.supply.drugs.ordering import Lot, Stay, pick
 from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of, stock, unit_status
 from p2pmed.medical.supply.drugs.rivals import COPIES, Copy
@@ -37,6 +39,7 @@ from p2pmed.medical.supply.drugs.views import GTIN_DIGITS, packs_of, packs_since
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.stockbook import REFUNDED
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Moment, Value, replace
 
@@ -183,12 +186,22 @@ def _stay(desk: Desk, each: _Pack, size: int) -> Stay:
         given.append((_day(desk, part), row.quantity))
     if each.row.state is UnitState.DISPENSED and not given:
         given = [(_day(desk, each.row.last), size)]
+    given += _refunds(desk, steps, size)
     arrivals = [step for step in steps if _is_arrival(desk, step)]
     return Stay(
         came=_day(desk, arrivals[-1] if arrivals else steps[0]),
         left=None if each.row.state is UnitState.HELD else _day(desk, each.row.last),
         given=tuple(given),
     )
+
+
+def _refunds(desk: Desk, steps: Sequence[bytes], size: int) -> Iterator[tuple[int, int]]:
+    """A sale that was refunded stays on its own day, and is taken off on the day of the return."""
+    for sold, step in pairwise(steps):
+        entry = desk.find(step)
+        body = desk.body(entry) if entry and entry.kind == "drug.return" else None
+        if isinstance(body, ReturnPack) and body.reason == REFUNDED:
+            yield from ((_day(desk, sold), size), (_day(desk, step), -size))
 
 
 def _is_arrival(desk: Desk, step: bytes) -> bool:

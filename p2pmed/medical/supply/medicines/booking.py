@@ -342,6 +342,12 @@ class LooseGoods:
             for name in dict.fromkeys(each.name for each in items if each)
         ]
 
+    def is_counted_since(self, number: bytes, shelf: End, item: str, lot: str) -> bool:
+        """Whether a lot was counted after a dispensing, whose return then changes no amount."""
+        desk = self._node.desk
+        count, handed = newest_count(desk.state(), shelf, item, lot), handed_at(desk, number)
+        return count is not None and handed is not None and count.moment >= handed.moment
+
     @asynccontextmanager
     async def returning(self, numbers: Iterable[bytes]) -> AsyncIterator[Rows]:
         """Yield the database rows that return the medicines of retracted dispensings to stock.

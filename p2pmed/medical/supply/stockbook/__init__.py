@@ -56,7 +56,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.lot_account import LotAccounts
     from p2pmed.medical.supply.stockbook.lot_names import lot_number
     from p2pmed.medical.supply.stockbook.lot_packs import item_meant
-    from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, record
+    from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, ask_about_amount, record
     from p2pmed.medical.supply.stockbook.norms import CLASSES, is_published, norm, norms_under
     from p2pmed.medical.supply.stockbook.orders import Orders
     from p2pmed.medical.supply.stockbook.own_packs import item_at, own_size
@@ -74,7 +74,7 @@ if TYPE_CHECKING:  # what other functions may import
         least_of,
         shelves,
     )
-    from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, Why
+    from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, REFUNDED, Why
     from p2pmed.medical.supply.stockbook.rules import (
         KEEPERS,
         LOT_PACKS,
@@ -106,7 +106,7 @@ if TYPE_CHECKING:  # what other functions may import
         without_opened,
     )
     from p2pmed.medical.supply.stockbook.views import moves_of_gift
-    from p2pmed.medical.supply.stockbook.waiting import Unbooked, shelves_now
+    from p2pmed.medical.supply.stockbook.waiting import Unbooked, lots_at, shelves_now
     from p2pmed.medical.supply.stockbook.words import moved as moved_lines
 
 __all__ = [
@@ -116,6 +116,7 @@ __all__ = [
     "KEEPERS",
     "LOT_PACKS",
     "NO_STOCK",
+    "REFUNDED",
     "SHELVES",
     "Asked",
     "BookRow",
@@ -139,6 +140,7 @@ __all__ = [
     "Unit",
     "Why",
     "answers_for",
+    "ask_about_amount",
     "balance",
     "book",
     "cite_deliveries",
@@ -165,6 +167,7 @@ __all__ = [
     "kept_cold",
     "least_of",
     "lot_number",
+    "lots_at",
     "lots_to_give",
     "may_lack_dispensings",
     "moved_lines",

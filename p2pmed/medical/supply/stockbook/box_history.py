@@ -34,7 +34,7 @@ def contents_on(packs: Stays, day: int) -> list[tuple[int, int, PackStay]]:
             later = sum(many for on, many in stay.given if on > day)
             holds = pack.holds + later if stay.left is None else later or pack.size
             found.append((holds * units // pack.size, holds, pack))
-    return sorted((each for each in found if each[0]), key=lambda each: each[0])
+    return sorted((each for each in found if each[0] > 0), key=lambda each: each[0])
 
 
 def openings(

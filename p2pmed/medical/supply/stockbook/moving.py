@@ -18,7 +18,7 @@ from p2pmed.medical.supply.stockbook.publishing import write
 from p2pmed.medical.supply.stockbook.quantities import counted
 from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
-from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove
+from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockItem, StockMove
 from p2pmed.medical.supply.stockbook.sent_goods import came_by_note, note_with
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.unnumbered import by_expiry
@@ -68,8 +68,13 @@ def ask_if_too_many(desk: Desk, asked: Asked) -> None:
         return
     lots = by_expiry(desk, goods, shelf, is_for_use=True)
     there = sum(lots.values()) if lots else amount_on(desk, shelf, goods.code, fit_lot(desk, asked))
-    if asked.quantity > max(there, 0):
-        amounts = (counted(goods.item, each) for each in (asked.quantity, there))
+    ask_about_amount(goods.item, asked.quantity, there)
+
+
+def ask_about_amount(item: StockItem | None, quantity: int, there: int) -> None:
+    """Raise ``MoreThanBooked`` if a quantity is more than is ``there``."""
+    if quantity > max(there, 0):
+        amounts = (counted(item, each) for each in (quantity, there))
         raise MoreThanBooked(
             say("That is {0}, and the book has only {1}. Is the number right?", *amounts)
         )

@@ -103,7 +103,7 @@ async def test_a_sale_stands_beside_the_list_price(opened: Any, meet: Any) -> No
     assert (sold.total, sold.over, sold.left) == (1600, 0, 0)
     with pytest.raises(ConfigError, match=r"0\.01 CNY more"):
         await cashier.sell(lines=(f"{GTIN}:1:2.51", "x-ray:1:1"))
-    with pytest.raises(ConfigError, match="line 2 is not whole"):
+    with pytest.raises(ConfigError, match="Honey has no price yet"):
         await cashier.sell(lines=("x-ray", "Honey"))
     with pytest.raises(ConfigError, match="currency"):
         await cashier.sell(lines=("Honey:1:3",))

@@ -1,0 +1,181 @@
+"""The goods of a sale that come back: with a refund today, or because it is cancelled."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import Conflict
+from p2pmed.functions.desk import Receipt
+from p2pmed.identity.sealing import KEY_BYTES
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.insurance.cashier.counter import draft_of, line_name
+from p2pmed.medical.insurance.cashier.rules import Paid, PaidLine
+from p2pmed.medical.record.access.colleague_notes import submit_noted
+from p2pmed.medical.supply.drugs import UNITS, UnitState, sales_undone, unit_key
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
+from p2pmed.medical.supply.stockbook import (
+    REFUNDED,
+    End,
+    Kept,
+    StockMove,
+    StockUndo,
+    counted,
+    history,
+    item_of,
+    lots_at,
+    moves_of,
+    unfit,
+)
+from p2pmed.sentences import say, say_as, say_check
+from p2pmed.values import replace
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.insurance.cashier.context import CashierContext
+
+
+class ReturnedGoods:
+    """Collects what must be written about the goods of the receipt with the key ``sale``."""
+
+    def __init__(self, node: CashierContext, sale: bytes) -> None:
+        self._node, self._desk, self._loose = node, node.desk, node.medicines.loose
+        self._sale, self.key = sale, node.desk.entropy.token(KEY_BYTES)
+        """``key`` is that of the return's own receipt."""
+        self._bodies: list[Wire] = []
+        self.notes: list[str] = []
+
+    def has_goods(self, at: int) -> bool:
+        """Whether a line of the sale took something from the shelf."""
+        name = line_name(self._sale, at)
+        return bool(
+            self._loose.taken_under([name[:NUMBER_BYTES]], 0) or sales_undone(self._desk, [name])
+        )
+
+    async def drafts(self) -> list[Draft]:
+        """What is written with the receipt."""
+        return [await draft_of(self._node, each) for each in self._bodies]
+
+    def take_back(self, at: int, sold: PaidLine, kept: int, units: int, *, restock: bool) -> None:
+        """Of a line of which the buyer has ``kept`` so many, ``units`` come back today."""
+        name = line_name(self._sale, at)
+        for pack in sales_undone(self._desk, [name]):
+            row = UNITS.get(self._desk.state(), unit_key(pack.gtin, pack.serial))
+            if row is None or row.state is not UnitState.DISPENSED:
+                raise Conflict(say("this pack has come back already"))
+            is_good = restock and self._is_fit(pack.gtin, row.lot, row.expiry)
+            self._bodies.append(replace(pack, reason=REFUNDED, on_counter=is_good))
+            self._note(sold.name, say("pack {0}", pack.serial), is_good=is_good)
+            return
+        taken = self._loose.taken_under([name[:NUMBER_BYTES]], 0)
+        if not taken:
+            self.notes += [_unchanged(sold)] if restock else []
+            return
+        # Nobody knows of which of its lots they are, so one barred lot bars them all.
+        is_good = restock and all(self._is_fit(item, lot) for _, item, lot in self._lots(taken))
+        size = sum(taken.values()) // sold.quantity
+        earlier, left = (sold.quantity - kept) * size, units * size
+        for (shelf, item, lot), many in reversed(taken.items()):
+            part = min(left, max(0, many - earlier))
+            earlier, left = max(0, earlier - many), left - part
+            if part:
+                self._move(shelf, item, lot, part, is_good=is_good)
+                self._note(sold.name, self._amount(item, lot, part), is_good=is_good)
+
+    def _lots(self, taken: dict[tuple[End, str, str], int]) -> Iterator[tuple[End, str, str]]:
+        """The sale's lots, and for boxes that were not scanned each other lot of boxes."""
+        for shelf, item, lot in taken:
+            boxed = [name for name, e in lots_at(self._desk, shelf, item).items() if e.is_scanned]
+            yield from ((shelf, item, each) for each in (boxed if lot in boxed else [lot]))
+
+    def _is_fit(self, code: str, lot: str, expiry: int = 0) -> bool:
+        is_expired = 0 < expiry < self._desk.days.this_day()
+        if why := unfit(self._desk, code, lot) or (say("expired") if is_expired else ""):
+            self.notes.append(say_check("CAREFUL: {0}", say("Lot {0}. {1}", lot or "-", why)))
+        return not why
+
+    def _move(self, shelf: End, item: str, lot: str, units: int, *, is_good: bool) -> None:
+        moves = moves_of(
+            self._desk.state(),
+            item=item,
+            lot=lot,
+            quantity=units,
+            source=End(shelf.place, Kept.PATIENT),
+            target=shelf if is_good else End(shelf.place, Kept.WASTE),
+            reason=REFUNDED,
+            evidence=_evidence(self.key),
+        )
+        self._bodies.append(StockMove(self._desk.days.this_day(), moves, (), False))
+
+    def _amount(self, item: str, lot: str, units: int) -> str:
+        known = item_of(self._desk.state(), item)
+        amount = counted(known and replace(known, units=known.units[:1]), units)
+        return say("{0}, lot {1}", amount, lot) if lot else amount
+
+    def _note(self, name: str, amount: str, *, is_good: bool) -> None:
+        what = say("{0}: {1}", say_as("medicine", name) or say("closed"), amount)
+        self.notes.append(
+            say("Back in the stock: {0}.", what) if is_good else say("Throw it away: {0}.", what)
+        )
+
+    # --- a cancellation ---------------------------------------------------------------------
+
+    async def cancel(self, cancels: Sequence[Wire], paid: Paid) -> Receipt:
+        """Write the cancellation of a sale, and put back what it took."""
+        numbers = list[bytes]()
+        for at, line in enumerate(paid.lines):
+            name = line_name(self._sale, at)
+            numbers += self._note_cancelled(name[:NUMBER_BYTES], line)
+            for pack in sales_undone(self._desk, [name]):
+                self._bodies.append(pack)
+                self._note(line.name, say("pack {0}", pack.serial), is_good=True)
+        if not (numbers or self._bodies):
+            return (await self._desk.submit_all(cancels))[0]
+        self._bodies[:0] = cancels
+        drafts = await self.drafts()
+        async with self._loose.returning(numbers) as rows:
+            return (await submit_noted(self._node, drafts, rows))[0]
+
+    def _note_cancelled(self, number: bytes, line: PaidLine) -> list[bytes]:
+        """Say what becomes of a line's loose goods. Returns its number, if it has any."""
+        taken = self._loose.taken_under([number], 0)
+        for (shelf, item, lot), units in taken.items():
+            if self._loose.is_counted_since(number, shelf, item, lot):
+                self.notes.append(_counted_since(line))
+            else:
+                self._note(line.name, self._amount(item, lot, units), is_good=True)
+        return [number] if taken else []
+
+    async def cancel_return(self, cancels: Sequence[Wire], paid: Paid, first: bytes) -> Receipt:
+        """Write the cancellation of a return of the sale ``first``: the buyer has its goods."""
+        state, evidence = self._desk.state(), _evidence(self._sale)
+        rows = history(state, self._loose.store.place, paid.day)
+        own = [
+            key
+            for key, row in rows
+            if not row.undone and any(e.evidence == evidence for e in row.moves)
+        ]
+        back = (line_name(first, at) for at, each in enumerate(paid.lines[:-1]) if each.quantity)
+        if sales_undone(self._desk, back):
+            raise Conflict(
+                say("a scanned pack came back with it"), hint=say("sell that pack again")
+            )
+        self.notes += [say("Its goods count as sold again.")] if own else []
+        undos = (StockUndo(moved=each, reason="mistake") for each in own)
+        return (await self._desk.submit_all([*cancels, *undos]))[0]
+
+
+def _evidence(key: bytes) -> str:
+    return line_name(key, 0)[:8].hex()
+
+
+def _unchanged(line: PaidLine) -> str:
+    return say("{0}: the sale took nothing from the stock, so nothing goes back.", line.name or "-")
+
+
+def _counted_since(line: PaidLine) -> str:
+    return say_check(
+        "CAREFUL: {0} was counted since this sale, so nothing went back into the stock. "
+        "If you sign it again, only take the money. If it has come back, count it again.",
+        say_as("medicine", line.name) or say("closed"),
+    )

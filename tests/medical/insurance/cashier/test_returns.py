@@ -1,0 +1,141 @@
+"""A return or a correction is a receipt of today, and a closed day stays closed."""
+
+import html
+import re
+import time
+
+import pytest
+from homes import PASSPHRASE
+from scanned_boxes import scan_in, trace_code
+from served_pages import pages_of
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.insurance.cashier.rules import Method
+from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
+
+KEPT, BACK = "Ibuprofen 200 mg tablet", "Diosmectite 3 g sachet"
+
+
+@pytest.fixture
+async def shop(opened_at):
+    node = await opened_at("a", ("county", "clinic", "pharmacy"), "shan/mu")
+    await node.medicines.country("cn")
+    await node.medicines.adopt()
+    await node.stock.receive(KEPT, "100", lot="B1")
+    await node.stock.receive(BACK, "5 boxes", pack=10, lot="S1")
+    return node
+
+
+@pytest.fixture
+def next_day(shop, monkeypatch):
+    async def go():
+        real = time.time_ns
+        monkeypatch.setattr(time, "time_ns", lambda: real() + 86_400 * 10**9)
+        await shop.clock.confirm(shop.desk.days.this_day())
+
+    return go
+
+
+async def sell(node, *lines):
+    lines = lines or (f"{KEPT}:20:12.50", f"{BACK}:20:19.60")
+    return (await node.cashier.sell(lines=lines, currency="CNY", from_stock=True)).issued
+
+
+def takings(node, day=None):
+    return {each.method: each.amount for each in node.cashier.day(day).takings if each.amount}
+
+
+def lying(node):
+    return {each.lot: each.quantity for each in node.stock.show().lying}
+
+
+def closed(node, day):
+    """A day's takings, and its figures in the stock's report."""
+    changes, _ = stock_changes(node.desk, node.medicines.loose.pending(), day, day)
+    figures = {code: measures(each, day, day) for code, each in changes.items()}
+    return takings(node, day), {e: (each["used"], each["closing"]) for e, each in figures.items()}
+
+
+async def test_a_return_on_the_page_is_todays_and_leaves_the_sales_day_alone(shop, next_day):
+    sale, day = await sell(shop), shop.desk.days.this_day()
+    before = closed(shop, day)
+    await next_day()
+    async with pages_of(shop, PASSPHRASE) as pages:
+        listed = await pages.get(f"/cashier?day={sale.day}")
+        assert listed.index("Take some back") < listed.index("Cancel the receipt")
+        at = html.unescape(re.search(r'href="(/cashier\?receipt=\w+)', listed)[1])
+        typed = {"act": "return", "receipt": at.partition("=")[2]}
+        assert "How many come back?" in await pages.get(at)
+        _, _, page = await pages.post(at, back2="1 box", goods="shelf", **typed)
+        assert "Back in the stock" in page
+        assert f"Return of receipt {sale.full_number}" in page
+        assert "only 10 left" in (await pages.post(at, back2="11", **typed))[2]
+        assert "Throw it away:" in (await pages.post(at, back2="5", refund2="1.00", **typed))[2]
+    assert (takings(shop), lying(shop)) == ({"cash": -1080}, {"B1": 80, "S1": 40})
+    await shop.medicines.book()
+    assert closed(shop, day) == before
+    await shop.medicines.recall(BACK, "S1", "contamination")
+    [lot] = (await shop.drugs.patients(BACK, "S1")).accounts
+    assert (lot.sold, lot.returned, lot.discarded, lot.here, lot.missing) == (20, 15, 5, 40, 0)
+
+
+async def test_recalled_goods_are_thrown_away_and_no_more_is_refunded_than_was_paid(shop):
+    sale = await sell(shop)
+    await shop.medicines.recall(BACK, "S1", "contamination")
+    for lines in (("2:5:19.61",), ("3:1:",), ("2:0:",), ("2:1:", "2:1:"), ("2:x:",)):
+        with pytest.raises(ConfigError):
+            await shop.cashier.take_back(sale.id, lines=lines)
+    back = await shop.cashier.take_back(sale.id, lines=(BACK,), restock=True)
+    assert (back.issued.total, lying(shop)["S1"]) == (-1960, 30)
+    assert "recalled" in back.goods[0]
+
+
+async def test_a_scanned_pack_comes_back_without_changing_its_day(shop, next_day):
+    async with pages_of(shop, PASSPHRASE) as pages:
+        await scan_in(pages, "Captopril 25 mg tablet", "8123456", "K1", 2)
+    sale = await sell(shop, *(f"{trace_code('8123456', each)}:1:4.00" for each in (1, 2)))
+    before = closed(shop, day := shop.desk.days.this_day())
+    await next_day()
+    await shop.cashier.take_back(sale.id, lines=("1",), restock=True)
+    await shop.cashier.take_back(sale.id, lines=("2",))
+    assert [each.packs for each in shop.drugs.stock().lots] == [1]
+    assert (closed(shop, day), takings(shop)) == (before, {"cash": -800})
+
+
+async def test_a_correction_moves_money_and_no_goods(shop):
+    sale = await sell(shop)
+    await shop.stock.count(BACK, "30")
+    await shop.cashier.correct(sale.id, prices=("1:10.00",), method=Method.MOBILE, reference="A1")
+    assert (takings(shop), lying(shop)) == ({"mobile": 2960}, {"B1": 80, "S1": 30})
+    with pytest.raises(ConfigError, match="says that already"):
+        await shop.cashier.correct(sale.id, prices=("1:10.00",), method=Method.MOBILE)
+    back = (await shop.cashier.take_back(sale.id, lines=("1:10:",), restock=True)).issued
+    assert (back.method, back.total) == ("mobile", -500)
+    with pytest.raises(ConfigError, match="was given back"):
+        await shop.cashier.cancel(sale.id, "typing-error")
+    await shop.cashier.cancel(back.id, "typing-error")
+    assert lying(shop)["B1"] == 80
+    went_back, stayed = (await shop.cashier.cancel(sale.id, "typing-error")).goods
+    assert ("Back in the stock" in went_back, "was counted since" in stayed) == (True, True)
+    assert (takings(shop), lying(shop)) == ({}, {"B1": 100, "S1": 30})
+
+
+async def test_the_receipt_of_a_bill_has_no_return_and_its_means_can_be_corrected(shop):
+    patient = (await shop.patients.receive(family="Li", age="40")).patient
+    await shop.visits.record(patient, gives=(f"{KEPT}, 6 tablets",))
+    paid = (await shop.cashier.take(patient, prices=(f"{KEPT}:3.00",), currency="CNY")).issued
+    with pytest.raises(ConfigError, match="no sale at the counter"):
+        await shop.cashier.take_back(paid.id, lines=("1:1:",))
+    await shop.cashier.correct(paid.id, method=Method.BANK)
+    assert (takings(shop), (await shop.cashier.bill_of(patient)).left) == ({"bank": 300}, 0)
+
+
+async def test_the_page_asks_before_it_sells_more_than_the_book_has(shop):
+    sale = {"act": "sell", "item0": KEPT, "count0": "200", "currency": "CNY"}
+    async with pages_of(shop, PASSPHRASE) as pages:
+        assert "has no price yet" in (await pages.post("/cashier", **sale))[2]
+        _, _, page = await pages.post("/cashier", price0="9.00", **sale)
+        assert ("Is the number right?" in page, 'name="short"' in page) == (True, True)
+        assert not takings(shop)
+        await pages.post("/cashier", price0="9.00", short="1", **sale)
+    assert takings(shop) == {"cash": 900}
