@@ -368,7 +368,11 @@ def show_written(
     waited_s = getattr(parsed, "wait", 0)
     is_over = answer.get("height") is not None or answer["verdict"] == "author_revoked"
     if waited_s and not is_over and not parsed.json:
-        print(f"not final after {waited_s} s: `p2pmed doctor` says what it waits for")
+        print(
+            "a revoked computer hears no verdict: see `p2pmed mesh status` on another one"
+            if answer.get("is_own")
+            else f"not final after {waited_s} s: `p2pmed doctor` says what it waits for"
+        )
     return 0 if applied else 1
 
 

@@ -26,6 +26,11 @@ EDITIONS_MAX: Final = 64
 _OURS: Final = __name__.partition(".")[0]
 
 
+def release_of(edition: int) -> str:
+    """The first version of p2pmed that has an edition of its rules."""
+    return f"0.{max(1, edition - 3)}.0"  # 0.1.0 had four, and each release since has added one
+
+
 def editions_of(kinds: Sequence[Kind[Any]]) -> Iterator[tuple[Kind[Any], ...]]:
     """Every set of kinds that a ledger of today or before may name, the newest first."""
     made = [(kind, _maker(kind)) for kind in kinds]

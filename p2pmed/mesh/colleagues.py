@@ -240,6 +240,13 @@ def are_one_facility(
     return all(_is_enrolled(view, line, is_invited) for line in lines)
 
 
+def stays_after(view: Readable, device: bytes, lost: bytes) -> bool:
+    """Whether a device was of a lost one's clinic, or was named by its revoker, and is not out."""
+    if (decision := _DECISIONS.get(view, device, lost)) is not None and decision.stays:
+        return True
+    return are_one_facility(view, device, lost, lambda _: True) and not is_refused(view, device)
+
+
 def rightful(
     view: Readable, devices: Collection[bytes], is_invited: Callable[[bytes], bool]
 ) -> list[bytes]:

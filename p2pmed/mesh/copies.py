@@ -241,7 +241,8 @@ def _is_of_this_village(take: Entry, state: Readable, context: BlockContext) -> 
     return any(seat is not None and seat.place == author.place for seat in seats)
 
 
-def _check(act: Act[Any], view: View) -> Checked:
+def check_in_copy_log(act: Act[Any], view: View) -> Checked:
+    """Refuse a transaction that stands in another log, or has a subject."""
     is_in_place = is_copy_log(act.entry.lane) and not act.entry.envelope.subject
     return None if is_in_place else Rejection.MALFORMED
 
@@ -249,21 +250,21 @@ def _check(act: Act[Any], view: View) -> Checked:
 _transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE)
 
 
-@_transaction(TAKE, EntryTake, _check)
+@_transaction(TAKE, EntryTake, check_in_copy_log)
 def _take(act: Act[EntryTake], view: View) -> None:
     """A village's node writes it, to execute entries of other places without their logs. Refused
     `malformed` outside a copy log, or with a subject.
     """
 
 
-@_transaction(WANT, EntryWant, _check)
+@_transaction(WANT, EntryWant, check_in_copy_log)
 def _want(act: Act[EntryWant], view: View) -> None:
     """A village's node writes it, to be sent its patients' prescriptions, packs and bookings.
     Refused `malformed` outside a copy log, or with a subject.
     """
 
 
-@_transaction(CITE, EntryCite, _check)
+@_transaction(CITE, EntryCite, check_in_copy_log)
 def _cite(act: Act[EntryCite], view: View) -> None:
     """A node writes it beside a dispute's evidence, a shipment, or a search that has opened another
     place's patient. Refused `malformed` outside a copy log, or with a subject.

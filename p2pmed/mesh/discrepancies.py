@@ -160,6 +160,13 @@ def record_discrepancy(view: View, reason: str, first: bytes, second: bytes, tim
     return name
 
 
+def withdraw_discrepancy(view: View, first: bytes, second: bytes) -> None:
+    """Drop an open discrepancy whose refused transaction counts after all."""
+    name = discrepancy_id(first, second)
+    if not is_decided(view, name):
+        _DISCREPANCIES.delete(view, name)
+
+
 @_transaction("discrepancy.report", DiscrepancyReport, roles=OVERSEERS)
 def _report(act: Act[DiscrepancyReport], view: View) -> None:
     """Opens the discrepancy wherever it is ordered; told twice it changes nothing."""

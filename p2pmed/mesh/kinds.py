@@ -37,6 +37,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.places",
     "p2pmed.mesh.asks",
     "p2pmed.mesh.copies",
+    "p2pmed.mesh.lost_work",
 )
 
 

@@ -6,6 +6,7 @@
 - they rested on such an entry, the admission of a laptop (``late_joins.py``);
 - they were written for a ledger that closed before it ordered them;
 - they were given up as lost, and have turned up (``ledger/tombstones.py``);
+- they are a revoked laptop's, or rest on such, and a witness has come (``lost_work.py``);
 - they reached a county before their predecessors (``postponing.py``), or they are joint
   steps that reached a village before theirs.
 
@@ -28,7 +29,7 @@ from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import was_lost
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh import copies, nested_imports, outcomes, postponing
+from p2pmed.mesh import copies, lost_work, nested_imports, outcomes, postponing
 from p2pmed.mesh.county import (
     ANCHOR,
     Anchor,
@@ -109,6 +110,7 @@ class LateMachine:
         self._postpones = county and postponing.postpones(medical.registry)
         self._awaits_joint = not county and postponing.postpones_joint(medical.registry)
         self._takes = not county and copies.has_copies(medical.registry)
+        self._revives = county and medical.registry.find(lost_work.WITNESS, 1) is not None
 
     @property
     def is_countys(self) -> bool:
@@ -152,7 +154,7 @@ class LateMachine:
         if not verdict.applied:
             self._note_refused(entry, verdict, view, context)
         elif entry.kind == RESUME:
-            self._resume(entry.envelope.refs, view, context)
+            self._resume(entry, view, context)
         elif entry.kind == RECLAIM:
             self._reclaim(entry, view, context)
         elif entry.kind == IMPORT:
@@ -312,9 +314,11 @@ class LateMachine:
                 verdict = outcomes.execute_spend(self._medical, entry, view, then, witnessed=False)
                 outcomes.keep_outcome(view, entry, verdict)
 
-    def _resume(self, ids: Sequence[bytes], view: View, context: BlockContext) -> None:
-        entries = [entry for entry in map(self._history.find, ids) if entry is not None]
+    def _resume(self, resume: Entry, view: View, context: BlockContext) -> None:
+        entries = filter(None, map(self._history.find, resume.envelope.refs))
         for entry in sorted(entries, key=lambda each: (each.envelope.hlc, each.id)):
+            if self._revives and self._revive(entry, resume.id, view, context):
+                continue
             if is_lapsed(view, entry.id):
                 execute_lapsed(self._medical, entry, view, context)
                 continue
@@ -324,6 +328,25 @@ class LateMachine:
                 postponing.release(self._medical, entry, view, context)
             elif (verdict := self._execute_waiting(entry, view, context)) is not None:
                 outcomes.keep_outcome(view, entry, verdict)
+
+    def _revive(self, entry: Entry, by: bytes, view: View, context: BlockContext) -> bool:
+        """Judge a refused entry again if a witness speaks for it; whether that was so."""
+        lost_work.extend_end(view, entry)
+        kind, first = self._kind(entry), self._history.first_verdict(context.ledger, entry.id)
+        if kind is None or kind.local or entry.kind in (ANCHOR, IMPORT, _REVOKE):
+            return False
+        refusal = lost_work.refusal_of(view, entry, first)
+        if refusal is None or not lost_work.is_revivable(view, entry, refusal):
+            return False
+        outcomes.forget_refusal(view, entry, by=by)
+        verdict = None
+        if not outcomes.is_spend(kind) and (after := outcomes.awaited_by(view, entry)):
+            postponing.postpone(view, entry, after, context)
+        elif (verdict := self._execute_waiting(entry, view, context)) is not None:
+            outcomes.keep_outcome(view, entry, verdict)
+        if verdict is None or verdict.applied:
+            lost_work.note_revived(view, entry, refusal, context.time_ms)
+        return True
 
     def _execute_waiting(self, entry: Entry, view: View, context: BlockContext) -> Verdict | None:
         """Execute it as of its own time: a pack may have expired while the entry waited."""

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Kind, Registry
+from p2pmed.kinds.registry import Kind, Member, Registry
 from p2pmed.kinds.roles import Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.executing import TIP_ROWS
@@ -99,6 +99,14 @@ def keep_outcome(view: View, entry: Entry, verdict: Verdict) -> None:
     _OUTCOMES.put(view, _Outcome(code=verdict.code, other=verdict.other), entry.id)
 
 
+def forget_refusal(view: View, entry: Entry, *, by: bytes) -> None:
+    """Drop what says that an entry was refused, or waits for a witness: ``by`` judges it again."""
+    _OUTCOMES.delete(view, entry.id)
+    _REFUSED_SPENDS.delete(view, entry.author, entry.id)
+    if waits_for_witness(view, entry.id):
+        _CUT_OFF.put(view, _CutOff(by), entry.id)
+
+
 # --- where the logs of a revoked device end -------------------------------------------------
 
 
@@ -108,10 +116,15 @@ def end_logs(view: View, device: bytes) -> None:
         _LOG_ENDS.put(view, _LogEnd(int.from_bytes(tip[:8], "big")), key[len(TIP_ROWS) :])
 
 
+def end_at(view: View, lane: LaneKey, seq: int) -> None:
+    """Set the first entry of a revoked device's log that does not count."""
+    _LOG_ENDS.put(view, _LogEnd(seq), lane.to_bytes())
+
+
 def end_before(view: View, entry: Entry) -> None:
     """Leave out an entry that stands behind the revocation in that same block."""
     if is_before_end(view, entry.lane, entry.seq):
-        _LOG_ENDS.put(view, _LogEnd(entry.seq), entry.lane.to_bytes())
+        end_at(view, entry.lane, entry.seq)
 
 
 def log_end(state: Readable, lane: LaneKey) -> int | None:
@@ -191,7 +204,12 @@ def take_witness(view: View, entry: Entry, *, by: bytes, witnessed: bool) -> boo
     """End an entry's wait for a witness; return whether its author's revocation is ignored."""
     _CUT_OFF.put(view, _CutOff(by), entry.id)
     author = member(view, entry.author)
-    return witnessed and author is not None and _WITHOUT_POWER.issuperset(author.roles)
+    return witnessed and author is not None and is_powerless(author)
+
+
+def is_powerless(device: Member) -> bool:
+    """Whether a thief could decide nothing about other facilities with a device."""
+    return _WITHOUT_POWER.issuperset(device.roles)
 
 
 # --- executing ------------------------------------------------------------------------------

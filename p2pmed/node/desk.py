@@ -48,6 +48,7 @@ from p2pmed.mesh.outcomes import outcome_of
 from p2pmed.mesh.places import Listed, listed
 from p2pmed.mesh.programs import PROGRAM
 from p2pmed.node.access.staff_roles import allowed, has_role, require_role
+from p2pmed.node.admin.county_refusals import CountyRefusal, county_refusals, remedy
 from p2pmed.node.admin.lookup import (
     FACILITY,
     find_device,
@@ -71,6 +72,8 @@ from p2pmed.node.core.maintenance.findings import Finding, Level
 from p2pmed.node.core.network.attachments import AttachmentDriver
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.core.ordering.block_time import REST_MS
+from p2pmed.node.core.partial.answering import final_verdict
+from p2pmed.node.core.partial.filters import county_seats
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.hosting.bundled import (
     FACILITY_KEYS,
@@ -650,6 +653,35 @@ class NodeDesk:
     def discrepancies(self) -> list[dict[str, Any]]:
         """Unresolved conflicts between transactions: in this ledger, or reported by a county."""
         return list(self._node.discrepancies())
+
+    def county_refusals(self) -> list[CountyRefusal]:
+        """This facility's recent entries that count here and that the county has refused."""
+        return county_refusals(self._node)
+
+    def is_refused_by_county(self, entry_id: bytes) -> bool:
+        """Whether the county has said that it refuses one of this facility's entries."""
+        return self._node.inner.core.verdicts.refusal(entry_id) is not None
+
+    def is_revived(self, entry_id: bytes) -> bool:
+        """Whether the county counts an entry that it had refused at first."""
+        return self._node.inner.core.component(Anchoring).is_revived(entry_id)
+
+    def remedy_at_county(self, entry_id: bytes) -> str:
+        """What to do about an entry of this facility that the county has refused; else empty."""
+        verdict, entry = self._node.inner.core.verdicts.refusal(entry_id), self.find(entry_id)
+        return remedy(self._node, entry, verdict.code) if verdict and entry else ""
+
+    def is_taken_by_county(self, entry: Entry) -> bool:
+        """Whether a county is known to count an entry; an anchor alone does not say so."""
+        core = self._node.inner.core
+        if core.home is not None and core.home.ledger in core.watches:
+            return (verdict := final_verdict(core, entry)) is not None and verdict.applied
+        is_judged = core.verdicts.is_known(entry) or entry.id in core.logs.copies
+        return is_judged and not self.is_refused_by_county(entry.id)
+
+    def county_places(self) -> set[str]:
+        """The places of the counties' validators, which have whatever their ledger has."""
+        return {self.describe(each).place or "" for each in county_seats(self._node.inner.core)}
 
     def told_by_county(self) -> list[tuple[bytes, bytes, str]]:
         """Discrepancies that a county has reported: both transactions' ids, and the reason."""

@@ -223,6 +223,8 @@ class Formation:
         self._policy = policy
         self._entropy = entropy
         self._wall_ms = 0
+        self.kept_ms = 0
+        """The time of the ledger that ``survives`` names: its successor begins no earlier."""
         self._seen: dict[bytes, Neighbour] = {}
         self._since: Instant | None = None
         self._offer: _Offer | None = None
@@ -390,6 +392,7 @@ class Formation:
             ledger, height, digest = self.survives
             genesis = msgspec.structs.replace(
                 genesis,
+                created=max(genesis.created, self.kept_ms),
                 predecessor=ledger,
                 predecessor_height=height,
                 predecessor_digest=digest,
@@ -544,7 +547,7 @@ class Formation:
         genesis = self._offered[peer]
         if not all(self._knows(validator) for validator in genesis.validators):
             return []
-        if self._wall_ms and genesis.created > self._wall_ms + HLC_AHEAD_MS_MAX:
+        if self._wall_ms and genesis.created > max(self._wall_ms, self.kept_ms) + HLC_AHEAD_MS_MAX:
             return []  # a ledger's time never goes back: it would begin in another century
         withdrawn: list[FormationEffect] = []
         if self._offer is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from itertools import product
 from random import Random
 
@@ -108,6 +109,11 @@ async def test_the_countys_refusal_reaches_receipt_findings_and_pharmacy(county)
     assert sheet.receipt.verdict.code == "qualification_suspended"
     assert sheet.receipt.verdict_here.applied
     assert "county_refused" in [each.code for each in mu.findings.now()]
+    async with signed_in(mu) as pages:  # a prescription names no patient, and yet the page does
+        today = await pages.get("/")
+        [(path, name)] = re.findall(r'data-refused><a href="(.+?)"><bdi>(.+?)<', today)
+        assert (name, 'data-finding="county_refused"' in today) == ("Mei", False)
+        assert "The county has refused: " in await pages.get(path)
     assert not (await ask(pha, "qual.list", person=mu.key.hex()))["as_of"]["checked"]
     await county.comes([pha], [pha], lambda: pha.qualifications.overview(mu.key).as_of.checked)
 

@@ -203,7 +203,7 @@ async def test_a_lost_kit_opens_no_record_and_ends_with_its_revocation(county, l
     assert await states(county) == {"Mu": "used-twice", "Tam": "ready"}
     worst = county.findings.places()[0]
     assert (worst.name, worst.state, worst.problems[0].code) == ("Mu", "fail", "kit_used_twice")
-    assert len({each.name for each in worst.devices}) == 2
+    assert sorted(each.name for each in worst.devices) == ["Mu", "Mu 2"]
     await county.service("itself").revoke(finder.key)
     await county.kits.revoke("mu")
     assert not is_revoked(county.state(), mu.key)

@@ -7,6 +7,8 @@ import asyncio
 import pytest
 
 from p2pmed.medical.supply.stockbook.words import stocked
+from p2pmed.mesh.health import DeviceHealth
+from p2pmed.mesh.membership import is_distrusted
 from p2pmed.node.access.recovery import tell_words
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.stick import exchanging
@@ -65,3 +67,24 @@ async def test_what_does_not_count_is_named(county, monkeypatch, tmp_path):
     await new.stock.count("gloves", "90", lot="Z")
     assert not new.stock.show().not_counted
     assert [each.quantity for each in new.stock.show().lying] == [5, 90]
+
+
+@pytest.mark.parametrize(("version", "warns"), [("0.7.0", True), ("0.8.0", False)])
+@pytest.mark.parametrize("county", ["drive"], indirect=True)
+async def test_a_lost_0_7_laptop_may_have_taken_deductions(county, version, warns, monkeypatch):
+    monkeypatch.setattr("p2pmed.node.health.reporting.running_version", lambda: version)
+    [mu, tam], office = await county.villages("mu", "tam"), county.office
+    numbers = dict.fromkeys(("backed_up_ms", "free_mb", "credential_ms", "line_ms"), 0)
+    report = await mu.submit(DeviceHealth(version=version, findings=(), **numbers))
+    await report.final(timeout=30)
+    await county.comes([mu], [], lambda: office.is_anchored(report.entry))
+    assert not mu.stock.show().may_lack_deductions
+    await county.stacks["shan/mu"].aclose()
+    await office.service("itself").revoke(mu.key)
+    spare = await new_laptop(county, "shan/mu")
+    await county.comes([spare], [spare, tam], lambda: is_distrusted(spare.state(), mu.key))
+    assert any("last day" in each for each in stocked(await ask(spare, "stock.show"))) == warns
+    assert not tam.stock.show().may_lack_deductions
+    await spare.stock.item("gloves", "Gloves")
+    await spare.stock.count("gloves", "5", lot="Y")
+    assert not spare.stock.show().may_lack_deductions

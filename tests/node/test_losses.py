@@ -334,8 +334,8 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     assert told["kits"][0]["state"] == "in-use"
     replaced = await county.kits.replace_laptop("Mu", tmp_path / "drive", CLERK)
     [spare] = replaced.slips
-    assert (slip.least_version, spare.least_version) == ("0.5.0", "0.6.0")
-    assert "0.6.0" in slips_file([spare])
+    assert (slip.least_version, spare.least_version) == ("0.5.0", "0.9.0")
+    assert "0.9.0" in slips_file([spare])
     assert len(list(answers.too_new((e.name, e.least_version) for e in (slip, spare)))) == 1
 
     new = await laptop(spare, "new", words=words)
@@ -539,7 +539,7 @@ async def test_a_newer_versions_kit_says_so(county, tmp_path, monkeypatch):  # n
     with monkeypatch.context() as later:
         more = lambda e: files.cbor.encode([*files.cbor.decode(encode(e)), "", b"", [], 1])  # noqa: E731
         later.setattr(files, "_encode_contents", more)
-        later.setattr("p2pmed.node.kits.service._least_version", lambda made, issuer: "")
+        later.setattr("p2pmed.node.kits.service._least_version", lambda *given: "")
         [slip] = await prepared(county, "village\nMu\n")
     [file] = files.kits_in(tmp_path / "drive")
     for content in (file.read_bytes(), file.read_bytes().replace(b"kit-1", b"kit-2")):

@@ -193,3 +193,25 @@ def test_villages_that_have_not_started_share_one_finding():
     rows = judged(prepared=[Prepared(f"shan/{n}", f"V{n}", day(-2)) for n in range(7)])
     [line] = place_checks(as_json(rows))
     assert line["says"].endswith("not started: 7 (shan/0, shan/1, shan/2, shan/3, shan/4, …)")
+
+
+@pytest.mark.parametrize(("version", "is_repeated"), [("0.7.0", False), ("0.8.0", True)])
+def test_the_warning_of_0_7_about_being_outdated_is_not_repeated(version, is_repeated):
+    waits = report(findings=[Trouble("mesh", "mesh_waits", False)], version=version)
+    [row] = judge_places([device(report=waits)], (), now_ms=NOW, version="0.9.0")
+    codes = {each.code for each in row.problems}
+    assert ("version_old" in codes, "mesh_waits" in codes) == (True, is_repeated)
+
+
+@pytest.mark.parametrize(
+    ("asking", "problem"),
+    [
+        ((False, True), ("laptop_waits", "warn")),
+        ((False, False), ("kit_used_twice", "fail")),
+        ((False, False, True), ("kit_used_twice", "fail")),
+    ],
+)
+def test_a_kits_further_laptop_that_asks_for_admission_is_no_failure(asking, problem):
+    known = {"report": report(), "shares_kit": True}
+    [row] = judged(*(device(name=f"Mu {n}", asks_to_join=e, **known) for n, e in enumerate(asking)))
+    assert [(each.code, each.level) for each in row.problems if each.check == "kit"] == [problem]

@@ -3,7 +3,9 @@
 from p2pmed.functions.roles import StaffRole
 from p2pmed.node.admin import second_copy
 from p2pmed.node.home.backup import back_up_stopped, restore_home
+from p2pmed.testing import until
 from tests.medical.patient.gaps.test_gap_answers import people
+from tests.medical.record.test_wrong_clock import set_clock
 from tests.node.test_losses import exchange, findings, network, running  # noqa: F401
 
 
@@ -24,6 +26,20 @@ async def test_both_computers_warn_if_the_old_one_stays_in_use(network, monkeypa
             assert all("twin" in findings(each) for each in (old, new))
             monkeypatch.setattr(second_copy, "RECENT_MS", 0)
             assert "twin" not in findings(new)
+
+
+async def test_a_dead_clock_does_not_take_the_date_back(network, monkeypatch):  # noqa: F811
+    home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
+    async with running(home) as old:
+        await old.found_mesh()
+        await (await old.mesh.ballot()).final(timeout=30)
+        first, day = old.inner.core.home.ledger, old.desk.days.this_day()
+        set_clock(monkeypatch, old, -1_500)
+    back_up_stopped(home, file)
+    restore_home(file, network.folder / "new")
+    async with running(network.folder / "new") as new:
+        await until(lambda: new.inner.core.home.ledger != first, "a successor", seconds=30)
+        assert new.desk.days.this_day() >= day
 
 
 async def test_a_change_of_roles_comes_back_from_the_county(network):  # noqa: F811

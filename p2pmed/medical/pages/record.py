@@ -119,7 +119,10 @@ async def _page(site: Site, request: web.Request, person: Person) -> web.StreamR
         open_until=site.node.consent.open_until(person.patient),
         now=held,
         charts=lines,
-        referrals=[(each, place_named(site.node, each.row.to)) for each in referrals],
+        referrals=[
+            (each, place_named(site.node, each.row.to), site.node.referrals.delivery(each))
+            for each in referrals
+        ],
         answers=await site.node.referrals.answer_counts(referrals),
         due=await site.node.pathways.due_for(person.patient, person.opened),
         pathways=await site.node.pathways.followed(person.items),

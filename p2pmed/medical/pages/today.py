@@ -45,6 +45,7 @@ from p2pmed.medical.pages.recalls import (
 )
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
+from p2pmed.medical.record.access.refused_work import refused_work
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.medical.supply.stockbook import item_of
 from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
@@ -168,6 +169,7 @@ def add_today(site: Site, saved: Saved) -> None:
             uncoded=await _uncoded(site),
             wrong_answers=await _wrong_answers(site),
             to_count=_to_count(site),
+            **await _refused(site),
             **_of_staff(site),
             **_recalls(site),
             sold_recalls=await recalled_and_sold(site.node) if site.may("drugs.patients") else (),
@@ -428,6 +430,16 @@ async def _unsigned(site: Site) -> list[tuple[str, str]]:
     is_carer = node.desk.reads_records() and has_role(node.sessions, CARE)
     people = await node.visits.people(await patients_waiting(node)) if is_carer else {}
     return [(each.name, site.handles.handle(who)) for who, each in people.items()]
+
+
+async def _refused(site: Site) -> dict[str, Any]:
+    """The patients of whom the county has refused something, each with her name."""
+    node = site.node
+    found = refused_work(node) if node.desk.reads_records() else []
+    people = await node.visits.people(each.patient for each in found)
+    named = [(people[each.patient].name, each) for each in found if each.patient in people]
+    told = {each.says for _, work in named for each in work.refusals}
+    return {"refused_patients": named, "told_by_name": told}
 
 
 async def _wrong_answers(site: Site) -> list[tuple[str, str, str]]:

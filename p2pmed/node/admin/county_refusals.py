@@ -7,19 +7,22 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.columns import when
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.health import HEALTH
 from p2pmed.mesh.membership import revocation_of
 from p2pmed.mesh.outcomes import entries_after_end
 from p2pmed.node.core.maintenance.findings import Finding
 from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.sentences import joined, say
+from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.ledger.transaction import Entry
     from p2pmed.node.ports import Machine
 
 TOLD_MS: Final = 60 * DAY_MS
@@ -38,6 +41,18 @@ _TECHNICAL: Final = (
     *(HEALTH, "record.part", "shred.receipt"),
     *("county.", "credential.", "entry.", "facility.", "index.", "log.", "mesh."),
 )
+_CAUSES_MAX: Final = 64
+"""Of the entries under one subject, so many are looked at for a refusal's cause."""
+
+
+class CountyRefusal(Value):
+    """An entry that counts at this facility, and that the county has refused."""
+
+    entry: Entry
+    why: str
+    says: str
+    """The entry, its time and the reason, as a finding says them."""
+    remedy: str
 
 
 def what_to_do(kind: str, code: str) -> str:
@@ -52,19 +67,57 @@ def _can_be_written_again(node: Machine, entry: Entry) -> bool:
     return is_care or not core.trust.is_revoked(entry.author)
 
 
-def refusal_findings(node: Machine) -> Iterator[Finding]:
-    """The newest refusals; those that contradict another transaction are discrepancies instead."""
+def county_refusals(node: Machine) -> list[CountyRefusal]:
+    """The recent ones, oldest first; those that contradict an entry are discrepancies instead."""
     since = node.desk.clock.wall_ms() - TOLD_MS
     refused = [
-        (entry.envelope.wall, entry.id, entry.kind, verdict.code)
+        (entry, verdict.code)
         for name, verdict in node.inner.core.verdicts.refusals()
         if not verdict.other and (entry := node.find(name)) and entry.envelope.wall > since
         if node.receipt(name).verdict_here.applied and _can_be_written_again(node, entry)
     ]
-    for wall, name, kind, code in sorted(refused, reverse=True)[:TOLD_MAX]:
-        what = say("{0} {1}", node.desk.titled(kind), name.hex()[:8])
-        says = say("the county refused {0} of {1}: {2}", what, when(wall), say(node.meaning(code)))
-        yield Finding("county", "county_refused", "warn", says, what_to_do(kind, code))
+    return [
+        _described(node, entry, code)
+        for entry, code in sorted(refused, key=lambda each: (each[0].envelope.hlc, each[0].id))
+    ]
+
+
+def _described(node: Machine, entry: Entry, code: str) -> CountyRefusal:
+    what = say("{0} {1}", node.desk.titled(entry.kind), entry.id.hex()[:8])
+    why = say(node.meaning(code))
+    says = say("the county refused {0} of {1}: {2}", what, when(entry.envelope.wall), why)
+    return CountyRefusal(entry, why, says, remedy(node, entry, code))
+
+
+def _revoked_cause(node: Machine, entry: Entry, code: str) -> Entry | None:
+    """The entry itself, or one that it lacks, if the county refused that as a revoked device's."""
+    causes = [entry]
+    if code.endswith("_unknown"):
+        subject = entry.envelope.subject
+        causes += filter(None, map(node.find, entry.envelope.refs))
+        causes += islice(node.desk.about(subject), _CAUSES_MAX) if subject else ()
+    for each in causes:
+        verdict = node.inner.core.verdicts.refusal(each.id)
+        if verdict and verdict.code == Rejection.AUTHOR_REVOKED and each.author != node.key:
+            return each
+    return None
+
+
+def remedy(node: Machine, entry: Entry, code: str) -> str:
+    """What to do about a refusal, or about the refusal from which it follows."""
+    if (cause := _revoked_cause(node, entry, code)) is None:
+        return what_to_do(entry.kind, code)
+    return say(
+        "unless a thief wrote it, the county’s office can bring it back: it revokes {0} again, "
+        "with the true `--since` or `--since never`, and `--keep` for each computer that stays",
+        node.desk.describe(cause.author).name,
+    )
+
+
+def refusal_findings(node: Machine) -> Iterator[Finding]:
+    """Yield a warning for each of the newest refusals."""
+    for each in county_refusals(node)[::-1][:TOLD_MAX]:
+        yield Finding("county", "county_refused", "warn", each.says, each.remedy)
 
 
 def _late_entries(node: Machine) -> Iterator[Entry]:

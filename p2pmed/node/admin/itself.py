@@ -38,6 +38,7 @@ from p2pmed.node.admin.county_refusals import what_to_do
 from p2pmed.node.admin.gap_questions import WorkLost, answer_at_revocation, leaves_gap
 from p2pmed.node.admin.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
 from p2pmed.node.admin.lookup import find_any_device, find_entry_id, find_revoked, find_working
+from p2pmed.node.admin.losses import StolenSince, note_loss
 from p2pmed.node.admin.status import Status
 from p2pmed.node.core.maintenance.pruning import keepers
 from p2pmed.node.core.partial.device_news import DeviceNews
@@ -94,6 +95,8 @@ class Revoked(Written, kw_only=True):
     """Whether charts now warn that its last entries may be missing."""
     dropped: tuple[Device, ...] = ()
     """The computers that it had admitted, and that nobody has kept in the clinic."""
+    is_own: bool = False
+    """Whether this computer revoked itself: its peers then tell it nothing more."""
 
 
 class Row(Value):
@@ -262,6 +265,7 @@ class Itself:
         work_lost: Annotated[
             WorkLost, Says(help="whether it recorded anything that has reached no other computer")
         ] = "unknown",
+        since: StolenSince = None,
     ) -> Revoked:
         """Withdraw a device's credential: stolen, copied, replaced, or no longer a member."""
         body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text=text)
@@ -274,6 +278,7 @@ class Itself:
             self._node, device, work_lost, is_orderly=reason in ORDERLY
         )
         receipt = (await self._node.submit_drafts([*decision, Draft(body=body)]))[-1]
+        await note_loss(self._node, device, since)
         await self._node.catch_up()
         dropped = tuple(e for e in held.admitted if is_dropped(self._node.state(), e.device))
         is_orderly = reason in ORDERLY and self._node.desk.knows(GAP, 1)
@@ -283,6 +288,7 @@ class Itself:
             is_orderly=is_orderly,
             leaves_gap=leaves_gap(self._node, device),
             dropped=dropped,
+            is_own=device == self._node.key,
             receipt=receipt,
         )
 

@@ -45,6 +45,7 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
                 _reply_when_durable(turn, request)
             case events.ConfirmClock(request):
                 replica.gossip_driver.confirm(replica.ledgers.time.machine_ms)
+                replica.ledgers.time.note_confirmed()
                 replica.ledgers.time.save(turn)
                 replica.ledgers.credential_renewal.soon(turn)
                 _reply_when_durable(turn, request)

@@ -19,6 +19,8 @@ from p2pmed.node.core.logs.admission import Admission
 from p2pmed.node.core.logs.backfill import Backfill
 from p2pmed.node.core.logs.erasure_hooks import Erasures
 from p2pmed.node.core.logs.key_backfill import KeyBackfill
+from p2pmed.node.core.lost_work.reviving import Reviving
+from p2pmed.node.core.lost_work.witnessing import Witnessing
 from p2pmed.node.core.maintenance.pruning import Pruning
 from p2pmed.node.core.maintenance.scrubbing import Scrubbing
 from p2pmed.node.core.maintenance.snapshots import Snapshots
@@ -86,6 +88,8 @@ COMPONENTS: Final[ComponentTable] = {
     CopyServer: lambda node: node.copy_server,  # before the times that wait for it
     CopyKeeper: lambda node: node.copy_keeper,
     CopyClient: lambda node: node.copy_client,
+    Witnessing: lambda node: node.witnessing,
+    Reviving: Reviving,
     Questions: lambda node: node.questions,
     SyncTimes: lambda node: node.sync_times,
     VisitorRights: VisitorRights,

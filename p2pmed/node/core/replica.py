@@ -61,6 +61,7 @@ from p2pmed.node.core.logs.admission import Admission
 from p2pmed.node.core.logs.erasure_hooks import ErasureContext, Erasures, RecordRules
 from p2pmed.node.core.logs.local_log import LocalLog, last_hlc
 from p2pmed.node.core.logs.subject_index import Subjects
+from p2pmed.node.core.lost_work.witnessing import Witnessing
 from p2pmed.node.core.maintenance.scrubbing import Scrubbing
 from p2pmed.node.core.maintenance.snapshots import Snapshots
 from p2pmed.node.core.membership.bootstrap import Bootstrap
@@ -127,6 +128,7 @@ class Replica:
     extract_client: ExtractClient
     copy_server: CopyServer
     copy_keeper: CopyKeeper
+    witnessing: Witnessing
     copy_client: CopyClient
     news: DeviceNews
     questions: Questions
@@ -235,6 +237,7 @@ class Replica:
         self.copy_server = CopyServer(self, world)
         self.copy_keeper = CopyKeeper(self, world.disk, verify)
         self.copy_client = CopyClient(self, world.disk)
+        self.witnessing = Witnessing(self, world)
         self.news = DeviceNews(self, world)
         self.questions = Questions(self, world)
         self.sync_times = SyncTimes(self, world)
@@ -258,6 +261,10 @@ class Replica:
         self._following = overriding(self._components.values(), "on_final")
         self.dispatcher = Dispatcher(self, self._components)
         self.ledgers.finalized = self._on_final
+
+    def _note_stored(self, turn: Turn, entries: Sequence[Entry]) -> None:
+        self.attachment_driver.note(turn, entries)
+        self.witnessing.note_arrival(entries)
 
     def _on_final(self, turn: Turn, final: events.Final) -> None:
         for component in self._following:
@@ -325,7 +332,7 @@ class Replica:
             shredding=self.shredding,
             alarms=self.registry.alarms,
             spread=self._spread,
-            note=self.attachment_driver.note,
+            note=self._note_stored,
         )
         self.admission.urgent.concerns = self.filter_server.concerns
         if self.filter_client.place:

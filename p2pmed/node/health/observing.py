@@ -15,6 +15,7 @@ from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
+from p2pmed.mesh.colleagues import is_applicant, is_refused
 from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.health import REPORTS, Reported, last_report
 from p2pmed.mesh.membership import MEMBERS, is_turned_away, revocation_of
@@ -108,7 +109,12 @@ def county_places(
     twice = {laptop.device for each in misused for laptop in each.laptops}
     refused = {key for each in found for key in each.refused if is_turned_away(state, key)}
     devices = (
-        replace(each, shares_kit=each.device in twice, is_turned_away=each.device in refused)
+        replace(
+            each,
+            shares_kit=each.device in twice,
+            asks_to_join=each.device in twice and _waits_for_answer(state, each.device),
+            is_turned_away=each.device in refused,
+        )
         for each in devices
     )
     prepared = [
@@ -145,3 +151,7 @@ def as_json(rows: Iterable[PlaceRow]) -> list[dict[str, Any]]:
         | {"problems": [*map(asdict, row.problems)], "devices": [*map(asdict, row.devices)]}
         for row in rows
     ]
+
+
+def _waits_for_answer(state: Readable, device: bytes) -> bool:
+    return is_applicant(state, device) and not is_refused(state, device)

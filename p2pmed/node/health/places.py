@@ -14,7 +14,7 @@ from typing import Final, Literal, get_args
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import version_order
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.mesh.health import Reported
+from p2pmed.mesh.health import Reported, Trouble
 from p2pmed.mesh.news import AHEAD_MS, is_ahead, is_misdated, news_of
 from p2pmed.node.core.maintenance.findings import COUNTY_SILENT_MS, NOTICE_MS_MIN
 from p2pmed.node.health import words
@@ -60,6 +60,8 @@ class Observed(Value, kw_only=True):
     """It has a restore's gap, or reports from an earlier log."""
     shares_kit: bool = False
     """Another working laptop has started from its village's kits."""
+    asks_to_join: bool = False
+    """It shares a kit, and has asked the village's first laptop for admission."""
     is_turned_away: bool = False
     """It came after its kit was revoked, and can be admitted."""
 
@@ -154,9 +156,7 @@ def judge_place(
         if is_heard:  # the place works, so one silent device is no failure
             found += (replace(e, level="warn") for e in silence(row.news_ms or 0, link, now_ms))
         problems += _named(found, each.name) if working[1:] else found
-    if any(each.shares_kit for each, _ in working):
-        says = say("its kit was used twice: one laptop may be a stranger's")
-        problems.append(Problem("kit", "kit_used_twice", "fail", says))
+    problems += _shared_kit([each for each, _ in working if each.shares_kit])
     problems.sort(key=_weight)
     state: State = problems[0].level if problems else "ok"
     if not working:
@@ -264,10 +264,26 @@ def silence(news_ms: int, link: Link, now_ms: int) -> Iterator[Problem]:
         yield Problem("silence", "silent", "fail" if age_ms >= COUNTY_SILENT_MS else "warn", says)
 
 
+def _shared_kit(laptops: Sequence[Observed]) -> Iterator[Problem]:
+    """The problem of several laptops from one kit that are not one clinic."""
+    if len(laptops) == 1 or sum(not each.asks_to_join for each in laptops) > 1:
+        says = say("its kit was used twice: one laptop may be a stranger's")
+        yield Problem("kit", "kit_used_twice", "fail", says)
+    elif laptops:
+        says = say("a further laptop from its kit waits to be admitted there")
+        yield Problem("kit", "laptop_waits", "warn", says)
+
+
+def _worth_repeating(report: Reported) -> list[Trouble]:
+    """Version 0.7.0 warns of the very entry that lists it as outdated; that is told once."""
+    is_older = () < (version_order(report.health.version) or ()) < (0, 8)
+    return [each for each in report.health.findings if not (is_older and each.code == "mesh_waits")]
+
+
 def _problems(seen: Observed, row: DeviceRow, now_ms: int, version: str) -> Iterator[Problem]:
     """Of one working device, apart from its silence."""
     report = seen.report
-    findings = report.health.findings if report else ()
+    findings = _worth_repeating(report) if report else []
     for each in findings:
         if each.check != "credential":
             says = words.trouble(each, is_restored=seen.is_restored)

@@ -60,6 +60,7 @@ _ADVICE: Final = {
     "not_started": say("bring it its kit, and bring a drive back"),
     "revoked": say("give it a new computer, unless it has closed"),
     "kit_used_twice": say("call there, then revoke the wrong laptop: `p2pmed kits show`"),
+    "laptop_waits": say("if it is not admitted soon, call there and ask whose it is"),
     "laptop_refused": say("call there, and admit it if it is theirs: `p2pmed kits admit`"),
     "kit_revoked": say("call there, or send somebody with a USB drive"),
     "successor_unseen": say("call there, or send somebody with a USB drive"),

@@ -181,7 +181,7 @@ def made(answer: Mapping[str, Any]) -> list[str]:
 
 
 def too_new(kits: Iterable[tuple[str, str]]) -> Iterator[str]:
-    """Name the kits, each by its name and least version, that an older spare cannot open."""
+    """Name the kits, each by its name and least version, that an older spare cannot use."""
     needing = defaultdict[str, list[str]](list)
     for name, version in kits:
         if version not in ("", FIRST_VERSION):

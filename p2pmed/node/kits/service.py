@@ -25,13 +25,16 @@ from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Role, covers
 from p2pmed.identity.keys import short_id
+from p2pmed.identity.release import version_order
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.editions import release_of
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.colleagues import has_admission
 from p2pmed.mesh.kit_list import KITS, KITS_MAX, CountyKits, listed_kits
+from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import MEMBERS, CredentialAdmit, is_turned_away, member
 from p2pmed.mesh.qualifications import (
     QualificationIssue,
@@ -59,6 +62,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.typed_codes import is_same_code, spell_crockford
 
 if TYPE_CHECKING:
+    from p2pmed.node.core.interface import Core
     from p2pmed.node.ports import Operator
 
 AT_ONCE: Final = 50
@@ -278,7 +282,7 @@ class Kits:
                 use_by=each.use_by,
                 language=each.line.language,
                 is_new=each.key in new,
-                least_version=_least_version(each, issuer),
+                least_version=_least_version(each, issuer, self._node.inner.core),
             )
             for each in own
         )
@@ -378,9 +382,16 @@ class Kits:
         return len(drafts)
 
 
-def _least_version(made: Made, issuer: Issuer) -> str:
+def _least_version(made: Made, issuer: Issuer, core: Core) -> str:
+    """The first version that can open a kit, and continue the ledger that it names."""
     contents = made.kit.open(register.code_of(issuer, made.key)) if made.has_file else None
-    return contents.least_version if contents else ""
+    if contents is None:
+        return ""
+    line = core.chains.relatives(contents.ledger) if contents.ledger else ()
+    rules = (registry_under(core.registry, e) for at in line for _, e in core.villages.editions(at))
+    # Rules that are unknown here have an application's types, on at most this edition.
+    releases = (release_of((each or core.registry).edition) for each in rules)
+    return max((contents.least_version, *releases), key=lambda e: version_order(e) or ())
 
 
 def _revocation(key: bytes) -> Draft:

@@ -48,6 +48,9 @@ from p2pmed.wire import codec
 PENDING: Final = "kit-pending"
 """In a home until ``finish`` has run: the code of the kit's country."""
 
+NAME_CHARS: Final = 60
+"""Leaves room for a number in a credential's name."""
+
 
 class OpenKit(Discreet):
     """A kit whose code was typed."""
@@ -76,8 +79,8 @@ def open_kit(files: Sequence[Path], typed: str, *, again: bool = False) -> OpenK
             if not again and file.with_suffix(USED).exists():
                 raise Conflict(
                     "this kit has set up a computer already",
-                    hint="two computers from one kit share no records: use it again only in place "
-                    "of the first, and tell the county (--again)",
+                    hint="use it again (--again) in place of the first computer, and tell the "
+                    "county; or for a further one, which the first must then admit to its clinic",
                     code="kit-used",
                 )
             return OpenKit(file, kit.label, contents)
@@ -172,7 +175,7 @@ async def set_up(
         raise Conflict(say("{0} is there already", home), hint="choose another folder")
     await finish(home, passphrase)
     with suppress(OSError):  # a locked drive, or an upload
-        await in_thread(kit.file.with_suffix(USED).touch)
+        await in_thread(lambda: kit.file.with_suffix(USED).write_bytes(b"." * (_uses(kit) + 1)))
     return own
 
 
@@ -196,6 +199,18 @@ async def finish(home: Path, passphrase: str) -> None:
     flush_folder(home)
 
 
+def _uses(kit: OpenKit) -> int:
+    """How many computers this copy of a kit has set up: its mark has a byte for each."""
+    mark = kit.file.with_suffix(USED)
+    return max(1, mark.stat().st_size) if mark.exists() else 0
+
+
+def _device_name(kit: OpenKit) -> str:
+    """The clinic's name, with a number for each computer after the first."""
+    name, uses = kit.label.name, _uses(kit)
+    return f"{name[:NAME_CHARS]} {uses + 1}" if uses else name
+
+
 def _enrol(
     new: Path, kit: OpenKit, person: str, passphrase: str, config: Config, *, cheap: bool
 ) -> None:
@@ -203,7 +218,7 @@ def _enrol(
     assert issuer.credential is not None
     request = setup.init_home(
         new,
-        name=kit.label.name,
+        name=_device_name(kit),
         roles=issuer.credential.roles,
         place=contents.place,
         passphrase=passphrase,

@@ -133,6 +133,9 @@ class Prover:
 
     def refusal(self, entry: Entry) -> Refused | None:
         """Why a county refused a village's transaction, as far as this node can know."""
+        return None if self._node.desk.is_revived(entry.id) else self._first_refusal(entry)
+
+    def _first_refusal(self, entry: Entry) -> Refused | None:
         desk, ledger = self._node.desk, entry.envelope.ledger
         for other, refused, code in desk.told_by_county():
             if refused == entry.id:

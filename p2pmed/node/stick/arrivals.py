@@ -115,7 +115,10 @@ class Arrival:
             self.entries_new += told["entries_new"]
             self.is_needed = not told["waiting_kept"]
             if part is not None:
+                copies = node.desk.logs.copies.lane
+                before = copies.next_seq
                 await part.finish()
+                self.entries_new += copies.next_seq - before
             if told["complete"] and not self._has_note:
                 has_parts = await in_thread(self.file.with_suffix(parts.SUFFIX).is_file)
                 author = bytes.fromhex(told["author"])

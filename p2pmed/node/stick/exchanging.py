@@ -182,12 +182,13 @@ def _new_entries(rows: list[Mapping[str, Any]]) -> list[str]:
     lines = [say("entries that {0} passed on: {1}", *each) for each in counts.items() if each[1]]
     revoked = dict.fromkeys(row["revoked"] for row in rows if "revoked" in row)
     lines += (say_check("CAREFUL: {0}", say("the laptop {0} is revoked", e)) for e in revoked)
-    return lines or ([say("the drive brought no new entries")] if rows else [])
+    is_all_read = rows and all(row["whole"] for row in rows)
+    return lines or ([say("the drive brought no new entries")] if is_all_read else [])
 
 
 def exchanged(answer: Mapping[str, Any]) -> list[str]:
     """What came and what was left on the drive, for people."""
-    lines = _new_entries([row for row in answer["imported"] if row["whole"]])
+    lines = _new_entries(answer["imported"])
     for row in answer["imported"]:
         name = row["place"] or row["file"]
         if not row["whole"]:

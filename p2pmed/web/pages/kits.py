@@ -19,13 +19,14 @@ from markupsafe import Markup
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.calendars import Calendar
+from p2pmed.node.admin.losses import read_since
 from p2pmed.node.home.daily_backup import choose_drive, drives_for
 from p2pmed.node.hosting.bundled import countries
 from p2pmed.node.kits import answers
 from p2pmed.node.kits.answers import KitState, Slip
 from p2pmed.node.laptops.issuing import no_key
 from p2pmed.node.node import Node
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_check
 from p2pmed.system.drives import label
 from p2pmed.web.pages.site import HERE, Site, templates_in
 
@@ -112,13 +113,21 @@ class _Page:
                 await node.kits.admit(name, form.get("letters", ""))
                 return {"done": [say("the laptop is admitted: send a drive to its village")]}
             case "laptop":
-                laptops = (await node.kits.show(name)).laptops
-                chosen = [each for each in laptops if each.short == form.get("laptop")]
-                if not chosen:
-                    raise Invalid("choose one of the answers")
-                await node.service("itself").revoke(chosen[0].device)
-                return {"done": [say("the laptop {0} is revoked", chosen[0].short)]}
+                return {"done": await self._revoke_laptop(name, form)}
         return {}
+
+    async def _revoke_laptop(self, name: str, form: Mapping[str, str]) -> list[str]:
+        laptops = {each.short: each.device for each in (await self._node.kits.show(name)).laptops}
+        short, since = form.get("laptop", ""), form.get("since", "")
+        if (lost := laptops.pop(short, None)) is None:
+            raise Invalid("choose one of the answers")
+        revoked = await self._node.service("itself").revoke(
+            lost,
+            keep=[device for each, device in laptops.items() if f"stays-{each}" in form],
+            since=read_since(self._node.desk, since) if since else None,
+        )
+        dropped = (say_check("No longer in the clinic: {0}.", e.name) for e in revoked.dropped)
+        return [say("the laptop {0} is revoked", short), *dropped]
 
 
 def _too_new(slips: Iterable[Slip]) -> Iterable[str]:

@@ -76,7 +76,7 @@ async def test_a_patient_is_sent_on_and_the_answer_returns() -> None:
         form = {"to": "shan/county", "when": "URGENT", "with": ["needed", "results"]}
         _, where, page = await village.post(at, question="Sees worse at dusk. Why?", **form)
         assert where.startswith("/refer/")
-        assert "No answer yet" in page
+        assert "Not known to have arrived" in page or "no answer yet" in page
 
         await until(lambda: nodes[1].referrals.all(), "the letter")
         listed = await hospital.get("/refer")

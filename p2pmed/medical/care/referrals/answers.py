@@ -9,6 +9,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox.answers import InboxItem
+from p2pmed.medical.care.referrals.delivery import Delivery
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.referrals import Urgency
@@ -42,6 +43,8 @@ class Sent(Written, Discreet, kw_only=True):
     them."""
     unsent_entries: tuple[bytes, ...] = ()
     """The unrestricted entries of a visit among ``records`` that were not named, and so stay."""
+    undeliverable: str = ""
+    """What to do, if the county refuses this patient: until then the receiver gets nothing."""
 
 
 class ReferralOverview(Discreet, kw_only=True):
@@ -68,6 +71,8 @@ class ReferralOverview(Discreet, kw_only=True):
     birth_date: str
     gender: str
     died: str
+    delivery: Delivery = Delivery.UNCONFIRMED
+    """Whether the receiver has it."""
 
 
 class AllReferrals(NotedAnswer, Discreet):

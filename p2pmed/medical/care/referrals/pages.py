@@ -22,6 +22,7 @@ from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
 from p2pmed.medical.care.inbox import INBOX
 from p2pmed.medical.care.referrals.answers import ReferralCase
+from p2pmed.medical.care.referrals.delivery import Delivery
 from p2pmed.medical.care.referrals.omitted import omitted_medicines
 from p2pmed.medical.care.referrals.service import Referral, quoted
 from p2pmed.medical.care.visits.asked import Ended
@@ -83,6 +84,7 @@ class Listed(Discreet, kw_only=True):
     place: str
     """Where it came from, or goes."""
     is_answered: bool
+    delivery: Delivery
 
 
 def add_referrals(site: Site) -> None:
@@ -151,7 +153,12 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
         handle = site.handles.handle(each.id)
         found.append(
             Listed(
-                referral=each, handle=handle, who=who, place=place, is_answered=answers[each.id] > 0
+                referral=each,
+                handle=handle,
+                who=who,
+                place=place,
+                is_answered=answers[each.id] > 0,
+                delivery=node.referrals.delivery(each),
             )
         )
     return found
@@ -471,6 +478,7 @@ async def _one(
         referral=found,
         ends=0 if found.row.closed or found.row.until <= node.desk.now_ms() else found.row.until,
         urgency=found.row.urgency,
+        delivery=case.delivery,
         refusal=case.refusal,
         question=case.reason or "",
         omitted=await _omitted(node, found, case),

@@ -59,6 +59,7 @@ from p2pmed.medical.care.referrals.answers import (
     Sent,
     Skimmed,
 )
+from p2pmed.medical.care.referrals.delivery import Delivery, delivery_of, remedy_for
 from p2pmed.medical.care.referrals.denials import without_denials
 from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
@@ -223,6 +224,11 @@ class Referrals:
         """As ``answer_counts``, of one referral, and as far as the inbox has read."""
         in_record = self._node.inbox.answers_in_record(referral.patient, referral.id)
         return len(referral.results) + in_record
+
+    def delivery(self, referral: Referral, *, is_answered: bool = False) -> Delivery:
+        """Whether the receiver has a referral, as far as is known here."""
+        found = delivery_of(self._node, referral.patient, referral.id, referral.row)
+        return Delivery.RECEIVED if is_answered else found
 
     def _keyed(self, keys: Iterable[bytes]) -> list[Referral]:
         state, found = self._node.state(), []
@@ -495,6 +501,7 @@ class Referrals:
             warnings=tuple(found),
             says_who=bool(person),
             died=await node.people.died(patient),
+            undeliverable=remedy_for(node, patient),
         )
 
     async def _unsent(
@@ -847,6 +854,7 @@ class Referrals:
                 "accepted": bool(each.row.accepted),
                 "closed": bool(each.row.closed),
                 "results": counts[each.id],
+                "delivery": self.delivery(each, is_answered=counts[each.id] > 0),
                 **people[each.patient],
             }
             for each in several

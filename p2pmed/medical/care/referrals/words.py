@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import death, field_lines
 from p2pmed.medical.care.inbox.words import item
+from p2pmed.medical.care.referrals.delivery import IN_WORDS, Delivery
 from p2pmed.sentences import joined, say, say_code, say_count
 
 OMITTED: Final = say("Closed medicines that the letter leaves out")
@@ -19,6 +20,7 @@ def sent(answer: Mapping[str, Any]) -> list[str]:
         "this device may not read who the patient is, so the letter does not say who comes"
     )
     return [
+        *_undeliverable(answer.get("undeliverable", "")),
         say("referred: {0}", answer["referral"]),
         *_warned(answer["warnings"]),
         *(say("{0}: {1}", OMITTED, each) for each in answer.get("left_out", ())),
@@ -31,6 +33,17 @@ def sent(answer: Mapping[str, Any]) -> list[str]:
         *([say("the receiver can read it until {0}", until)] if until else []),
         say("without a link, the patient can carry it there: `p2pmed courier pack`"),
     ]
+
+
+def _undeliverable(remedy: str) -> list[str]:
+    told = say("NOT DELIVERED: the county has refused this patient’s registration")
+    return [told, say("To do: {0}", remedy)] if remedy else []
+
+
+def _state(row: Mapping[str, Any]) -> str:
+    if row["closed"] or row["accepted"]:
+        return say("closed") if row["closed"] else say("accepted")
+    return joined(", ", (say("open"), IN_WORDS[row.get("delivery", Delivery.UNCONFIRMED)]))
 
 
 def _warned(warnings: Sequence[Mapping[str, Any]]) -> list[str]:
@@ -58,13 +71,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             each["from"]["name"],
             each["to"],
         )
-        + (
-            say("closed")
-            if each["closed"]
-            else say("accepted")
-            if each["accepted"]
-            else say("open")
-        )
+        + _state(each)
         + say(", {0}", say_count(each["results"], "result"))
         for each in answer["referrals"]
     ] or [say("no referral is known here")]

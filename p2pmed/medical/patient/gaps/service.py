@@ -86,7 +86,7 @@ class Gaps:
     def __init__(self, node: Records) -> None:
         self._node = node
 
-    @act(ANSWERING, words=words.shown)
+    @act(ANSWERING, words=words.shown, reads_to="list")
     async def show(self) -> GapList:
         """List the gaps of this place and of those that it supervises, with their answers."""
         await self._node.catch_up()

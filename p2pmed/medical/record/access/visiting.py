@@ -160,16 +160,20 @@ async def refresh(node: Records, patient: bytes) -> None:
         return
     # A call has waited for these answers before its turn, and must not wait again in it.
     has_waited = node.desk.turns.is_turn_of(person_of(node.state(), patient)[0])
-    for thing in _from_elsewhere(node, patient):
+    for thing in (each for each in _from_elsewhere(node, patient) if _may_ask(node, each.subject)):
         both = thing, replace(thing, topic="names")
         is_awaited = has_waited and any(map(node.desk.asking.is_awaited, both))
         # Keys that a card or a grant opens during a call make it a new question.
         keys = frozenset(key.key_id for _, key in naming_keys(node, thing.subject))
-        if not keys and node.desk.scope.has_sharing_ended(thing.subject):
-            continue
         with asking_once((thing.subject, keys)) as is_new:
             if is_new and not is_awaited:
                 await _fetch_with_names(node, thing)
+
+
+def _may_ask(node: Records, patient: bytes) -> bool:
+    """Once sharing has ended, only the patient herself or an emergency fetches more."""
+    is_opened = node.reader.is_by_patient() or node.opener.glass.row(patient) is not None
+    return is_opened or not node.desk.scope.has_sharing_ended(patient)
 
 
 async def _fetch_with_names(node: Records, thing: Thing) -> None:

@@ -148,6 +148,8 @@ class Stocks(Value, kw_only=True):
     """The county may know more: it is another place's, or a replacement awaits its records."""
     not_counted: tuple[Step, ...] = ()
     """Left out: a lost computer's movements that came after its revocation, until a count."""
+    may_lack_deductions: bool = False
+    """There may be less: a computer was lost while on version 0.7.0, and nothing was counted."""
 
 
 class Book(Value):

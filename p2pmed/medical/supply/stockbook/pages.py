@@ -26,6 +26,7 @@ from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Lying, Moved, Step
 from p2pmed.medical.supply.stockbook.entered_twice import answer_twice, entered_twice
 from p2pmed.medical.supply.stockbook.flows import loose_changes, measures
+from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item
 from p2pmed.medical.supply.stockbook.quantities import counted, in_unit, is_outer_pack
@@ -43,7 +44,7 @@ from p2pmed.medical.supply.stockbook.showing import not_counted_at
 from p2pmed.medical.supply.stockbook.stock_value import stock_value
 from p2pmed.medical.supply.stockbook.table import StockLine, stock_table
 from p2pmed.medical.supply.stockbook.waiting import shelves_now, unbooked_moves
-from p2pmed.medical.supply.stockbook.words import end_name, late_move, moved
+from p2pmed.medical.supply.stockbook.words import end_name, late_move, lost_deductions, moved
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.pages.rights import may_write, place_named
@@ -145,7 +146,8 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "never": never,
         "worth": _worth(site, lines),
         "packs": node.drugs.stock(),
-        "not_counted": [late_move(each.item, each.lot, each.amount, each.day) for each in late],
+        "not_counted": [late_move(each.item, each.lot, each.amount, each.day) for each in late]
+        + [lost_deductions()] * may_lack_deductions(node.desk, own_place(node.desk)),
         "is_behind": bool(lines) and may_lack_dispensings(site.node),
         "absent_givers": absent_givers(node),
         "alerts": node.drugs.alerts().packs,

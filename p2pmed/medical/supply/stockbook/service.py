@@ -46,6 +46,7 @@ from p2pmed.medical.supply.stockbook.finding import (
 from p2pmed.medical.supply.stockbook.joining import Joins, after_join
 from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.line_undo import line_undo
+from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
 from p2pmed.medical.supply.stockbook.monthly_tables import MonthlyTables
 from p2pmed.medical.supply.stockbook.moving import (
     Asked,
@@ -583,6 +584,7 @@ class Stockbook:
             behind=behind,
             record_incomplete=self._is_incomplete(at, is_named=bool(place)),
             not_counted=tuple(late),
+            may_lack_deductions=may_lack_deductions(self._node.desk, at),
         )
 
     def _is_incomplete(self, at: str, *, is_named: bool) -> bool:

@@ -111,7 +111,13 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
         say_check("CAREFUL: {0}", late_move(each["item"], each["lot"], each["amount"], each["day"]))
         for each in answer.get("not_counted", ())
     ]
+    late += [say_check("CAREFUL: {0}", lost_deductions())] * answer.get("may_lack_deductions", 0)
     return [*lines, *low, *behind_lines(answer), *late]
+
+
+def lost_deductions() -> str:
+    """Build the warning that a lost computer's last deductions may be missing."""
+    return say("What a lost computer gave on its last day may not be deducted. Count the stock.")
 
 
 def late_move(item: str, lot: str, amount: str, day: str) -> str:

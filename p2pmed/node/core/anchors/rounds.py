@@ -88,6 +88,8 @@ HAS_COUNTY: Final = b"has county"
 """Row of ``Space.LOCAL``, before a successor's id. It is written once, so that no receipt falls
 back from final when a county appears."""
 UNREADY_MAX: Final = 64
+_REVIVED: Final = b"county revived."
+"""Empty row of ``Space.LOCAL``, before the id of an entry that the county counts after all."""
 ALARMS_MAX: Final = 1_024
 """Of them that are shown."""
 
@@ -533,7 +535,17 @@ class Anchoring(Component):
 
     def county_alarms(self) -> list[tuple[bytes, bytes, str]]:
         """As the function below, of this node."""
-        return county_alarms(self._disk)
+        return [each for each in county_alarms(self._disk) if not self.is_revived(each[1])]
+
+    def note_revived(self, entry_id: bytes) -> None:
+        """The county counts an entry after all; durable with the next commit."""
+        self._disk.stage(Space.LOCAL, _REVIVED + entry_id, b"")
+
+    def is_revived(self, entry_id: bytes) -> bool:
+        """Whether the county counts an entry that one of its anchors may list as refused."""
+        if (home := self._home()) is not None and home.ledger in self.watches:
+            return (later := outcome_of(home.chain.state, entry_id)) is not None and later.applied
+        return self._disk.get(Space.LOCAL, _REVIVED + entry_id) is not None
 
     def is_cosigned(self, entry: Entry) -> bool:
         """Whether ``entry`` of a successor ledger counts: what spends waits for a county's anchor.
@@ -590,4 +602,5 @@ class Anchoring(Component):
 def county_alarms(disk: Disk) -> list[tuple[bytes, bytes, str]]:
     """Contradictions that county ledgers told of: first id, second id, reason."""
     rows = disk.scan(Space.LOCAL, ALARM, b"alarn", limit=ALARMS_MAX)
-    return [(key[5:37], key[37:69], value.decode("utf-8")) for key, value in rows]
+    standing = (row for row in rows if disk.get(Space.LOCAL, _REVIVED + row[0][37:69]) is None)
+    return [(key[5:37], key[37:69], value.decode("utf-8")) for key, value in standing]

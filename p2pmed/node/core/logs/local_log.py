@@ -36,6 +36,7 @@ from p2pmed.ledger.transaction import (
     sign_entry,
 )
 from p2pmed.mesh.copies import EntryCite, EntryTake, EntryWant
+from p2pmed.mesh.lost_work import CredentialLost, LogWitness
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.core.identity import Identity
 from p2pmed.quorum.possession import prove
@@ -82,7 +83,7 @@ class LocalLog:
         return writer
 
     def _log_for(self, body: object) -> LaneKey:
-        if isinstance(body, EntryTake | EntryWant | EntryCite):
+        if isinstance(body, EntryTake | EntryWant | EntryCite | LogWitness | CredentialLost):
             return copy_log_of(self.key)
         is_account = isinstance(body, Wire) and self._registry.of(body).concerns.extract
         return accounts_log_of(self.key) if is_account else self.key

@@ -195,6 +195,7 @@ class Bootstrap(Component):
         if home is not None:  # a successor may follow it
             known = home.chain
             self.formation.survives = (home.ledger, known.height, known.head_digest)
+            self.formation.kept_ms = self._ledgers.time.kept_ms(known.time_ms)
         chains = self._ledgers.chains
         seated = {
             validator.node

@@ -216,13 +216,13 @@ class Restart(Component):
 
     def _found_alone(self, turn: Turn, genesis: Genesis) -> None:
         """Found a ledger like ``genesis`` alone, and live in it, in one commit."""
-        identity = self._ledgers.identity
+        identity, time, home = self._ledgers.identity, self._ledgers.time, self._ledgers.home
         (vote,) = self._ledgers.validators.vote_keys.make(1, network=identity.network, ledger=b"")
         genesis = replace(
             genesis,
             liars=0,
             validators=(Validator(node=self._me, vote_key=vote.key),),
-            created=self._ledgers.time.wall_ms(),
+            created=max(time.wall_ms(), time.kept_ms(home.chain.time_ms if home else 0)),
             nonce=self._entropy.token(16),
         )
         signature = sign_genesis(genesis, seed=identity.keys.signing_seed, node=self._me)

@@ -287,11 +287,19 @@ class RevocationCutoffs:
 
     def _is_beyond(self, entry: Entry, revocation: Entry) -> bool:
         """Whether the statement that goes before a revocation ends before ``entry``."""
-        if (said := self._statement_before(revocation, entry.author)) is None:
-            return False
+        end = self._held_by_author(entry.lane, revocation)
+        return end is not None and entry.seq >= end
+
+    def _held_by_author(self, lane: LaneKey, revocation: Entry) -> int | None:
+        if (said := self._statement_before(revocation, lane.author)) is None:
+            return None
         places = [self._logs.place(ref) for ref in said.envelope.refs]
-        ends = [place[1] for place in places if place and place[0] == entry.lane]
-        return entry.seq > max(ends, default=-1)
+        return max((place[1] + 1 for place in places if place and place[0] == lane), default=0)
+
+    def held_by_revoker(self, lane: LaneKey) -> int:
+        """How many entries of a log each of its device's revokers is known to have held."""
+        revocations = self._revocations.get(lane.author, ())
+        return min((self._held_by_author(lane, each) or 0 for each in revocations), default=0)
 
     # --- what this node says itself -----------------------------------------------------------
 

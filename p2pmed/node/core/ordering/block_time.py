@@ -23,6 +23,8 @@ REST_MS: Final = 14 * 24 * HOUR_MS
 SAVE_MS: Final = 60_000
 _ROW: Final = b"accepted time"
 """Row of ``Space.LOCAL``: milliseconds since 1970 (8)."""
+_CONFIRMED: Final = b"confirmed time"
+"""The same: what the machine's clock showed when a person last confirmed the date."""
 
 
 class TrustedTime:
@@ -66,6 +68,19 @@ class TrustedTime:
     def witness(self, wall_ms: int) -> None:
         """Accept a time that neighbours or a person have confirmed."""
         self._offset = wall_ms - self._clock.now()
+
+    def note_confirmed(self) -> None:
+        """Stage that a person has just confirmed the machine's date."""
+        self._disk.stage(Space.LOCAL, _CONFIRMED, self.machine_ms.to_bytes(8, signed=True))
+
+    def kept_ms(self, ledger_ms: int) -> int:
+        """The earliest time at which a ledger may begin that follows one with this time.
+
+        A wrong clock must not take the time back, unless a person has confirmed today's date.
+        """
+        raw = self._disk.get(Space.LOCAL, _CONFIRMED)
+        is_confirmed = raw and 0 <= self.machine_ms - int.from_bytes(raw, signed=True) < STEP_MS
+        return 0 if is_confirmed else ledger_ms
 
     def save(self, turn: Turn) -> None:
         """Stage the accepted time, if it has moved by an hour."""

@@ -190,8 +190,11 @@ class DeferredEntries(Component):
         """Look before long, after the seats that come first."""
         home = self._home()
         if home is not None and home.seat is not None:
-            before = sum(node in self._links for node in nodes_of(home.epoch)[: home.seat])
-            self.deadline = earliest(self.deadline, Instant(turn.now + LOOK_MS + before * TURN_MS))
+            self.deadline = earliest(self.deadline, Instant(turn.now + self.pause_ms(home)))
+
+    def pause_ms(self, home: LocalLedger) -> int:
+        """How long this validator leaves an ``entry.resume`` to those in sight that come first."""
+        return LOOK_MS + TURN_MS * sum(e in self._links for e in nodes_of(home.epoch)[: home.seat])
 
     def on_deadline(self, turn: Turn) -> None:
         """Name the entries that are due, the oldest first."""

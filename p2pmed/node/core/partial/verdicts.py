@@ -7,13 +7,16 @@ the county refused since it last asked.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.lane import is_side_log
-from p2pmed.ledger.state import Verdict
+from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.asks import Thing
+from p2pmed.mesh.lost_work import revived_from
+from p2pmed.mesh.postponing import is_postponed
 from p2pmed.mesh.questions import RESULT, Lookup
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.node.core.partial.answering import CountyLookup, final_verdict
@@ -43,6 +46,9 @@ _REFUSED: Final = b"county refused."
 """In ``Space.LOCAL``, before a transaction's id: its verdict at the county."""
 _EXPECTED: Final = b"county judges."
 """The same, by the rows of the county's answer, if this ledger lacks what it rests on."""
+_REVIVED: Final = b"revived entries."
+"""As an incarnation: not a log, but the list of a place's revived entries (``lost_work.py``)."""
+_COUNTS: Final = cbor.encode([APPLIED, b""])
 
 
 def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
@@ -51,6 +57,9 @@ def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
     node, room = lookup.node, READ_MAX
     for each in arguments:
         lane, start = LaneKey.from_bytes(each), int.from_bytes(each[48:56])
+        if lane.incarnation == _REVIVED:
+            _look_up_revived(lookup, lane, start)
+            continue
         end = max(start, min(node.logs.next_seq(lane), start + room))
         room, reached = room - (end - start), end
         for entry in node.logs.undropped(lane, start, end):
@@ -61,6 +70,18 @@ def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
             elif not verdict.applied and verdict.code != Rejection.CARRIED:
                 lookup.result(entry.id, cbor.encode([verdict.code, verdict.other]))
         lookup.result(lane.to_bytes(), reached.to_bytes(8))
+
+
+def _look_up_revived(lookup: CountyLookup, lane: LaneKey, start: int) -> None:
+    """The new verdicts of the revived entries of the asker's place, from a number on."""
+    node, names = lookup.node, revived_from(lookup.unrecorded, lane.author, start)
+    for number, entry in enumerate(map(node.logs.find, islice(names, READ_MAX)), start + 1):
+        if entry is None or (verdict := final_verdict(node, entry)) is None:
+            return
+        if node.home and is_postponed(node.home.chain.state, entry.id):
+            return
+        lookup.result(entry.id, cbor.encode([verdict.code, verdict.other]))
+        lookup.result(lane.to_bytes(), number.to_bytes(8))
 
 
 class CountyVerdicts:
@@ -85,6 +106,9 @@ class CountyVerdicts:
     def thing(self) -> Thing:
         """The question about all that has no verdict yet."""
         logs = tuple(lane.to_bytes() + start.to_bytes(8) for lane, start, _ in self._unread())
+        if any(self.refusals()) or self._node.anchoring.county_alarms():
+            revived = self._node.me + _REVIVED
+            logs += (revived + (self._disk.get(Space.LOCAL, _READ + revived) or bytes(8)),)
         return Thing(topic=TOPIC, subject=self._node.me[:16], arguments=logs)
 
     @property
@@ -113,9 +137,10 @@ class CountyVerdicts:
         """Remember what an answer says; durable with the next commit."""
         for row in content.rows:
             name = row.key.removeprefix(RESULT)
-            self._disk.stage(
-                Space.LOCAL, (_REFUSED if len(name) == 32 else _READ) + name, row.value
-            )
+            key, counts = (_REFUSED if len(name) == 32 else _READ) + name, row.value == _COUNTS
+            self._disk.stage(Space.LOCAL, key, None if counts else row.value)
+            if counts:
+                self._node.anchoring.note_revived(name)
 
     def refusal(self, entry_id: bytes) -> Verdict | None:
         """The county's verdict, if it is a refusal."""

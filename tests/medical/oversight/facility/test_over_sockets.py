@@ -7,10 +7,13 @@ import pytest
 from county_laptops import CLERK, ON_LOOPBACK, county_laptops_of
 from homes import PASSPHRASE as KIT_WORDS
 from one_clinic import Laptops
+from served_pages import pages_of
 
 import p2pmed
 from p2pmed.functions.answers import plain
 from p2pmed.medical import ClinicVisit, MedicationOrder
+from p2pmed.mesh.colleagues import stays_after
+from p2pmed.mesh.lost_work import stolen_since
 from p2pmed.node.kits.answers import shown
 from p2pmed.testing import PASSPHRASE, local_network
 
@@ -120,6 +123,20 @@ async def test_two_laptops_from_one_kit_are_no_misuse_once_one_has_admitted_the_
             assert "If you revoke this kit:" in shown(plain(await kits.show("Mu")))
             with pytest.raises(p2pmed.ConfigError, match="needs no new kit"):
                 await kits.replacement("Mu", CLERK)
+            await revoke_on_the_page(laptops.county, east, stays=west)
+
+
+async def revoke_on_the_page(county, lost, *, stays):
+    shorts = {each.device: each.short for each in (await county.kits.show("Mu")).laptops}
+    form = {"name": "Mu", "laptop": shorts[lost.key], f"stays-{shorts[stays.key]}": "on"}
+    async with pages_of(county, KIT_WORDS) as pages:
+        assert 'name="since"' in (await pages.post("/kits", act="ask", name="Mu"))[2]
+        page = (await pages.post("/kits", act="laptop", since="2091-01-01T08:00", **form))[2]
+        assert "still to come" in page
+        page = (await pages.post("/kits", act="laptop", since="2024-03-01T18:00", **form))[2]
+    assert ("is revoked" in page, "No longer in the clinic" in page) == (True, False)
+    assert stays_after(county.state(), stays.key, lost.key)
+    assert county.desk.days.clock_ms(19_783, 18 * 60) == stolen_since(county.state(), lost.key)
 
 
 async def test_a_laptop_can_search_as_soon_as_it_is_admitted(tmp_path):

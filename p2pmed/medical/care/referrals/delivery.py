@@ -1,0 +1,52 @@
+"""Whether a referral has reached its receiver, as far as the sender knows."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.refused_work import is_unknown_at_county
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.referrals import ReferralRow
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.medical.context import Records
+
+
+class Delivery(StrEnum):
+    """How far a referral is known to have come."""
+
+    UNCONFIRMED = "unconfirmed"
+    AT_COUNTY = "at-county"
+    """The county has it, and passes it on."""
+    RECEIVED = "received"
+    REFUSED = "refused"
+    """The county refuses it, or its patient: the receiver does not get it."""
+
+
+IN_WORDS: Final = {
+    Delivery.UNCONFIRMED: say("not known to have arrived"),
+    Delivery.AT_COUNTY: say("the county has it"),
+    Delivery.RECEIVED: say("the receiver has it"),
+    Delivery.REFUSED: say("refused by the county: the receiver does not have it"),
+}
+
+
+def delivery_of(node: Records, patient: bytes, referral: bytes, row: ReferralRow) -> Delivery:
+    """Work out how far a referral has come, by the receiver's word or the county's."""
+    desk = node.desk
+    if row.accepted or is_own_place(desk, row.to):
+        return Delivery.RECEIVED
+    if desk.is_refused_by_county(referral) or is_unknown_at_county(node, patient):
+        return Delivery.REFUSED
+    if (entry := node.find(referral)) is None or not desk.is_taken_by_county(entry):
+        return Delivery.UNCONFIRMED
+    return Delivery.RECEIVED if row.to in desk.county_places() else Delivery.AT_COUNTY
+
+
+def remedy_for(node: Records, patient: bytes) -> str:
+    """What to do if the county has refused a patient's registration; else empty."""
+    row = patient_row(node.state(), patient)
+    return node.desk.remedy_at_county(row.entry) if row else ""

@@ -1,0 +1,216 @@
+"""A lost laptop's last work counts at the county as far as its village had received it.
+
+Each ledger ends a revoked log where it first orders the revocation, and a county often has less of
+it than the village. A laptop that stays therefore says how far it had that log, and by when
+(``log.witness``). Whoever revokes says since when a thief may have used the laptop near the village
+(``credential.lost``). ``entry.resume`` then *revives* the witnessed entries from before that time,
+and the entries that were refused for want of them. Implements ``spec/merging.md``, section 5.
+
+Both types stand in copy logs, which a village before edition 12 is not sent.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.identity.revocation import may_revoke
+from p2pmed.kinds.concerns import LOCAL
+from p2pmed.kinds.declaring import Family
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.executing import tip_in
+from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh import outcomes
+from p2pmed.mesh.colleagues import stays_after
+from p2pmed.mesh.copies import SINCE, check_in_copy_log
+from p2pmed.mesh.discrepancies import withdraw_discrepancy
+from p2pmed.mesh.membership import as_enrolled, member, standing
+from p2pmed.mesh.postponing import is_postponed
+from p2pmed.mesh.renewals import is_lapsed
+from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
+from p2pmed.wire.hashing import digest
+
+WITNESS: Final = "log.witness"
+LOST: Final = "credential.lost"
+STEPS_MAX: Final = 1_024
+CLOCK_ERROR_MS: Final = 3_600_000
+"""By so much an entry that was refused before a revival may be dated after it."""
+_NOT_JUDGED: Final = (APPLIED, Rejection.CARRIED, Rejection.UNKNOWN_TYPE)
+
+
+class Received(Wire):
+    """The entries of a log below ``end`` had all come by that time."""
+
+    end: Count
+    time_ms: TimeMs
+
+
+class LogWitness(Wire):
+    """``log.witness``: how far the author's village counts a revoked device's log.
+
+    Its one reference is the last of those entries.
+    """
+
+    device: Bytes32
+    incarnation: Bytes16
+    steps: Annotated[tuple[Received, ...], msgspec.Meta(min_length=1, max_length=STEPS_MAX)]
+
+
+class CredentialLost(Wire):
+    """``credential.lost``: a revoked device's witnessed entries count, if they came in time."""
+
+    device: Bytes32
+    since_ms: TimeMs
+    """From then on a thief may have used it within reach of its village; 0 for never."""
+
+
+class _Loss(Newest):
+    since_ms: TimeMs
+
+
+class _Revived(Wire):
+    time_ms: TimeMs
+
+
+class _Listed(Wire):
+    id: Bytes32
+
+
+class _Number(Wire):
+    count: Count
+
+
+_WITNESSES: Final = Table("log_witness", LogWitness, b"lW")
+"""Key: device (32) + incarnation (16) + witness (32)."""
+_LOSSES: Final = Table("lost_device", _Loss, b"lL")
+"""Key: device (32)."""
+_REVIVED: Final = Table("revived", _Revived, b"lR")
+"""Key: a revived entry's id (32), or its subject (16)."""
+_LISTED: Final = Table("revived_at_place", _Listed, b"lP")
+"""Key: digest of the author's place (32) + number (8)."""
+_NUMBERS: Final = Table("revived_count", _Number, b"lN")
+"""Key: digest of a place (32)."""
+
+
+def stolen_since(state: Readable, device: bytes) -> int | None:
+    """``CredentialLost.since_ms`` of a device; ``None`` if no revoker has said it."""
+    row = _LOSSES.get(state, device)
+    return None if row is None else row.since_ms
+
+
+def witnessed_end(state: Readable, lane: LaneKey) -> int:
+    """Below which seq a revoked device's log counts by the word of laptops that stay."""
+    since, lost = stolen_since(state, lane.author), member(state, lane.author)
+    if since is None or lost is None or not (lost.revoked and outcomes.is_powerless(lost)):
+        return 0
+    ends = (
+        step.end
+        for witness, row in _WITNESSES.scan(state, lane.to_bytes())
+        if stays_after(state, witness, lane.author)
+        for step in row.steps
+        if not since or step.time_ms < since
+    )
+    return min(max(ends, default=0), tip_in(state, lane)[0])
+
+
+def logs_to_revive(state: Readable) -> Iterator[tuple[LaneKey, int, int]]:
+    """Each log whose witnessed end lies beyond its end in this ledger, with both ends."""
+    for lane in dict.fromkeys(LaneKey.from_bytes(key) for key, _ in _WITNESSES.scan(state)):
+        start, end = outcomes.log_end(state, lane) or 0, witnessed_end(state, lane)
+        if start < end:
+            yield lane, start, end
+
+
+def extend_end(view: View, entry: Entry) -> None:
+    """Move the end of a revoked device's log past an entry, if that is witnessed."""
+    if (outcomes.log_end(view, entry.lane) or 0) <= entry.seq < witnessed_end(view, entry.lane):
+        outcomes.end_at(view, entry.lane, entry.seq + 1)
+
+
+def refusal_of(state: Readable, entry: Entry, first: str) -> Verdict | None:
+    """The refusal that stands for an entry, given the code of its first verdict here."""
+    if is_postponed(state, entry.id) or is_lapsed(state, entry.id):
+        return None
+    by_anchor = outcomes.refused_spends(state, entry.author, entry.id).get(entry.id)
+    verdict = outcomes.outcome_of(state, entry.id) or by_anchor or Verdict(code=first or APPLIED)
+    return None if verdict.code in _NOT_JUDGED else verdict
+
+
+def is_revivable(state: Readable, entry: Entry, refusal: Verdict) -> bool:
+    """Whether a refused entry is witnessed, or was refused for want of a revived one."""
+    if refusal.code == Rejection.AUTHOR_REVOKED:
+        return entry.seq > 0 and entry.seq < witnessed_end(state, entry.lane)
+    names = filter(None, (entry.envelope.subject, *entry.envelope.refs))
+    rows = filter(None, (_REVIVED.get(state, name) for name in names))
+    is_older = any(entry.envelope.wall < row.time_ms + CLOCK_ERROR_MS for row in rows)
+    return is_older and not refusal.other  # who came second stays second
+
+
+def note_revived(view: View, entry: Entry, refusal: Verdict, time_ms: int) -> None:
+    """Record that an entry counts after all, for the entries that follow it and for its village."""
+    for name in filter(None, (entry.id, entry.envelope.subject)):
+        _REVIVED.put(view, _Revived(time_ms), name)
+    if refusal.other:
+        withdraw_discrepancy(view, refusal.other, entry.id)
+    place = _place_of(view, entry.author)
+    number = (_NUMBERS.get(view, place) or _Number(0)).count
+    _LISTED.put(view, _Listed(entry.id), place, number.to_bytes(8))
+    _NUMBERS.put(view, _Number(number + 1), place)
+
+
+def revived_from(state: Readable, device: bytes, start: int) -> Iterator[bytes]:
+    """The ids of the revived entries of a device's place, from a number on."""
+    place = _place_of(state, device)
+    while row := _LISTED.get(state, place, start.to_bytes(8)):
+        yield row.id
+        start += 1
+
+
+def _place_of(state: Readable, device: bytes) -> bytes:
+    known = member(state, device)
+    return digest("revived", (known.place if known else "").encode())
+
+
+def _check_witness(act: Act[LogWitness], view: View) -> Checked:
+    steps = act.body.steps
+    is_rising = all(a.end < b.end and a.time_ms <= b.time_ms for a, b in pairwise(steps))
+    is_whole = is_rising and len(act.entry.envelope.refs) == 1
+    return check_in_copy_log(act, view) if is_whole else Rejection.MALFORMED
+
+
+def _check_lost(act: Act[CredentialLost], view: View) -> Checked:
+    author, device = act.entry.author, act.body.device
+    if author == device or (lost := member(view, device)) is None:  # the thief has that key
+        return Rejection.ISSUER_NOT_ABOVE
+    enrolled = standing(device, as_enrolled(view, device, lost))
+    may = may_revoke(standing(author, act.member), enrolled)
+    return check_in_copy_log(act, view) if may else Rejection.ISSUER_NOT_ABOVE
+
+
+_transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE)
+
+
+@_transaction(WITNESS, LogWitness, _check_witness)
+def _witness(act: Act[LogWitness], view: View) -> None:
+    """A node writes it when a laptop of its place is revoked. It is weighed only if its author
+    stays in that laptop's clinic. Refused `malformed` outside a copy log, or unless its steps rise.
+    """
+    _WITNESSES.put(view, act.body, act.body.device, act.body.incarnation, act.entry.author)
+
+
+@_transaction(LOST, CredentialLost, _check_lost)
+def _lost(act: Act[CredentialLost], view: View) -> None:
+    """Written with a revocation; the newest counts. Refused `issuer_not_above` unless its author
+    may revoke the device and is another one, and `malformed` outside a copy log.
+    """
+    row = _Loss(act.entry.envelope.hlc, act.entry.id, act.body.since_ms)
+    put_newest(_LOSSES, view, row, act.body.device)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_witness, _lost)

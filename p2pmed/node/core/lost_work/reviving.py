@@ -1,0 +1,93 @@
+"""Have a validator name the entries that a witness lets count after all (``mesh/lost_work.py``).
+
+It names a log's witnessed entries, and all that its place has had refused since, the oldest first.
+The ledger's rules decide which of them are executed again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.engine import Instant
+from p2pmed.errors import LocalProtocolError, OutOfReach, RottenRow
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.lane import is_side_log
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.limits import REFS_MAX
+from p2pmed.mesh.late_machine import EntryResume
+from p2pmed.mesh.lost_work import CLOCK_ERROR_MS, logs_to_revive
+from p2pmed.node.core.component import Component
+from p2pmed.node.core.step import Turn
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.events import Final as FinalBlock
+    from p2pmed.node.core.ordering.local_ledger import LocalLedger
+    from p2pmed.node.core.replica import Replica
+
+AGAIN_MS: Final = 60_000
+"""Before a validator names the same entries once more."""
+ABOUT_MAX: Final = 1_024
+"""Of other places' entries under one subject; all searches of a county share one."""
+
+
+class Reviving(Component):
+    """Writes ``entry.resume`` for a lost laptop's witnessed work."""
+
+    def __init__(self, node: Replica) -> None:
+        self._node = node
+        self.deadline: Instant | None = None
+
+    def on_final(self, turn: Turn, final: FinalBlock) -> None:
+        """Look soon if a log is witnessed beyond its end, after the validators that come first."""
+        home = self._node.home
+        if home is None or home.seat is None or not any(logs_to_revive(home.chain.state)):
+            self.deadline = None
+        elif self.deadline is None:
+            self.deadline = Instant(turn.now + self._node.ledgers.resuming.pause_ms(home))
+
+    def on_deadline(self, turn: Turn) -> None:
+        """Name the entries."""
+        if not turn.due(self.deadline):
+            return
+        self.deadline, home = None, self._node.home
+        if home is None or home.halted:
+            return
+        self.deadline = Instant(turn.now + AGAIN_MS)
+        with suppress(LocalProtocolError, OutOfReach, RottenRow):
+            logs = logs_to_revive(home.chain.state)
+            found = {e.id: e.envelope.hlc for each in logs for e in self._candidates(home, *each)}
+            ids = sorted(found, key=lambda name: (found[name], name))
+            for at in range(0, len(ids), REFS_MAX):
+                draft = Draft(body=EntryResume(), refs=tuple(ids[at : at + REFS_MAX]))
+                self._node.admission.write(turn, (draft,))
+            self.deadline = self.deadline if ids else None
+
+    def _candidates(self, home: LocalLedger, lane: LaneKey, start: int, end: int) -> list[Entry]:
+        logs = self._node.logs
+        witnessed = list(logs.entries(lane, start, end))
+        if not witnessed:
+            return []
+        subjects = dict.fromkeys(filter(None, (each.envelope.subject for each in witnessed)))
+        since_ms = min(each.envelope.wall for each in witnessed) - CLOCK_ERROR_MS
+        later = [*self._written_at_its_place(home, lane.author, since_ms)]
+        later += (entry for subject in subjects for entry in islice(logs.about(subject), ABOUT_MAX))
+        verdicts = ((each, home.chain.verdict_of(each)) for each in later)
+        return [
+            *witnessed,
+            *(each for each, verdict in verdicts if verdict and not verdict.applied),
+        ]
+
+    def _written_at_its_place(
+        self, home: LocalLedger, lost: bytes, since_ms: int
+    ) -> Iterator[Entry]:
+        node = self._node
+        for device in node.news.devices_at(node.gossip_driver.openings.home(lost)):
+            for log in (each for each in node.logs.of_author(device) if not is_side_log(each.key)):
+                for seq in reversed(range(home.chain.ordered_next(log.key))):
+                    entry = node.logs.entry(log.key, seq)
+                    if entry is None or entry.envelope.hlc >> 16 < since_ms:
+                        break
+                    yield entry
