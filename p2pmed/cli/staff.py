@@ -82,4 +82,6 @@ def _regain(parsed: argparse.Namespace) -> int:
     words = read_secret(parsed.words_file, "the envelope's words: ", new=False)
     new = read_secret(parsed.new_passphrase_file, "new passphrase: ")
     who = open_envelope(home_of(parsed), words, new, name=parsed.name)
-    return show(parsed, {"staff": who, "next": "p2pmed staff envelope"})
+    # Without a name, a former administrator may know the words: a reset needs a code as well.
+    by_page = "p2pmed start, and on the sign-in page these words with an administrator's code"
+    return show(parsed, {"staff": who, "next": "p2pmed staff envelope" if who else by_page})

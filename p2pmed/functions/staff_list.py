@@ -94,6 +94,8 @@ class Report(Wire, tag=2):
     """The codes for taking this laptop over are derived from it."""
     since: OptionalId
     """Changes whenever the laptop joins a clinic, and so needs its list."""
+    exposed_envelope: OptionalId = b""
+    """The key of its envelope, if a former administrator may know the words."""
 
 
 class Standing(Value):
@@ -141,6 +143,10 @@ class StaffList:
     def names(self) -> list[str]:
         """Everybody about whom there is a decision, as the newest one spells her."""
         return sorted(self.in_force(each)[-1].name for each in self._about)
+
+    def administrators(self) -> list[str]:
+        """The names of everybody who may manage the clinic's staff."""
+        return [e for e in self.names() if (found := self.standing(e)) and manages(found.roles)]
 
     def in_force(self, name: str) -> list[Decision]:
         """The decisions about a person that nothing has replaced, the oldest first."""

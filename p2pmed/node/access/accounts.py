@@ -111,9 +111,27 @@ class LocalAccounts:
 
     def administrators_elsewhere(self) -> list[str]:
         """The clinic's administrators who have no account here."""
-        staff, here = self.stored(), {*map(person_of, self._node.desk.staff().values())}
-        found = ((name, staff.standing(name)) for name in staff.names())
-        return [name for name, e in found if e and manages(e.roles) and person_of(name) not in here]
+        here = {*map(person_of, self._node.desk.staff().values())}
+        return [name for name in self.stored().administrators() if person_of(name) not in here]
+
+    def is_envelope_exposed(self) -> bool:
+        """Whether somebody who is no longer an administrator may know the envelope's words."""
+        report = self.report_of(self._node.key)
+        return bool(report and report.exposed_envelope == (self._envelope() or None))
+
+    def envelope_needs_code(self) -> bool:
+        """Whether the envelope's words work only together with an administrator's code.
+
+        If all administrators sign in only here, nobody could give one, so the words are enough.
+        """
+        if not self.is_envelope_exposed():
+            return False
+        staff = self.stored()
+        is_managed_elsewhere = any(manages(staff.due(each).roles) for each in self.elsewhere())
+        return is_managed_elsewhere or self.lacks_administrator()
+
+    def _envelope(self) -> bytes:
+        return next((e.person for e in self._sessions.staff() if e.name == files.ENVELOPE), b"")
 
     # --- changes ----------------------------------------------------------------------------
 
@@ -260,6 +278,17 @@ class LocalAccounts:
         self._note_keys(staff, local := self.local())
         staff.follow_decisions()
         self.change_report(accounts=tuple(local), heard=staff.digest())
+        self._guard_envelope([*held, *(last.accounts if last else ())], local)
+
+    def _guard_envelope(self, before: Sequence[Applied], now: Sequence[Applied]) -> None:
+        """Any administrator may have made the envelope, and kept its words."""
+        if _administrators(before) - _administrators(now):
+            self.change_report(exposed_envelope=self._envelope())
+        elif not self.is_envelope_exposed():
+            self.change_report(exposed_envelope=b"")
+        # A stopped node cannot read the list, and goes by the file of roles.
+        roles = NO_ROLE if self.envelope_needs_code() else ()
+        keep_roles(self._sessions.folder, files.ENVELOPE, roles)
 
     def _end_key_files(self, name: str) -> None:
         with suppress(StorageError):  # a damaged list has none that count
@@ -270,3 +299,7 @@ class LocalAccounts:
         self._sessions.expel(account.person)
         self._sessions.endings.note(account.person)
         keep_roles(self._sessions.folder, account.name, ())
+
+
+def _administrators(accounts: Sequence[Applied]) -> set[str]:
+    return {person_of(e.name) for e in accounts if manages(e.roles) and not e.is_fixed}

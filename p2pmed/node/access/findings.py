@@ -54,6 +54,9 @@ def _envelope(node: Machine) -> Iterator[tuple[str, str, str]]:
     if last == Event.ENVELOPE_USED:
         says = say("the envelope for a forgotten passphrase is used up")
         yield "envelope_used", says, say("make a new one under Settings, Staff; then back up")
+    elif node.sessions.accounts.is_envelope_exposed():
+        says = say("a former administrator may know the words of the envelope")
+        yield "envelope_exposed", says, say("make a new one under Settings, Staff; then back up")
 
 
 def _secrets(node: Machine) -> Iterator[tuple[str, str, str]]:

@@ -73,8 +73,9 @@ class Everybody(Value):
     """The ``name`` and ``roles`` of each person who signs in only at the clinic's other laptops."""
     laptops: tuple[Mapping[str, Any], ...] = ()
     """The clinic's other laptops: ``device``, ``name``, ``short_id``, whether it ``has_heard`` all
-    decisions, whether it ``lacks_administrator``, and the ``accounts`` that it last reported, each
-    with ``name``, the ``roles`` applied there, ``default`` and ``is_removed``."""
+    decisions, whether it ``lacks_administrator`` or ``has_exposed_envelope``, and the ``accounts``
+    that it last reported, each with ``name``, the ``roles`` applied there, ``default`` and
+    ``is_removed``."""
     questions: tuple[Mapping[str, Any], ...] = ()
     """The people about whom an administrator should decide: ``name``, the ``reason`` (``differs``,
     ``arrived``, ``by-removed``, ``removed-earlier`` or ``last-administrator``), the roles that are

@@ -58,6 +58,7 @@ class StaffView:
             "short_id": short_id(device),
             "has_heard": bool(report and report.heard == self._staff.digest()),
             "lacks_administrator": bool(report) and not any(manages(e.roles) for _, e in due),
+            "has_exposed_envelope": bool(report and report.exposed_envelope),
             "accounts": [_row(each) | {"is_removed": its.is_removed} for each, its in due],
         }
 

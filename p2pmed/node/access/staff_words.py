@@ -57,6 +57,8 @@ def _laptop(laptop: Mapping[str, Any]) -> Iterator[str]:
         yield say("{0} has not heard of the latest changes yet.", name)
     if laptop["lacks_administrator"]:
         yield say("{0} has no administrator. To take it over: `p2pmed staff code`", name)
+    elif laptop.get("has_exposed_envelope"):
+        yield say("A former administrator may know the envelope of {0}. Make a new one.", name)
 
 
 def events(answer: Mapping[str, Any]) -> list[str]:

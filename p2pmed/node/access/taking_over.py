@@ -2,11 +2,13 @@
 
 Whoever is signed in there cannot vouch for her: a receptionist could type any name. So she shows a
 code that only administrators are told, at another laptop. It is derived from a secret in the
-laptop's report, and therefore works while the two laptops are apart.
+laptop's report, and therefore works while the two laptops are apart. The same code allows the use
+of an envelope whose words a former administrator may know.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from secrets import compare_digest
 from typing import TYPE_CHECKING, Final
 
@@ -44,14 +46,29 @@ def take_over_code(accounts: LocalAccounts, name: str, device: bytes) -> str:
 
 def check_code(sessions: Sessions, name: str, typed: str) -> str:
     """Return the administrator's name as the clinic spells it. Raises unless the code is hers."""
-    accounts, code = sessions.accounts, read_crockford(typed)
+    accounts = sessions.accounts
     if not accounts.lacks_administrator():
         raise Conflict(
             "this computer has an administrator", hint="she lets others sign in under Staff"
         )
-    report = accounts.own_report()
-    for each in accounts.administrators_elsewhere():
-        if person_of(each) == person_of(name) and compare_digest(code, _code(report, name)):
+    named = [e for e in accounts.administrators_elsewhere() if person_of(e) == person_of(name)]
+    return _owner_of(sessions, typed, named)
+
+
+def check_any_code(sessions: Sessions, typed: str) -> None:
+    """Raise ``Denied`` unless an administrator of the clinic got this code for this laptop."""
+    if not typed:
+        raise Denied(
+            "these words work only with a code, since a former administrator may know them",
+            hint="an administrator gets it under Staff, on another computer of the clinic",
+        )
+    _owner_of(sessions, typed, sessions.accounts.stored().administrators())
+
+
+def _owner_of(sessions: Sessions, typed: str, administrators: Iterable[str]) -> str:
+    report, code = sessions.accounts.own_report(), read_crockford(typed)
+    for each in administrators:
+        if compare_digest(code, _code(report, each)):
             return each
     sessions.note(Event.REFUSED, "take-over code")
     raise Denied(

@@ -16,6 +16,7 @@ _BY_CODE: Final = {
     "backup_none": say("never backed up"),
     "backup_old": say("its last backup is old"),
     "backup_failed": say("its backup fails"),
+    "envelope_exposed": say("a former administrator may know the words of the envelope"),
     "envelope_used": say("the envelope for a forgotten passphrase is used up"),
     "disk_low": say("its disk is nearly full"),
     "disk_full": say("its disk is full"),

@@ -22,13 +22,15 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, Locked, StorageError
+from p2pmed.functions.roles import NO_ROLE
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.keystore import open_keystore
 from p2pmed.identity.staff import StaffFile, make_staff, open_staff, read_staff, with_words
 from p2pmed.identity.stretching import CHEAP, USUAL, Cost
 from p2pmed.node.access.endings import mark_ended
 from p2pmed.node.access.security_log import Event, SecurityLog
-from p2pmed.node.access.taking_over import check_code
+from p2pmed.node.access.staff_roles import roles_at
+from p2pmed.node.access.taking_over import check_any_code, check_code
 from p2pmed.node.access.tokens import ended_with
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.setup import load_keys, seal_secret
@@ -39,6 +41,7 @@ from p2pmed.storage.home import HomeFile, lock_home
 from p2pmed.wire.typed_codes import read_base32
 
 if TYPE_CHECKING:
+    from p2pmed.node.access.sessions import Sessions
     from p2pmed.node.ports import Machine
 
 WORDS_BYTES: Final = 15
@@ -55,6 +58,7 @@ async def make_envelope(node: Machine) -> str:
         await sessions.add(ENVELOPE, words)
     await asyncio.to_thread(_keep_keys, node, ENVELOPE, words)
     sessions.note(Event.ENVELOPE_MADE)
+    _update_accounts(node)
     return words
 
 
@@ -65,6 +69,19 @@ def end_envelope(node: Machine) -> None:
         (sessions.folder / ENVELOPE).unlink(missing_ok=True)
         files.remove_staff(sessions.folder, file.person)
         sessions.changed(Event.ENVELOPE_USED, ENVELOPE)
+        _update_accounts(node)
+
+
+def _update_accounts(node: Machine) -> None:
+    with contextlib.suppress(StorageError):  # a damaged file of roles must not bar the way back
+        node.sessions.accounts.update()
+
+
+def only_starts(home: Path) -> bool:
+    """Whether a stopped home's envelope sets only the start-up passphrase, and resets nobody."""
+    with contextlib.suppress(StorageError):  # as above
+        return roles_at(home).get(ENVELOPE) == NO_ROLE
+    return False
 
 
 async def change_start(node: Machine, passphrase: str) -> None:
@@ -146,17 +163,22 @@ def open_envelope(
 ) -> str:
     """Give a stopped home, and its staff member ``name``, a new passphrase; who that was.
 
-    Empty ``name``: the only one beside the envelope. The envelope is used up.
+    Empty ``name``: the only one beside the envelope. The envelope is used up. If it
+    ``only_starts`` the home, the answer is empty, and it stays valid for ``use_envelope``.
     Raises ``Locked`` for other words, ``ConfigError`` if there is no envelope or no such person,
     or while a node runs.
     """
     with lock_home(home):
-        keys, made = _new_file(home, words, passphrase, name, cost)
+        words, keys = _unsealed(home, words)
+        made = None if only_starts(home) else _new_file(home, words, keys, passphrase, name, cost)
         replace_file(home / HomeFile.KEYSTORE, seal_secret(keys.to_secret_bytes(), passphrase))
+        log = SecurityLog(home, lambda: keys.signing_seed, SystemClock().wall_ms)
+        if made is None:
+            log.note(Event.SECRET_CHANGED, ENVELOPE, "start-up passphrase")
+            return ""
         who, old = _use_up(home, made)
         if old is not None:
             mark_ended(home, ended_with(home, old.person))
-        log = SecurityLog(home, lambda: keys.signing_seed, SystemClock().wall_ms)
         log.note(Event.ENVELOPE_USED, about=who)
     return who
 
@@ -166,18 +188,18 @@ async def use_envelope(
 ) -> None:
     """Give ``name`` a new passphrase at a running node; the envelope is used up.
 
-    An administrator of the clinic who has no account here gets one with her take-over ``code``:
-    whoever made the envelope may have kept its words. With ``start`` the passphrase starts the node
-    too. Raises as ``open_envelope`` and ``check_code``.
+    An administrator of the clinic who has no account here gets one with her take-over ``code``.
+    Where a former administrator may know the words, any use needs an administrator's code.
+    With ``start`` the passphrase starts the node too. Raises as ``open_envelope``, and ``Denied``.
     """
     sessions = node.sessions
-    is_coming = name in sessions.accounts.administrators_elsewhere()
-    coming = [check_code(sessions, name, code)] if is_coming else []
+    coming = _check_code(sessions, name, code)
     await sessions.judge(passphrase, "passphrase", name)
     try:
         async with sessions.guesses.passphrase(ENVELOPE):  # one at a time, so they work once
-            _, made = await asyncio.to_thread(
-                _new_file, sessions.folder, words, passphrase, name, USUAL, coming
+            words, keys = await asyncio.to_thread(_unsealed, sessions.folder, words)
+            made = await asyncio.to_thread(
+                _new_file, sessions.folder, words, keys, passphrase, name, USUAL, coming
             )
             if start:  # first, so that a power cut leaves the envelope valid
                 await _set_start(node, passphrase, ENVELOPE)
@@ -185,27 +207,48 @@ async def use_envelope(
     except Locked:
         sessions.note(Event.SIGN_IN_FAILED, who=ENVELOPE)
         raise
-    if coming:
+    if code:
         sessions.accounts.renew_secret()
-    with contextlib.suppress(StorageError):  # a damaged file of roles must not bar the way back
-        sessions.accounts.update()
+    _update_accounts(node)
     sessions.changed(Event.ENVELOPE_USED, who, by=ENVELOPE)
     if old is not None:
         await sessions.replaced(old)
 
 
-def _new_file(
-    home: Path, words: str, passphrase: str, name: str, cost: Cost, coming: Collection[str] = ()
-) -> tuple[DeviceKeys, bytes]:
-    """The device's keys, and a staff file with new keys for the person; nothing is written."""
+def _check_code(sessions: Sessions, name: str, code: str) -> list[str]:
+    """Raise unless ``code`` allows this use; return the administrator who gets a new account."""
+    accounts = sessions.accounts
+    needs_code = accounts.envelope_needs_code()
+    is_new = name not in (each.name for each in sessions.staff() if each.name != ENVELOPE)
+    if is_new and (needs_code or name in accounts.administrators_elsewhere()):
+        return [check_code(sessions, name, code)]
+    if needs_code:
+        check_any_code(sessions, code)
+    return []
+
+
+def _unsealed(home: Path, typed: str) -> tuple[str, DeviceKeys]:
+    """The envelope's words as they were printed, and the device's keys that they open."""
     sealed = read_file(home / ENVELOPE)
     if sealed is None:
         raise ConfigError(
             "this home has no envelope",
             hint="restore a backup; without one, treat the device as lost",
         )
-    words, secret = _opened(sealed, words)
-    keys = DeviceKeys.from_secret_bytes(secret)
+    words, secret = _opened(sealed, typed)
+    return words, DeviceKeys.from_secret_bytes(secret)
+
+
+def _new_file(
+    home: Path,
+    words: str,
+    keys: DeviceKeys,
+    passphrase: str,
+    name: str,
+    cost: Cost,
+    coming: Collection[str] = (),
+) -> bytes:
+    """A staff file with new keys for the person; nothing is written."""
     _, raw = files.file_of(home, ENVELOPE)
     pepper = files.pepper_of(home)
     opened = open_staff(raw, words, device=keys.node_id, pepper=pepper)
@@ -216,7 +259,7 @@ def _new_file(
         raise ConfigError(
             "which staff member?", hint=say("add a name to the command: {0}", ", ".join(others))
         )
-    return keys, make_staff(
+    return make_staff(
         who,
         passphrase,
         boxes=opened.boxes,

@@ -27,6 +27,7 @@ from p2pmed.identity.chosen_secrets import check, strictly
 from p2pmed.node.access.guesses import Guesses
 from p2pmed.node.home.backup import is_whole
 from p2pmed.node.home.daily_backup import backups_in, is_looked_for
+from p2pmed.node.home.envelope import only_starts
 from p2pmed.node.home.rotation import DAMAGED
 from p2pmed.node.home.setup import PLUG
 from p2pmed.node.home.staff_files import DEFAULT_NAME
@@ -152,7 +153,7 @@ class FirstRunPage:
                 words["sticks"] = await in_thread(_sticks, run.home)
                 words["is_county"] = "county" in run.request.roles
             elif step is Step.UNLOCK:
-                words["people"] = run.people()
+                words["people"], words["only_starts"] = run.people(), only_starts(run.home)
             elif step is Step.UNPLUG:
                 words["sticks"] = run.plugged()
             elif step is Step.WORDS:

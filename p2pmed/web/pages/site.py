@@ -800,6 +800,7 @@ class Site(Generic[NodeT_co]):
             status,
             people=[*people, *coming],
             coming=coming,
+            needs_code=accounts.envelope_needs_code(),
             chosen=chosen,
             fault=fault,
         )

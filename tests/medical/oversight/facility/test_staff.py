@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import shutil
 
 import pytest
 from one_clinic import place_of
@@ -12,7 +13,9 @@ from p2pmed.functions.roles import StaffRole
 from p2pmed.medical.oversight.facility.answers import clinic_lines
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.node.access import staff_words
-from p2pmed.node.home.envelope import use_envelope
+from p2pmed.node.home.envelope import only_starts, open_envelope, use_envelope
+from p2pmed.node.home.setup import load_keys
+from p2pmed.node.home.staff_files import every_staff
 
 WORDS = "seven quiet river stones"
 NURSE, PRESCRIBER = (StaffRole.NURSE,), (StaffRole.PRESCRIBER,)
@@ -172,7 +175,7 @@ async def test_a_laptop_without_an_administrator_works_on_and_is_taken_over(lapt
     east.service("staff").remove("Mya")
     await add(east, "Zaw")
     await laptops.sync(east, west)
-    assert roles_at(west) == {"Aye": ["nurse"], "envelope": []}
+    assert roles_at(west) == {"Aye": ["nurse"], "envelope": ["none"]}
     assert east.service("staff").list().laptops[0]["lacks_administrator"]
     for name in ("Zaw", "Mya", "Stranger"):
         with pytest.raises(Denied):
@@ -193,12 +196,68 @@ async def test_the_envelope_lets_an_administrator_take_a_laptop_over(laptops, ou
     with pytest.raises(Locked, match="removed"):
         await west.sessions.sign_in(WORDS, "Mya")
     assert west.sessions.accounts.administrators_elsewhere() == ["Hla"]
-    with pytest.raises(Denied):  # Mya has kept the words
-        await use_envelope(west, paper, WORDS, "Hla")
+    for name in ("Hla", "Mya", "keeper", ""):  # Mya has kept the words
+        with pytest.raises(Denied):
+            await use_envelope(west, paper, WORDS, name)
     code = east.service("staff").code("Hla", west.key).code
     await use_envelope(west, paper, WORDS, "Hla", code=code)
     await west.sessions.unlock(WORDS, name="Hla")
     assert roles_at(west) == {"Hla": []}
+
+
+@pytest.mark.parametrize("how", ["removed", "lowered"])
+async def test_a_former_administrators_envelope_resets_nobody_without_a_code(laptops, outpost, how):
+    east, west = outpost
+    paper = (await west.service("staff").envelope()).words
+    await add(west, "Hla")
+    await west.sessions.unlock(WORDS, name="Hla")
+    await laptops.sync(east, west)
+    assert not only_starts(west.sessions.folder)
+    staff = east.service("staff")
+    staff.remove("Mya") if how == "removed" else staff.role("Mya", roles=NURSE)
+    await laptops.sync(east, west)
+    assert only_starts(west.sessions.folder)
+    async with pages_of(east, WORDS, "Hla") as pages:
+        assert "Get a code" in await pages.get("/staff")
+    async with pages_of(west, WORDS, "Hla") as pages:
+        assert "A former administrator may know" in await pages.get("/today")
+        assert 'name="code"' in await pages.get("/envelope")
+    for code in ("", "AAAA-AAAA-AAAA-AAAA"):
+        with pytest.raises(Denied):
+            await use_envelope(west, paper, "words of a leaver", "Hla", code=code)
+    code = staff.code("Hla", west.key).code
+    await use_envelope(west, paper, "she had forgotten them", "Hla", code=code)
+    await west.sessions.unlock("she had forgotten them", name="Hla")
+    paper = (await west.service("staff").envelope()).words
+    await laptops.sync(east, west)
+    assert not staff.list().laptops[0]["has_exposed_envelope"]
+    assert staff.code("Hla", west.key).code != code
+    await use_envelope(west, paper, WORDS, "Hla")
+
+
+async def test_on_a_stopped_laptop_a_leavers_envelope_only_starts_it(laptops, outpost, tmp_path):
+    east, west = outpost
+    paper = (await west.service("staff").envelope()).words
+    await add(west, "Aye", NURSE)
+    east.service("staff").remove("Mya")
+    await west.sessions.unlock(WORDS, name="Aye")
+    await laptops.sync(east, west)
+    home = shutil.copytree(west.sessions.folder, tmp_path / "stopped")
+    assert open_envelope(home, paper, "starts the laptop", name="Aye") == ""
+    assert load_keys(home, "starts the laptop").node_id == west.key
+    assert [each for each, _ in every_staff(home)] == west.sessions.staff()
+
+
+async def test_a_lone_laptops_envelope_still_works_after_a_removal(clinic):
+    east, _ = clinic
+    await set_up_by(east, "Mya")
+    paper = (await east.service("staff").envelope()).words
+    await add(east, "Hla")
+    await east.sessions.unlock(WORDS, name="Hla")
+    east.service("staff").remove("Mya")
+    assert east.sessions.accounts.is_envelope_exposed()
+    assert not only_starts(east.sessions.folder)
+    await use_envelope(east, paper, WORDS, "Hla")
 
 
 async def test_a_laptop_that_was_not_admitted_changes_nobody(laptops, clinic, monkeypatch):
