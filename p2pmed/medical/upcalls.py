@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.findings import Arriving
     from p2pmed.medical.record.access.colleague_notes import PlainNote
     from p2pmed.medical.record.access.patient_keys import Hand
+    from p2pmed.medical.record.access.recall_contacts import KeptBill
     from p2pmed.medical.record.case_keys import RecordKey
     from p2pmed.medical.record.implants import Implant
     from p2pmed.medical.supply.drugs.answers import ShelfLot
@@ -51,6 +52,9 @@ class Hooks(Protocol):
 
     def sheet_entries(self, patient: bytes) -> list[bytes]:
         """The ids of what this place wrote about a patient's prescriptions, the oldest first."""
+
+    async def bills_to_keep(self, patient: bytes) -> Sequence[KeptBill]:
+        """The sums of a patient's open bills, for the clinic to keep once her record closes."""
 
     def revoked_sheets(self) -> set[bytes]:
         """The entries of the prescriptions of patients who have ended this clinic's access."""

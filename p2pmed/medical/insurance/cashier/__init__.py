@@ -4,7 +4,8 @@
 ``bills.py`` gathers a visit's charges, claim and receipts, ``prices.py`` proposes prices, and
 ``visit_bill.py`` sets them against each other. ``debts.py`` finds the open bills, and
 ``counter.py`` takes a sale's goods from the shelf. ``settlements.py`` and ``sale_matching.py`` keep
-a hand-over on one bill. ``service.py`` is ``node.cashier``.
+a hand-over on one bill, and ``closed_bills.py`` a debt after its record has closed.
+``service.py`` is ``node.cashier``.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
     context="records",
     needs=("codes", "medicines", "scheme", "search"),
-    hooks=("money_to_settle", "own_prices"),
+    hooks=("bills_to_keep", "money_to_settle", "own_prices"),
     kinds=("p2pmed.medical.insurance.cashier.rules",),
     views=(
         "p2pmed.medical.insurance.cashier.views:ISSUED",

@@ -23,6 +23,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
+from p2pmed.medical.insurance.cashier.closed_bills import closed_bill
 from p2pmed.medical.insurance.cashier.part_payments import BALANCES, balance_lines
 from p2pmed.medical.insurance.cashier.price_notes import Mistakes, changed_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
@@ -32,6 +33,7 @@ from p2pmed.medical.insurance.cashier.visit_bill import bill_lines, receipt_item
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
 from p2pmed.medical.patient.chart import origins_of
+from p2pmed.medical.record.access.recall_contacts import declined_patients, kept_bills
 from p2pmed.medical.record.operations import SURGERIES
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.records import first_version
@@ -142,6 +144,23 @@ class Bills:
             return bill
         others = [self.of(patient, opened, each) for each in filter(is_hand_over, visits)]
         return next(filter(None, (*(each for each in others if each.left), bill, *others)), None)
+
+    def kept(self, patient: bytes) -> list[VisitBill]:
+        """Build the bills that were open when a patient said no. Raises ``Denied`` as ``of``."""
+        node, book, found = self._node, self._receipts, []
+        for each in kept_bills(node, patient):
+            claim = node.scheme.book.claim(each.claim) if each.claim else None
+            self.hand_overs[each.visit] = HandOverPayments(node, book, [], {})
+            found.append(closed_bill(book, patient, each, claim))
+        return found
+
+    def kept_with(self, claim: bytes) -> VisitBill | None:
+        """Build the kept bill that has a claim, if there is one and its receipts open here."""
+        for patient in declined_patients(self._node):
+            if any(each.claim == claim for each in kept_bills(self._node, patient)):
+                with suppress(Denied):
+                    return next((e for e in self.kept(patient) if e.claim == claim), None)
+        return None
 
     def of_customer(self, fill: Fill) -> VisitBill:
         """Build the bill of a day's supplies to somebody whose record does not open here."""

@@ -24,6 +24,7 @@ from p2pmed.medical.insurance.cashier.part_payments import OWED
 from p2pmed.medical.insurance.cashier.rows import LISTED_ON, SETTLED
 from p2pmed.medical.insurance.cashier.rules import CANCELLED
 from p2pmed.medical.insurance.cashier.views import CHARGED, first_issued_ms
+from p2pmed.medical.record.access.recall_contacts import declined_patients
 from p2pmed.medical.supply.drugs import patient_of
 from p2pmed.medical.supply.prices import PRICES_SET, first_priced_day
 from p2pmed.sentences import say
@@ -76,13 +77,27 @@ class Debts:
         }
         async for subject, entries, bills in self._bills_of(unsettled):
             self._remember(subject, entries, bills)
+        async for patient in desk.paced(declined_patients(self._node), 8):
+            self._note_kept(patient)
         if self._is_whole:
             LISTED_ON.put(desk.disk, b"", desk.days.this_day().to_bytes(4))
+
+    def _note_kept(self, patient: bytes) -> None:
+        first = "" if self._is_whole else day_text(self.since)
+        try:
+            self._noted([each for each in self._bills.kept(patient) if each.day >= first])
+        except Denied:
+            self.closed += 1
+
+    async def with_amounts(self, patient: bytes) -> list[VisitBill]:
+        """List one patient's bills on which money is to be taken or given back."""
+        await self._desk.views.refresh(PRICES_SET)
+        return [each for each in await self._of_patient(patient) or () if each and each.left]
 
     async def owed_without_record(self, book: ReceiptBook) -> list[str]:
         """After ``search``: what recent part payments left owing, where no bill opens here.
 
-        Once a patient has said no, only her receipts still know the amount.
+        Her no keeps the sums only under edition 12, and only of the bills that its laptop knew.
         """
         desk = self._desk
         rows = book.between(desk.days.begins_ms(self._recent), 2**62)

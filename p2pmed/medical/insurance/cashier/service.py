@@ -53,6 +53,7 @@ from p2pmed.medical.insurance.cashier.answers import (
 )
 from p2pmed.medical.insurance.cashier.bills import Bills, money_to_do
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
+from p2pmed.medical.insurance.cashier.closed_bills import VOID, as_kept
 from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, scan_in
 from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
 from p2pmed.medical.insurance.cashier.follow_ups import kind_of
@@ -95,7 +96,9 @@ from p2pmed.medical.insurance.scheme import (
     VisitClaim,
     is_taken_back,
 )
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.parties import is_own_place
+from p2pmed.medical.record.access.recall_contacts import KeptBill, kept_bills
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.drugs import is_customer
@@ -114,7 +117,6 @@ if TYPE_CHECKING:
 __all__ = ["Cashier"]
 
 LATEST: Final = 50
-VOID: Final = (Status.WITHDRAWN, Status.REVERSED)
 _CODE: Final = re.compile(r"RECEIPT([0-9A-F]{32})([0-9A-F]{64})")
 
 
@@ -299,6 +301,8 @@ class Cashier:
         if fills := self._fills(patient, visit):
             bills = [await self._bill_of_supply(found, each.id) for each in fills]
             return next((each for each in bills if each.is_open), bills[-1])
+        if kept := [each for each in found.kept(patient) if visit in (None, each.visit)]:
+            return next((each for each in kept if each.left), kept[0])
         opened = opened or await self._scheme.drafts.open(patient)
         await self._desk.views.refresh(PRICES_SET)
         bill = found.named(patient, opened, visit) if visit else found.last(patient, opened)
@@ -350,6 +354,12 @@ class Cashier:
             return ()
         except Denied:
             return (say("an earlier receipt of this visit is closed to this device"),)
+
+    async def bills_to_keep(self, patient: bytes) -> Sequence[KeptBill]:
+        """Hook: the sums of a patient's open bills, before her no closes the record."""
+        debts = Debts(self._node, Bills(self._node, self._receipts), None)
+        found = [as_kept(self._receipts, each) for each in await debts.with_amounts(patient)]
+        return found or kept_bills(self._node, patient)
 
     def own_prices(
         self, visit: ChargedVisit, charges: Sequence[ListedCharge], currency: str
@@ -528,7 +538,8 @@ class Cashier:
         debts = Debts(self._node, bills := Bills(self._node, self._receipts), since)
         await debts.search()
         shown = sorted(debts.found.values(), key=lambda e: (e.day, e.patient_name), reverse=True)
-        patients = filter(self._node.patients.is_known, (each.patient for each in shown))
+        named = (each.patient for each in shown if not has_ended(self._desk, each.patient))
+        patients = filter(self._node.patients.is_known, named)
         await self._node.reader.reading(lines=((each, Category.GENERAL) for each in patients))
         late = [each.day for each in shown[-1:] if since is None]
         first = min([day_text(debts.since), *late])
@@ -555,7 +566,7 @@ class Cashier:
                 opened = await self._scheme.drafts.open(patient)
                 bills = found.all_of(patient, opened, first_day - RECENT_DAYS)
                 return next((e for e in bills if e and claim in (e.claim, e.void_claim)), None)
-        return None
+        return found.kept_with(claim)
 
     @act(BILLING, name="bill", example="c4c4", words=words.bill, reads_to="show")
     async def due(self, claim: ClaimId) -> AmountDue:

@@ -12,6 +12,7 @@ from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.prices import of_line
 from p2pmed.medical.insurance.cashier.receipts import SEE
 from p2pmed.medical.insurance.cashier.rules import PaidLine
+from p2pmed.medical.insurance.cashier.visit_bill import UNNAMED
 from p2pmed.medical.supply.medicines.listing import fitting, meant, unlisted
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.sentences import say
@@ -71,9 +72,17 @@ def with_prices(bill: VisitBill, prices: Sequence[str]) -> VisitBill:
             lines.append(BillLine(kind="other", item=item, name=name, due=price, unpaid_units=1))
         priced.add(len(lines) - 1 if at is None else at)
     if lacking := next((each for each in lines if each.needs_price), None):
-        told = say("{0} has no price yet", lacking.name or lacking.item)
-        raise Invalid(told, hint="name one; 0 if it is free")
+        raise _no_price(lacking)
     return replace(bill, lines=tuple(lines))
+
+
+def _no_price(line: BillLine) -> Invalid:
+    if line.name or not line.item.startswith(UNNAMED):
+        told = say("{0} has no price yet", line.name or line.item)
+        return Invalid(told, hint="name one; 0 if it is free")
+    # Its name is restricted or hidden from this reader, so only its code can name it.
+    hint = say("name one with --price '{0}:AMOUNT'; 0 if it is free", line.item)
+    return Invalid("a closed entry on this bill has no price yet", hint=hint)
 
 
 def must_be_new(bill: VisitBill, sold: Iterable[PaidLine]) -> None:

@@ -3,7 +3,8 @@
 Before the record closes, the device copies name, birth date, telephone and the lots of loose
 medicines that this place gave. The copy goes into her ``access.decline``, encrypted to the clinic,
 and into a row of ``Space.LOCAL``, encrypted to the device. It is shown only for a recalled lot,
-each showing is audited, and it is erased with the patient.
+each showing is audited, and it is erased with the patient. That entry also keeps the sums of her
+open bills.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.searches import AuditSearch
 from p2pmed.values import replace
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Wire
+from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 from p2pmed.wire.text import printable
 
 if TYPE_CHECKING:
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 MEDICINE: Final = "urn:p2pmed:medicine"
 LOT: Final = "urn:p2pmed:lot"
 SHEETS_MAX: Final = 256
+BILLS_MAX: Final = 48
 _ROW: Final = LocalTable(b"recall contact.", erased="hook")
 
 
@@ -57,6 +59,21 @@ class Contact(Wire):
     """The audit entry for a showing, made while the patient's keys were still open here."""
 
 
+class KeptBill(Wire):
+    """The sums of a bill that was open when its patient said no. It names no care or medicine."""
+
+    visit: Bytes32
+    day: str
+    currency: str
+    names: tuple[bytes, ...]
+    """What receipts call the visit."""
+    charged: int
+    """What the receipts outside the claim must add up to, in minor units."""
+    claim: OptionalId
+    prepaid: int
+    """The part of the claim's share that other receipts than the claim's own have paid."""
+
+
 class _Kept(Wire):
     """What a patient's no leaves with every laptop of the clinic."""
 
@@ -65,6 +82,7 @@ class _Kept(Wire):
     wants_calls: bool
     sheets: tuple[Bytes32, ...]
     """The entries of her prescriptions, which a laptop without her keys could not recognise."""
+    bills: tuple[KeptBill, ...] = ()
 
 
 def loose_lots(dispense: bytes) -> Iterator[tuple[str, str]]:
@@ -98,10 +116,11 @@ async def sealed_decline(
     """The patient's no, with what the clinic's other laptops need of her closing record."""
     contact = await _contact(node, patient) if keeps_contact else None
     sheets = (*node.hooks.sheet_entries(patient), *closed_sheets(node, patient))[-SHEETS_MAX:]
-    raw = codec.encode(_Kept((contact,) if contact else (), keeps_contact, sheets))
+    bills = (*await node.hooks.bills_to_keep(patient),)[:BILLS_MAX]
+    raw = codec.encode(_Kept((contact,) if contact else (), keeps_contact, sheets, bills))
     if contact and len(raw) > KEPT_BYTES_MAX - 1024:  # years of medicines: the newest lots
         contact = replace(contact, lots=tuple(sorted(contact.lots, key=lambda e: -e[2])[:64]))
-        raw = codec.encode(_Kept((contact,), keeps_contact, sheets))
+        raw = codec.encode(_Kept((contact,), keeps_contact, sheets, bills))
     key = lookups.own_key(node)
     return AccessDecline(box_id(key), _envelope(node, patient).wrap(key, raw))
 
@@ -109,6 +128,17 @@ async def sealed_decline(
 def closed_sheets(node: Records, patient: bytes) -> tuple[bytes, ...]:
     """The entries of a patient's prescriptions, as her last no names them."""
     return kept.sheets if (kept := _kept(node, patient)) else ()
+
+
+def kept_bills(node: Records, patient: bytes) -> tuple[KeptBill, ...]:
+    """The bills that were open at a patient's last no, unless she has granted access again."""
+    kept = _kept(node, patient)
+    return kept.bills if kept and kept.bills and has_ended(node.desk, patient) else ()
+
+
+def declined_patients(node: Records) -> list[bytes]:
+    """The patients who have ever said no, to this clinic or to another."""
+    return [*dict.fromkeys(key[:16] for key, _ in DECLINES.scan(node.state()))]
 
 
 def _kept(node: Records, patient: bytes) -> _Kept | None:
@@ -166,7 +196,7 @@ def erase(erased: Erased) -> None:
 
 def kept_lots(node: Records) -> Iterator[tuple[bytes, str, str, int]]:
     """Patient, code, lot and time of the loose medicines in all copies."""
-    declined = (key[:16] for key, _ in DECLINES.scan(node.state()))
+    declined = declined_patients(node)
     for patient in dict.fromkeys((*(key for key, _ in _ROW.rows(node.desk.disk)), *declined)):
         if contact := _opened(node, patient):
             yield from ((patient, *lot) for lot in contact.lots)

@@ -90,6 +90,29 @@ async def insured(shop, opened_at, meet):  # noqa: F811
     return fund, patient
 
 
+async def test_a_claims_share_and_the_rest_are_still_owed_after_a_no(shop, insured):  # noqa: F811
+    await shop.scheme.pay(patient := insured[1], "80.00", "R1")
+    await shop.cashier.take(patient, amount="1")
+    claim = (await shop.scheme.claim(patient)).receipt.id
+    await shop.cashier.take(patient, amount="1")
+    await shop.consent.withdraw(patient, own=True)
+    assert await debts(shop) == [160]
+    assert (await shop.cashier.due(claim)).total == 160
+    await shop.cashier.take(patient)
+    assert (cash(shop), await debts(shop), (await shop.cashier.due(claim)).total) == (360, [], 0)
+
+
+async def test_a_closed_line_without_a_price_is_named_by_no_code(shop):  # noqa: F811
+    patient = await person(shop)
+    gives = ["Dolutegravir 50 mg tablet, 30 tablets"]
+    await shop.visits.record(patient, diagnoses=["HIV disease"], gives=gives, happened=True)
+    with pytest.raises(Invalid, match=r"^a closed entry on this bill has no price") as raised:
+        await shop.cashier.take(patient, currency="CNY")
+    [item] = re.findall(r"--price '(.*):AMOUNT'", raised.value.hint)
+    await shop.cashier.take(patient, currency="CNY", prices=[f"{item}:2"])
+    assert cash(shop) == 200
+
+
 @pytest.mark.parametrize("claimed_at", [0, 1])
 async def test_parts_count_before_and_after_a_claim(shop, insured, claimed_at):  # noqa: F811
     await shop.scheme.pay(patient := insured[1], "80.00", "R1")

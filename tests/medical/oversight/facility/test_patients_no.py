@@ -1,5 +1,8 @@
 """A patient's no is one act for the whole clinic."""
 
+import html
+import re
+
 import pytest
 from one_clinic import place_of
 from served_pages import pages_of
@@ -113,6 +116,34 @@ async def test_the_stock_and_a_part_payments_rest_keep_their_amounts(laptops):
     assert ([each.left for each in before.bills], before.closed, before.to_do) == ([30000], 0, ())
     await a.consent.withdraw(patient, own=True)
     after = await a.cashier.unpaid()
-    assert (after.bills, after.closed) == ((), 1)
-    assert ["300.00" in each for each in after.to_do] == [True]
+    assert ([each.left for each in after.bills], after.to_do) == ([30000], ())
     assert [each.quantity for each in a.stockbook.show().lying] == [91]
+    await a.cashier.take(patient, prices=["#owed:0"])
+    assert (await a.cashier.unpaid()).bills == ()
+
+
+async def test_a_bill_without_a_receipt_keeps_its_sum_on_every_laptop(laptops):
+    a, b, item = await laptops.open("A"), await laptops.open("B"), "Paracetamol 500 mg tablet"
+    await a.medicines.adopt()
+    await a.stockbook.receive(item, "100", lot="L1")
+    payer, patient = await register(a), await register(a)
+    for each in (payer, patient):
+        await a.visits.record(each, diagnoses=["Headache"])
+        await a.medicines.give(each, item, "1", times=3, days=3, because="known")
+    await a.cashier.take(payer, currency="MMK", prices=[f"{item}:900"])
+    assert [each.left for each in (await a.cashier.unpaid()).bills] == [90000]
+    await a.consent.withdraw(patient, own=True)
+    await a.consent.withdraw(patient, own=True, no_recall_calls=True)
+    await laptops.admit(a, b)
+    for node in (a, b):
+        [bill] = (await node.cashier.unpaid()).bills
+        assert (bill.left, bill.patient_name) == (90000, "")
+        assert [each.name for each in bill.lines] == ["Not paid yet"]
+    async with pages_of(b) as pages:
+        [link] = re.findall(r'href="(/cashier\?payer=[^"]+)"', await pages.get("/cashier?unpaid="))
+        assert 'value="900.00"' in await pages.get(html.unescape(link))
+    await b.cashier.take(patient, amount="400")
+    await laptops.sync(a, b)
+    assert [each.left for each in (await a.cashier.unpaid()).bills] == [50000]
+    await a.cashier.take(patient)
+    assert (await a.cashier.unpaid()).bills == ()
