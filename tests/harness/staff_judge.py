@@ -49,7 +49,7 @@ class Fact:
     """A decision about a person, or the making of an account."""
 
     name: str
-    kind: str  # roles, removal, return, account
+    kind: str  # roles, brought, removal, return, account
     roles: tuple = ()
     seen: frozenset = frozenset()
 
@@ -71,6 +71,11 @@ class Laptop:
     def is_on_staff(self, name):
         return bool(self.open_decisions(name)) and not self.is_removed(name)
 
+    def is_unconfirmed(self, name):
+        """She came with a laptop, and nobody has answered which roles she should have."""
+        found = self.open_decisions(name)
+        return all(each.kind == "brought" and each.roles == found[0].roles for each in found)
+
     def has_ended(self, name):
         returns = (each for each in self.known if each.kind == "return" and each.name == name)
         return self.is_removed(name) or any(self.accounts[name] in each.seen for each in returns)
@@ -91,7 +96,7 @@ class Laptop:
     def forget_the_past(self):
         """It joins a clinic, and brings only its present accounts."""
         named = [each for each in self.accounts if each != "keeper"]
-        roles = (Fact(e, "roles", self.open_decisions(e)[0].roles) for e in named)
+        roles = (Fact(e, "brought", self.open_decisions(e)[0].roles) for e in named)
         self.known = {*roles, *(self.accounts[each] for each in named)}
 
     def set_roles(self, name, roles):
@@ -110,6 +115,8 @@ class Laptop:
         await self.node.service("staff").add(name, words=WORDS, roles=[*map(StaffRole, roles)])
         if not self.is_on_staff(name):
             self.decide(name, "return" if self.is_removed(name) else "roles", roles)
+        elif roles and self.is_unconfirmed(name):  # it replaces nothing, so the lesser rights hold
+            self.known.add(Fact(name, "roles", roles))
         self.accounts[name] = Fact(name, "account")
         self.known.add(self.accounts[name])
 
@@ -161,8 +168,9 @@ class StaffWorld:
     async def sync(self):
         together = [each for each in self.clinic if each is not self.apart]
         nodes, before = [each.node for each in together], None
-        while before != (before := [dict(each.desk.logs.frontier()) for each in nodes]):
+        while before != _frontiers(nodes):
             await self._meet(*nodes)
+            before = _frontiers(nodes)  # after the meeting, since each one writes new takes
             for each in together:
                 if not each.node.sessions.name:
                     await self._unlock(each)
@@ -181,6 +189,7 @@ class StaffWorld:
         await self._unlock(self.clinic[0], OWNER)
         with suppress(Locked):  # the newcomer's only person had been removed
             await self._laptops.admit(others[0], new.node, *others[1:])
+        new.forget_the_past()
         self.clinic.append(new)
 
     async def _manager_at(self, at, *, besides=""):
@@ -280,6 +289,10 @@ class WholeWorld(World):
         facts = (e for e in self.model.facts if not e.is_prescription and not e.only_at)
         due = (each for each in facts if self.model.reads(laptop.name, each))
         return next((Sought(e.patient.id, e.patient.family, e.word) for e in due), None)
+
+
+def _frontiers(nodes):
+    return [dict(each.desk.logs.frontier()) for each in nodes]
 
 
 def _tell_each_other(laptops):

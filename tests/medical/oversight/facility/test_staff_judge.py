@@ -18,6 +18,10 @@ STORIES = {
         *(("add", 1, name, NURSE) for name in ("Aye", "Zaw")),
         ("heal",),
     ],
+    "roles are given to one whom nobody has confirmed": [
+        ("admit", "Mya"),
+        ("add", 0, "Mya", RECEPTION),
+    ],
     "a promotion outlasts a stale account, and a clash leaves no role": [
         *(("add", 0, name, RECEPTION) for name in ("Aye", "Zaw")),
         ("admit", "Mya"),
