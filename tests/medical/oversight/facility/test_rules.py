@@ -117,15 +117,17 @@ async def test_who_stays_is_said_by_one_above_them_all(opened_at, meet):
 
 async def test_only_a_holder_puts_out_a_device_of_its_place(opened_at, meet):
     every = host, desk, third, waiting = [await opened_at(each) for each in "HDTW"]
-    other = await opened_at("Other", place="shan/tam")
-    await meet(*every, other)
+    other, office = await opened_at("Other", place="shan/tam"), await opened_at("Shan", "insurer")
+    await meet(*every, other, office)
+    assert await verdict(office, FacilityExpel(host.key, 0)) == "role_missing"
     assert await verdict(waiting, FacilityExpel(host.key, 0)) == "reference_mismatch"
     await host.consent.facility.publish([host.key, desk.key, third.key])
     await meet(*every, other)
     assert await verdict(waiting, FacilityExpel(host.key, 1)) == "not_the_party"
     assert await verdict(host, FacilityExpel(host.key, 1)) == "malformed"
     assert await verdict(host, FacilityExpel(desk.key, 1), subject=PATIENT) == "malformed"
-    assert await verdict(host, FacilityExpel(other.key, 1)) == "reference_mismatch"
+    for stranger in (other.key, bytes(32)):
+        assert await verdict(host, FacilityExpel(stranger, 1)) == "reference_mismatch"
     assert await verdict(host, FacilityExpel(desk.key, 1)) == "applied"
     await meet(*every)
     for body in (FacilityExpel(third.key, 1), FacilityAdmit(waiting.key, key_of(desk))):

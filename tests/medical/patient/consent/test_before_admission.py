@@ -1,8 +1,11 @@
 """What two enrolled laptops of one place share on purpose, before either has admitted the other."""
 
+from contextlib import suppress
+
 import pytest
 
-from p2pmed.errors import Denied
+from p2pmed.errors import Denied, P2pmedError
+from p2pmed.medical.record.facilities import facility_keys
 
 
 async def register(node, family):
@@ -82,3 +85,37 @@ async def test_the_first_laptop_joins_the_later_one(opened_at, meet):
         await each.facility.settle()
     await meet(*both)
     assert [e.patient for e in (await first.search.patients(name="Wang")).patients] == [patient]
+
+
+async def test_a_waiting_laptop_makes_no_first_key_by_any_call(opened_at, meet):
+    every = first, second, third = [await opened_at(each) for each in ("First", "Second", "Third")]
+    await meet(*every)
+    for attempt in (
+        second.consent.renew,
+        lambda: second.consent.renew(devices=[second.key, third.key]),
+        lambda: second.consent.facility.republish([second.key]),
+        second.consent.facility.renew,
+        lambda: second.facility.admit(third.key),
+        lambda: second.facility.refuse(first.key),
+        lambda: second.facility.put_out(first.key),
+        second.consent.turning.run,
+    ):
+        with suppress(P2pmedError):
+            await attempt()
+        await second.catch_up()
+        assert facility_keys(second.state(), "shan/mu") == []
+
+
+async def test_a_key_of_one_that_knew_no_earlier_laptop_opens_nothing_of_that(opened_at, meet):
+    both = first, second = await opened_at("First"), await opened_at("Second")
+    await second.consent.renew()
+    await register(first, "Khin")
+    for _ in range(2):
+        await meet(*both)
+        for each in both:
+            await each.facility.settle()
+    await register(first, "Wang")
+    await meet(*both)
+    assert [await hears_of(second, each) for each in ("Khin", "Wang")] == [0, 0]
+    assert [await hears_of(first, each) for each in ("Khin", "Wang")] == [1, 1]
+    assert (await first.facility.show()).waits_for == "shan/mu"
