@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
+from valid_arguments import UNKNOWN, UNKNOWN_PATIENT, valid_arguments
 
 import p2pmed
 from p2pmed import Conflict, Denied, Locked, NotFound, P2pmedError
@@ -113,58 +114,56 @@ async def test_half_a_request_is_told_from_a_finished_one(node, patient):
     await intake("d")
 
 
+PATIENTS = {"patient", "patients", "members", "child", "ward"}
+ROLES = {"audit.of_device": "county", "payments.seal": "insurer"}
+"""A clinic is refused these, whatever the id."""
+NO_IDS = {("emergency.make_key", "holders"), ("cases.open_about", "reviewers")}
+"""These bytes are public keys to encrypt to. Nothing is looked up by them."""
+TESTED_APART = {
+    ("gaps.answer", "patients"),
+    ("outbreaks.contact", "patient"),
+    ("imports.card", "patient"),
+}
+"""These first need a gap, an alert or a signed card. Their own tests give them an unknown id."""
+
+
 def _arguments(operation, unknown, patient):
     def value(each):
-        if each.type is bytes and each.argument == "patient":
-            return b"\xab" * 16 if each is unknown else patient
+        if each.type is bytes and each.argument in PATIENTS:
+            return UNKNOWN_PATIENT if each is unknown else patient
         if each.says.choices:
             return next(iter(each.says.choices.values()))
         if isinstance(each.type, type) and issubclass(each.type, enum.Enum):
             return next(iter(each.type))
-        return {bytes: b"\xab" * 32, str: "other", int: 1, bool: True}.get(each.type)
+        return {bytes: UNKNOWN, str: "other", int: 1, bool: True}.get(each.type)
 
-    needed = (each for each in operation.parameters if each.needed)
-    return {each.argument: (value(each),) if each.many else value(each) for each in needed}
-
-
-REFUSED_BEFORE = {
-    *("appointments.move", "appointments.offer", "arbitration.open"),
-    *("arbitration.save", "attachments.attach_file", "attachments.delete"),
-    *("attachments.make_again", "audit.of_device", "cases.write"),
-    *("certificates.sick", "claims.policy", "claims.submit"),
-    *("consent.share", "consent.treat", "consent.withdraw"),
-    *("consultations.copy", "drugs.dispense", "drugs.ship"),
-    *("emergency.break_glass", "episodes.death", "erasure.erase_patient"),
-    *("intake.tie", "linking.undo"),
-    *("messages.agree", "messages.called", "monitoring.upload"),
-    *("outbreaks.contact", "outcomes.answer", "outcomes.begin"),
-    *("payments.attest", "payments.check", "payments.share"),
-    *("prescriptions.issue", "rebates.offer", "referrals.enter_paper_answer"),
-    *("registration.put_right", "registration.write"),
-    *("surgery.finish", "surgery.plan", "surgery.record_phase"),
-    *("traditional.check", "trials.register", "trials.reveal"),
-    *("vaccines.elsewhere", "vaccines.give", "vaccines.skip"),
-    *("visits.amend", "visits.save"),
-}
-"""These refuse a made-up argument, or this clinic's role, before they look at the id."""
+    given = (each for each in operation.parameters if each.needed or each is unknown)
+    return {each.argument: (value(each),) if each.many else value(each) for each in given}
 
 
 @with_a_patient
 async def test_every_operation_answers_or_raises_not_found_for_an_unknown_id(node, patient):
-    others, count = set(), 0
-    for function, operation in ((f, each) for f in all_functions() for each in f.acts()):
-        ids = [e for e in operation.parameters if e.type is bytes and e.needed and not e.says.form]
-        for unknown in ids:
-            method = getattr(node.service(function.attribute), operation.method)
-            try:
-                if inspect.isawaitable(answer := method(**_arguments(operation, unknown, patient))):
-                    await answer
-            except NotFound as error:
-                count += error.category == "not-found"
-            except (P2pmedError, TypeError, AttributeError):
-                others.add(f"{function.attribute}.{operation.method}")
-    assert not others - REFUSED_BEFORE, sorted(others - REFUSED_BEFORE)
-    assert count > 150
+    others, count = {}, 0
+    async with local_network(*ROLES.values()) as network:
+        offices = dict(zip(ROLES, network.nodes, strict=True))
+        valid = await valid_arguments(node, network.folder)
+        for function, operation in ((f, each) for f in all_functions() for each in f.acts()):
+            name = f"{function.attribute}.{operation.method}"
+            method = getattr(offices.get(name, node).service(function.attribute), operation.method)
+            ids = (e for e in operation.parameters if e.type is bytes and not e.says.form)
+            for unknown in (each for each in ids if (name, each.argument) not in NO_IDS):
+                made = _arguments(operation, unknown, patient)
+                others_given = valid.get((name, unknown.argument), valid.get(name, {}))
+                given = made | others_given | {unknown.argument: made[unknown.argument]}
+                try:
+                    if inspect.isawaitable(answer := method(**given)):
+                        await answer
+                except NotFound as error:
+                    count += error.category == "not-found"
+                except Exception as error:
+                    others[name, unknown.argument] = repr(error)
+    assert others.keys() == TESTED_APART, "\n".join(map(str, others.items()))
+    assert count > 250
     for earlier, call in (
         (ValueError, node.referrals.show(b"\xab" * 32)),
         (Denied, node.visits.save(b"\xab" * 16, COUGH)),

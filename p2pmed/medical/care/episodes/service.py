@@ -11,7 +11,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
+from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError, not_found
 from p2pmed.functions.asked import Day, Patient, When
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
@@ -237,7 +237,7 @@ class Episodes:
         desk, opened = self._node.desk, await charts.open(patient)
         chart = await charts.build(opened)
         if not chart.died or not cause.strip():
-            raise Invalid(
+            raise not_found(Invalid, is_unknown=not self._node.patients.is_known(patient))(
                 say("record the death first, and then name its cause"),
                 hint="`p2pmed patient correct --died`",
             )

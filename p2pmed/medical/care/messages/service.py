@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.write_turns import WorkLock
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction, Locked, P2pmedError
+from p2pmed.errors import ConfigError, Denied, InvalidTransaction, Locked, P2pmedError, not_found
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import calendar_day
 from p2pmed.functions.finding import day_text, find_one
@@ -489,7 +489,7 @@ class Messages:
             names = self._occasions.names(patient)
             theirs = [e for e in pending if e.patient in names and e.occasion == occasion]
             if not theirs:
-                raise ConfigError(
+                raise not_found(ConfigError, is_unknown=not self._node.patients.is_known(patient))(
                     "this reminder is not on the list", hint="see `p2pmed messages due`"
                 )
             for each in theirs:
@@ -514,7 +514,8 @@ class Messages:
             raise ConfigError("the patient has several numbers", hint="name one with --number")
         if not chosen:
             hint = "add it to the registration first: each number by itself, without words"
-            raise ConfigError("the patient has no such telephone number", hint=hint)
+            error = not_found(ConfigError, is_unknown=not self._node.patients.is_known(patient))
+            raise error("the patient has no such telephone number", hint=hint)
         written = Together(self._node, patient)
         written.add(fhir.consent(self._now(patient), chosen[0], language))
         written.local.append(rows.NUMBER.row(patient, self._inbox.sealed(chosen[0].encode())))

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import CredentialError, DecodeError, Invalid
+from p2pmed.errors import CredentialError, DecodeError, Invalid, not_found
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.partly_saved import reached
@@ -146,7 +146,7 @@ async def _check_holder(node: Records, pseudonym: bytes, card: ForeignCard) -> N
     born = [json.loads(each).get("birthDate") for each in (known, card.patient)]
     if found or (None in born and any(born)):
         what = "name" if found == ("card.name",) else "birth date"
-        raise Invalid(
+        raise not_found(Invalid, is_unknown=not node.patients.is_known(pseudonym))(
             say("the card's {0} is not that of the patient's record", what),
             hint="compare the card with its holder; if it is the same, say so (--same-person)",
         )

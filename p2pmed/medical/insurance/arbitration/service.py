@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar
 
 from p2pmed.aio.turns import give_way
-from p2pmed.errors import Conflict, Denied, Invalid, NotFound
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound, not_found
 from p2pmed.functions.asked import Card, DeviceKey, Record
 from p2pmed.functions.columns import money
 from p2pmed.functions.dated import IdOrHex, OneOrMore
@@ -218,12 +218,13 @@ class Arbitration:
                 )  # fmt: skip
 
     def _unopened(self, claim: bytes) -> Denied:
-        if self._desk.scope.held and self._node.find(claim) is None:
-            return Denied(
+        error = not_found(Denied, is_unknown=(is_unknown := self._node.find(claim) is None))
+        if self._desk.scope.held and is_unknown:
+            return error(
                 "this claim is not known here",
                 hint="dispute it where it was made, or at the county's office",
             )
-        return Denied("this claim does not open here, or is another patient's")
+        return error("this claim does not open here, or is another patient's")
 
     def _of_claim(
         self, claim: bytes, card: Hand | None, amount: str, against: Side | None,

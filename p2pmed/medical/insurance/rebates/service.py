@@ -112,7 +112,9 @@ class Rebates:
         currency, rates, left_out = await desk.reading(table, lambda e: read_rates(e, table))
         other = member(state, payee)
         if other is None or TRADERS.isdisjoint(other.roles) or acts_for(state, payee, desk.key):
-            raise Invalid.of("payee", "a device of another facility that buys medicines is needed")
+            raise not_found(Invalid, is_unknown=other is None).of(
+                "payee", "a device of another facility that buys medicines is needed"
+            )
         if end < start:
             raise Invalid(say("{0}: it ends before it begins", "end"))
         terms = await desk.by_size(len(table), _offered, LongTerms(currency, start, end, rates))
@@ -213,7 +215,8 @@ class Rebates:
         """Show this facility's contracts: terms, claims, and what is owed since when."""
         rows = [(key, row) for key, row in self._rows() if contract in (None, key)]
         if contract and not rows:
-            raise Denied("this contract is closed to this device")
+            is_unknown = CONTRACTS.get(self._desk.state(), contract) is None
+            raise not_found(Denied, is_unknown=is_unknown)("this contract is closed to this device")
         opened = [each for key, row in rows if (each := await self._open(key, row))]
         shown = [await self._contract(each) for each in opened]
         shown.sort(key=lambda each: each.last_day, reverse=True)

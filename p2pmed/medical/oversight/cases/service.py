@@ -20,6 +20,7 @@ from p2pmed.errors import (
     Invalid,
     InvalidTransaction,
     LocalProtocolError,
+    not_found,
 )
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.asked import Patient
@@ -163,13 +164,15 @@ class Cases:
             return entry.envelope.subject
         row = record_row(self._node.state(), records[0]) if records else None
         if row is None:
-            raise LocalProtocolError("a case is about an operation, or about records known here")
+            raise not_found(LocalProtocolError, is_unknown=bool(records))(
+                "a case is about an operation, or about records known here"
+            )
         return row.subject
 
     def _entry(self, name: bytes) -> Entry:
         entry = self._node.find(name)
         if entry is None:
-            raise LocalProtocolError("something that the case is about is not here")
+            raise not_found(LocalProtocolError)("something that the case is about is not here")
         return entry
 
     async def _qualifying(self, people: frozenset[bytes]) -> list[Entry]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.errors import Denied
+from p2pmed.errors import Denied, not_found
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended import declined_grants, last_no
@@ -57,7 +57,8 @@ class Declining:
         earlier = (e for e in node.desk.about(patient) if e.kind == "access.revoke")
         names = [each.id for each in earlier if not ended.isdisjoint(each.envelope.refs)]
         if not names:
-            raise Denied("this device holds no key of that patient")
+            error = not_found(Denied, is_unknown=not node.patients.is_known(patient))
+            raise error("this device holds no key of that patient")
         if not keeps_contact:  # she may ask for that later
             await drop_contact(node, patient)
             if last_no(node.desk, patient):

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.errors import Denied, LocalProtocolError, not_found
 from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
@@ -242,7 +242,10 @@ class Facility:
         self._must_hold_key()
         chosen = list(dict.fromkeys(devices))
         if not chosen or any(device not in staff for device in chosen):
-            raise LocalProtocolError("a device that is not of this facility, or none")
+            is_unknown = any(member(self._node.state(), each) is None for each in chosen)
+            raise not_found(LocalProtocolError, is_unknown=is_unknown)(
+                "a device that is not of this facility, or none"
+            )
         state, clinic = self._node.state(), clinic_of(self._node.desk)
         others = filter(None, (member(state, each) for each in chosen if each not in clinic))
         if any(expulsions_of(state, each) for each in others):

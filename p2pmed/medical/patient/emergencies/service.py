@@ -25,6 +25,7 @@ from p2pmed.errors import (
     Locked,
     NotFound,
     P2pmedError,
+    not_found,
 )
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
@@ -321,7 +322,7 @@ class Emergencies:
         registered = patient_row(state, patient)
         home = member(state, registered.author) if registered else None
         where = f"{home.name} ({home.place})" if home else "the place that registered the patient"
-        raise Denied(
+        raise not_found(Denied, is_unknown=registered is None)(
             say("the staff here hold no key of this patient; those of {0} do", where),
             hint="ask them: `p2pmed emergency ask` shows it there at once, and opens when one of "
             "them agrees; or use the patient's card",

@@ -22,6 +22,7 @@ from p2pmed.errors import (
     InvalidTransaction,
     LocalProtocolError,
     not_found,
+    not_found,
 )
 from p2pmed.functions.asked import Patient, People
 from p2pmed.functions.dated import OneOrMore
@@ -76,7 +77,8 @@ WAIT_S: Final = 60
 
 def _refusal(receipt: Receipt) -> Denied:
     why = say_instead(receipt.verdict.code, say(receipt.meaning))
-    return Denied(say("refused: {0}", why), hint="nothing was erased")
+    error = not_found(Denied, is_unknown=receipt.verdict.code == "patient_unknown")
+    return error(say("refused: {0}", why), hint="nothing was erased")
 
 
 class Speaker(Protocol):

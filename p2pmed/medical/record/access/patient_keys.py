@@ -11,10 +11,11 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.engine import Entropy
-from p2pmed.errors import Invalid
+from p2pmed.errors import Invalid, not_found
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.delegation import DELEGATIONS, delegation_holds
 from p2pmed.medical.record.holding import Holding, PatientSecrets, hold
+from p2pmed.medical.record.patients import patient_row
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ def speaking_for(hand: Hand, patient: bytes, state: Readable, now_ms: int) -> Ha
     for name, row in DELEGATIONS.scan(state, patient):
         if row.sign_key == hand.secrets.sign_key and delegation_holds(state, patient, name, now_ms):
             return hand.standing_in(patient, name)
-    raise Invalid(
+    raise not_found(Invalid, is_unknown=patient_row(state, patient) is None)(
         "that card is neither the patient's nor a guardian's",
         hint="`p2pmed patient delegate` makes a guardian",
     )

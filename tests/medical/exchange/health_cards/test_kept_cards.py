@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.errors import DiskFull
+from p2pmed.errors import DiskFull, NotFound
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.health_cards import ForeignCard
 from p2pmed.medical.exchange.health_cards.taking import keep_card
@@ -38,6 +38,9 @@ async def test_what_proves_a_card_is_there_after_a_full_disk(
         patient=who.to_fhir(),
         resources=(json.dumps(DOSE).encode(),),
     )
+    for same in (False, True):
+        with pytest.raises(NotFound):
+            await keep_card(clinic, card, ["shc:/1"], bytes(16), same=same)
     add, left = clinic.patients.add, [1]
 
     async def filling(*args: Any, **more: Any) -> Any:

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from p2pmed.aio.clock import SystemClock
-from p2pmed.errors import Conflict, Denied, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.identity.keys import short_id
 from p2pmed.medical.clinic_time import today
 from p2pmed.mesh.gap_answers import GapAnswer, LaterWork
@@ -80,6 +80,8 @@ async def test_a_lone_clinic_is_asked_at_once_and_can_withdraw_its_answer(places
     for wrong in ({"later": "patients"}, {"later": "nothing", "patients": every}):
         with pytest.raises(Invalid):
             await mu.gaps.answer(**wrong)
+    with pytest.raises(NotFound):
+        await mu.gaps.answer("patients", patients=[bytes(16)])
     await mu.gaps.answer("unknown")
     assert await state() == (every, False, True)
     await mu.gaps.answer("nothing")

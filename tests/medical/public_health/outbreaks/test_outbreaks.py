@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Denied, NotFound
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Correction, Demographics, PatientName, ShredReason
 from p2pmed.medical.public_health.outbreaks import FUNCTION, rules, service
@@ -177,6 +177,8 @@ async def test_contacts_are_followed_audited_and_erased(opened_at, ask):
     with pytest.raises(ConfigError, match="no list"):
         await outbreaks.follow(contact, "well")
     await outbreaks.alert("measles")
+    with pytest.raises(NotFound):
+        await outbreaks.contact(bytes(16), "measles", name, "household")
     await outbreaks.contact(contact, "measles", name, "household", day=today - 3)
     await outbreaks.follow(contact, "absent", day=today - 2)
     [line] = (await outbreaks.contacts("measles")).contacts
