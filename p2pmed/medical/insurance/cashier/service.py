@@ -966,7 +966,8 @@ class Cashier:
         for each in self._receipts.opened(issued(self._desk, "key = ?", receipt)):
             self._audit([each])
             return each
-        raise Denied("this receipt is closed to this device")
+        error = not_found(Denied, is_unknown=self._desk.find(receipt) is None)
+        raise error("this receipt is closed to this device")
 
     def visit_bill(
         self, patient: bytes, record: bytes, encounter: str, given: Sequence[tuple[str, str, int]]
