@@ -1,7 +1,8 @@
 """Lets a node's operations take turns from their checks to their writes.
 
-A turn is exclusive, or shared by operations on different patients, so that those share a flush.
-It takes up to three locks, always in this order: its patient's, the node's, and the shelf's.
+A turn is exclusive, or shared by operations on different subjects, so that those share a flush.
+It takes up to three locks, always in this order: its subject's, the node's, and that of a
+named resource, which shared turns have in common.
 Nested operations run in their caller's turn. See ``docs/develop/turns.md``.
 """
 
@@ -54,13 +55,15 @@ class _SharedLock:
 class WriteTurn:
     """The locks of one running operation. Only its own task takes or releases them."""
 
-    def __init__(self, turns: WriteTurns, patient: _SharedLock, *, shared: bool) -> None:
+    def __init__(
+        self, turns: WriteTurns, subject: _SharedLock, resource: _SharedLock, *, shared: bool
+    ) -> None:
         self.turns, self.task, self.is_shared = turns, asyncio.current_task(), shared
-        self.patient, self.keeps_shelf = patient, False
-        self._locks = patient, turns.node, turns.shelf
+        self.subject, self.keeps_resource = subject, False
+        self._locks = subject, turns.node, resource
         self.held = 0
         """How many of its locks it has, from the first on."""
-        self.kept_in_waits = _PATIENT
+        self.kept_in_waits = _SUBJECT
         self.asked: set[Hashable] = set()
 
     async def hold(self, count: int) -> None:
@@ -91,14 +94,14 @@ class WriteTurn:
                 raise cancelled
 
 
-_NOTHING, _PATIENT, _NODE, _SHELF = range(4)
+_NOTHING, _SUBJECT, _NODE, _RESOURCE = range(4)
 
 
 class WriteTurns:
     """Gives one node's operations their turns."""
 
     def __init__(self) -> None:
-        self.node, self.shelf = _SharedLock(), _SharedLock()
+        self.node = _SharedLock()
         self._by_key: WeakValueDictionary[Hashable, _SharedLock] = WeakValueDictionary()
 
     @property
@@ -108,27 +111,31 @@ class WriteTurns:
         return turn is not None and turn.turns is self and turn.task is not None
 
     def is_turn_of(self, key: Hashable) -> bool:
-        """Whether the caller runs in the turn of the patient with this ``key``."""
+        """Whether the caller runs in the turn of the subject with this ``key``."""
         turn = current().turn
-        return turn is not None and self.is_nested and turn.patient is self._by_key.get(key)
+        return turn is not None and self.is_nested and turn.subject is self._by_key.get(key)
 
     @asynccontextmanager
     async def turn(
-        self, patient: Callable[[], Awaitable[bytes]] | None = None, *, shared: bool = False
+        self,
+        subject: Callable[[], Awaitable[bytes]] | None = None,
+        *,
+        shared: bool = False,
+        resource: str = "",
     ) -> AsyncIterator[None]:
-        """Run a block in a turn. ``patient`` gives one id for all of a person's registrations."""
+        """Run a block in a turn. ``subject`` gives the id of what it is about."""
         if self.is_nested:
             if not shared:  # its caller may run beside others, and it may not
-                await hold_shelf(to_the_end=True)
+                await hold_resource(to_the_end=True)
             yield
             return
         while True:
-            key = await patient() if patient else object()
-            turn = WriteTurn(self, self._lock_of(key), shared=shared)
+            key = await subject() if subject else object()
+            turn = WriteTurn(self, self._lock_of(key), self._lock_of(resource), shared=shared)
             try:
                 await turn.hold(_NODE)
-                # Two registrations may have been joined while it waited.
-                if patient is None or key == await patient():
+                # Two subjects may have become one while it waited.
+                if subject is None or key == await subject():
                     with changed(turn=turn):
                         yield
                     return
@@ -158,14 +165,14 @@ def _own_turn() -> WriteTurn | None:
 def out_of_turn() -> AbstractAsyncContextManager[None]:
     """Let other operations run while a block waits, as for a peer. Check again afterwards.
 
-    Only those that name the same patient go on waiting, but see ``asking_once``.
+    Only those that name the same subject go on waiting, but see ``asking_once``.
     """
     return turn.paused(turn.kept_in_waits) if (turn := _own_turn()) else nullcontext()
 
 
 @contextmanager
 def asking_once(question: Hashable) -> Iterator[bool]:
-    """Let the patient's other calls run too, while a block waits for a peer's answer.
+    """Let the subject's other calls run too, while a block waits for a peer's answer.
 
     It yields whether ``question`` is new in this turn. Otherwise the block must not ask again:
     checks may rest on what was read after the first time.
@@ -178,22 +185,22 @@ def asking_once(question: Hashable) -> Iterator[bool]:
     try:
         yield is_new
     finally:
-        turn.kept_in_waits = _PATIENT
+        turn.kept_in_waits = _SUBJECT
 
 
-async def hold_shelf(*, to_the_end: bool = False) -> None:
-    """Keep other patients' operations from the stock, until this one's records are staged."""
+async def hold_resource(*, to_the_end: bool = False) -> None:
+    """Keep other turns from this turn's resource, until its entries are staged."""
     if turn := _own_turn():
-        turn.keeps_shelf |= to_the_end
-        await turn.hold(_SHELF)
+        turn.keeps_resource |= to_the_end
+        await turn.hold(_RESOURCE)
 
 
-def shelf_release() -> Callable[[], None]:
-    """Return the function that ends ``hold_shelf``; the step that stages the records calls it."""
+def resource_release() -> Callable[[], None]:
+    """Return the function that ends ``hold_resource``; the step that stages them calls it."""
     turn = _own_turn()
 
     def release() -> None:
-        if turn and not turn.keeps_shelf:
+        if turn and not turn.keeps_resource:
             turn.keep_only(_NODE)
 
     return release

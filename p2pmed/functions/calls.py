@@ -25,6 +25,7 @@ from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says
 from p2pmed.functions.program_arguments import CheckedSignature, mark_checked
 from p2pmed.functions.roles import CARE, StaffRoles
+from p2pmed.functions.turns import Turn
 from p2pmed.ledger.partly import is_partial, partly
 from p2pmed.request import (
     PYTHON,
@@ -56,7 +57,7 @@ class OperationHost(Protocol):
         """Return a context manager that runs the node's hooks around an awaited operation."""
 
     def turn(
-        self, marked: act, method: str, given: Mapping[str, Any]
+        self, marked: act, method: str, given: Mapping[str, Any], instead: Turn | None = None
     ) -> AbstractAsyncContextManager[object]:
         """Return a context manager that keeps other calls from between its checks and writes."""
 
@@ -271,7 +272,9 @@ def checking(
     return wrapper
 
 
-def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Callable[..., Any]:
+def checking_as(
+    method: Callable[..., Any], mark: Callable[[object], act], own_turn: Turn | None = None
+) -> Callable[..., Any]:
     """Wrap a method so that plugins treat each call of it as a given API operation.
 
     ``mark`` finds that operation.
@@ -294,7 +297,7 @@ def checking_as(method: Callable[..., Any], mark: Callable[[object], act]) -> Ca
         if host is None:
             return await method(service, *by_place, **named)
         given = signature.by_name((service, *by_place), named)
-        turn = host.turn(mark(service), method.__name__, given)
+        turn = host.turn(mark(service), method.__name__, given, own_turn)
         if running_call():
             async with turn:
                 return await method(service, *by_place, **named)

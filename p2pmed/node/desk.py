@@ -716,7 +716,7 @@ class NodeDesk:
         return WriteTurns()
 
     def turn_of(
-        self, act: Act, method: str, given: Mapping[str, Any]
+        self, act: Act, method: str, given: Mapping[str, Any], *, shared: bool
     ) -> AbstractAsyncContextManager[None]:
         """Internal: return the turn for a call of an operation that changes something."""
         return self.turns.turn()

@@ -6,7 +6,13 @@ from random import Random
 
 from p2pmed.aio.changes import Changes
 from p2pmed.aio.turns import give_way
-from p2pmed.aio.write_turns import WorkLock, WriteTurns, hold_shelf, out_of_turn, shelf_release
+from p2pmed.aio.write_turns import (
+    WorkLock,
+    WriteTurns,
+    hold_resource,
+    out_of_turn,
+    resource_release,
+)
 
 
 def named(patient):
@@ -67,14 +73,14 @@ class Crowd:
                 await self._wait()
 
     async def _shelf(self):
-        await hold_shelf()
+        await hold_resource()
         with self.using({"shelf"}):
             await self.pause()
-        shelf_release()()
+        resource_release()()
 
     async def _nested(self):
         async with self.turns.turn():
-            shelf_release()()
+            resource_release()()
             with self.using({"shelf"}):
                 await self.pause()
 

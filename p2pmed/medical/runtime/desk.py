@@ -48,9 +48,9 @@ class MedicalDesk(NodeDesk):
     turn_takers = ("p2pmed.medical.",)
 
     def turn_of(
-        self, act: Act, method: str, given: Mapping[str, Any]
+        self, act: Act, method: str, given: Mapping[str, Any], *, shared: bool
     ) -> AbstractAsyncContextManager[None]:
-        return turn_of(self._node, act, method, given)
+        return turn_of(self._node, act, method, given, shared=shared)
 
     def ring(self, patient: bytes) -> KeyRing:
         return self._node.patients.ring(patient)

@@ -1,6 +1,6 @@
 """Chooses the turn of a medical operation that changes something (``docs/develop/turns.md``).
 
-Methods are named by their function and their Python name. One that is not listed runs alone.
+Its subject is the patient, with all her registrations, and its resource is the shelf.
 """
 
 from __future__ import annotations
@@ -18,46 +18,26 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.node.desk import NodeDesk
 
-SHARED: Final = frozenset(
-    {"visits.save", "visits.record", "medicines.give", "patient.write", "patient.add_bundle"}
-)
-"""These check only one patient's record and the shelf, so several patients' calls overlap."""
-
-WITHOUT_TURN: Final = frozenset(
-    {
-        # These only add: no outcome depends on another call's write.
-        *("patient.add", "patient.register", "card.enrol"),
-        # These go through all patients or entries.
-        *("patient.hand_out", "patient.share_restricted", "patient.exposed", "find.index_all"),
-        *("patient.renew", "patient.separate_pharmacy"),
-        *("closure.run", "reports.sign", "supervision.seal", "sums.give", "sums.work"),
-        *("outbreaks.send", "epcis.keep", "import.answer", "import.tie", "tables.undo"),
-        # These wait for another system or a colleague.
-        *("reports.send", "province.exchange", "messages.exchange", "emergency.ask_colleague"),
-        # All of this function: its accounts have a log and a lock of their own.
-        "payments",
-    }
-)
-"""The operations that these call in turn take their own."""
-
+SHELF: Final = "shelf"
+"""The one resource that visits of different patients have in common."""
 LONG_FILE: Final = 4_096
 """Characters of a table or document, about 60 lines, from which its load holds nobody up."""
 
 
 def turn_of(
-    node: Records, act: Act, method: str, given: Mapping[str, Any]
+    node: Records, act: Act, method: str, given: Mapping[str, Any], *, shared: bool
 ) -> AbstractAsyncContextManager[None]:
     """Return the context in which a call of ``method`` runs, which is or counts as ``act``."""
     desk = node.desk
     name, patient = f"{act.function}.{method}", _patient_of(desk, given)
     has_path = any(each.is_path and given.get(each.argument) for each in act.parameters)
-    if has_path or WITHOUT_TURN & {name, act.function}:
+    if has_path:
         return nullcontext()
     if _has_long_file(act, given):
         return desk.turns.long_work((name, given.get("kind"), patient))
     if not (patient and isinstance(patient, bytes)):  # a table of goods has an empty one
         return desk.turns.turn()
-    return _patients_turn(node, patient, shared=name in SHARED)
+    return _patients_turn(node, patient, shared=shared)
 
 
 @asynccontextmanager
@@ -73,7 +53,7 @@ async def _patients_turn(node: Records, patient: bytes, *, shared: bool) -> Asyn
         await desk.catch_up()
         with suppress(Locked, Denied):  # the operation says so, if it needs her keys
             await visiting.refresh(node, patient)
-    async with desk.turns.turn(person, shared=shared):
+    async with desk.turns.turn(person, shared=shared, resource=SHELF):
         yield
 
 

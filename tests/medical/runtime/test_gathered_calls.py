@@ -19,11 +19,9 @@ from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientNa
 from p2pmed.medical.care.prescriptions import service as prescription_service
 from p2pmed.medical.pages.today import Saved
 from p2pmed.medical.record.access import visiting
-from p2pmed.medical.runtime.turn_rules import SHARED, WITHOUT_TURN
 from p2pmed.medical.runtime.views import service as views_service
 from p2pmed.medical.runtime.views.following import Follower
 from p2pmed.node.access.sessions import SignedIn
-from p2pmed.node.functions import all_functions
 from p2pmed.request import changed
 from p2pmed.testing import until
 
@@ -351,8 +349,3 @@ async def test_only_whoever_saved_a_visit_is_told_of_it(node):
     for who, told in ((nurse, b""), (doctor, b"Wang"), (doctor, b"")):
         with changed(served=who):
             assert saved.news() == told
-
-
-def test_the_rules_name_methods_that_exist():
-    methods = {f"{each.name}.{name}" for each in all_functions() for name in dir(each.load())}
-    assert (SHARED | WITHOUT_TURN) - methods <= {each.name for each in all_functions()}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.aio.write_turns import hold_shelf
+from p2pmed.aio.write_turns import hold_resource
 from p2pmed.functions.finding import day_at
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.json import parse, spelled
@@ -41,7 +41,7 @@ async def take_loose(
     ]
     if not codes or is_pack_of(state, shelf_of(state, node.key), implant.gtin, implant.serial):
         return raw
-    await hold_shelf()
+    await hold_resource()  # the shelf
     await loose.refresh()
     if (shelf := _shelf_with(node, codes, implant.lot)) is None:
         return raw

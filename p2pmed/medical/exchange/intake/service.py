@@ -35,6 +35,7 @@ from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
+from p2pmed.functions.turns import Turn
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.fhir_files.importing import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.writing import Counts
@@ -559,7 +560,14 @@ class Intake:
         await self._refresh_strays()
         return tuple(each for each in found if each.likely or takes_hl7(node.desk.disk))
 
-    @act(CARE, example="77c0 --patient 3f2a", words=words.imported, does="Save", reads_to="show")
+    @act(
+        CARE,
+        example="77c0 --patient 3f2a",
+        words=words.imported,
+        does="Save",
+        reads_to="show",
+        turn=Turn.NONE,
+    )
     async def answer(
         self,
         message: MessageId,
@@ -647,7 +655,14 @@ class Intake:
         found = (NumberedPatient(patient=e, numbers=tuple(tied[e.patient])) for e in rows)
         return TiedPatients(ties=tuple(found), of=len(tied))
 
-    @act(CARE, example="3f2a --number H77", words=words.tied, does="Save", reads_to="decide")
+    @act(
+        CARE,
+        example="3f2a --number H77",
+        words=words.tied,
+        does="Save",
+        reads_to="decide",
+        turn=Turn.NONE,
+    )
     async def tie(
         self,
         patient: Patient,

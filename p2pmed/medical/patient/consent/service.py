@@ -25,6 +25,7 @@ from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
+from p2pmed.functions.turns import Turn
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
@@ -880,6 +881,7 @@ class Consent:
         example="--category surgery --to device --to facility",
         words=policy,
         does="Show or save",
+        turn=Turn.NONE,
     )
     async def hand_out(
         self,
@@ -900,7 +902,11 @@ class Consent:
         return PolicyNow({each: tuple(found[each]) for each in Category})
 
     @act(
-        ADMINISTRATOR, name="facility", example="--device 'Ward 1' --device 'Ward 2'", words=renewed
+        ADMINISTRATOR,
+        name="facility",
+        example="--device 'Ward 1' --device 'Ward 2'",
+        words=renewed,
+        turn=Turn.NONE,
     )
     async def renew(
         self,
@@ -942,7 +948,7 @@ class Consent:
             waits=clinic_of(self._node.desk).is_apart,
         )
 
-    @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines)
+    @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines, turn=Turn.NONE)
     async def separate_pharmacy(
         self,
         *,
@@ -958,7 +964,14 @@ class Consent:
         """Count the patients whose restricted entries this clinic's other computers cannot read."""
         return await self.restricted_keys.preview()
 
-    @act(ADMINISTRATOR, name="share", confirm="unshared", does="Save", words=shared_lines)
+    @act(
+        ADMINISTRATOR,
+        name="share",
+        confirm="unshared",
+        does="Save",
+        words=shared_lines,
+        turn=Turn.NONE,
+    )
     async def share_restricted(self) -> UnsharedKeys:
         """Let all of this clinic's computers read and write its patients' restricted entries.
 

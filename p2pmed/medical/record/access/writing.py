@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.aio.write_turns import shelf_release
+from p2pmed.aio.write_turns import resource_release
 from p2pmed.errors import Denied, Invalid, InvalidTransaction
 from p2pmed.functions.purposes import reads_to
 from p2pmed.ledger.drafts import Draft
@@ -249,7 +249,7 @@ class Together:
         await self._decide()
         # The shelf is free once the rows are staged, so the next visit need not await the flush.
         written = await submit_noted(
-            self._node, self._drafts, self.local, shelf_release(), self.notes
+            self._node, self._drafts, self.local, resource_release(), self.notes
         )
         for step in dict.fromkeys(self.afterwards):
             await step()

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.aio.write_turns import hold_shelf
+from p2pmed.aio.write_turns import hold_resource
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.as_of import OWN
 from p2pmed.functions.asked import Card, DeviceKey, Patient, ReasonCode, Record
@@ -574,7 +574,7 @@ class Drugs:
         The pack leaves this device's shelf with them, and enters the log when the day is over.
         Raises as ``dispense``, and ``ConfigError`` if the ledger refuses the pack.
         """
-        await hold_shelf(to_the_end=True)
+        await hold_resource(to_the_end=True)  # the shelf
         await self._desk.held_back.make_room()
         code = read_code(self._desk, scan, needed=("serial",))
         asked = _Asked(drug, because, second, happened, encounter=encounter, ordered=ordered)

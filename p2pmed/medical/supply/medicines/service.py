@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.aio.write_turns import hold_shelf
+from p2pmed.aio.write_turns import hold_resource
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.asked import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import EPOCH
@@ -27,6 +27,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act, is_on_page
 from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, COUNTER, PRESCRIBER, STOCK
+from p2pmed.functions.turns import Turn
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.partly import partly
@@ -425,6 +426,7 @@ class Medicines:
         writes_words=True,
         partly=True,
         reads_to="show",
+        turn=Turn.SHARED,
     )
     async def give(
         self,
@@ -606,7 +608,7 @@ class Medicines:
         await read_ahead(self._node.desk)
         opened = await without_courses(self._node, patient, products, opened)
         known, found = await known_about(self._node, patient, day, extra, opened), list[Judged]()
-        await hold_shelf()  # only now: reading the record may have waited for a flush
+        await hold_resource()  # the shelf, only now: reading the record may have waited
         asked = how_asked(is_of_visit=is_of_visit, is_of_today=day == today(self._node))
         for ordered, read in zip(products, with_infusions(products), strict=True):
             rest = self._running(known[0], ordered.added_to)
