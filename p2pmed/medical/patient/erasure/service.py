@@ -22,7 +22,6 @@ from p2pmed.errors import (
     InvalidTransaction,
     LocalProtocolError,
     not_found,
-    not_found,
 )
 from p2pmed.functions.asked import Patient, People
 from p2pmed.functions.dated import OneOrMore
