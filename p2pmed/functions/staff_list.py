@@ -39,8 +39,8 @@ class Account(Wire):
     is_removed: bool
 
 
-class Origin(StrEnum):
-    """How a decision came about."""
+class Basis(StrEnum):
+    """How a decision about a person's roles came about."""
 
     FIRST = "first"
     """A new person's first account, or the first one after her removal."""
@@ -55,7 +55,7 @@ class Decision(Wire, tag=1):
     """One person's roles, or her removal."""
 
     name: Text
-    origin: Origin
+    origin: Basis
     roles: tuple[StaffRole, ...] = ()
     """Empty means all."""
     is_removal: bool = False
@@ -69,7 +69,7 @@ class Decision(Wire, tag=1):
 
     @property
     def id(self) -> bytes:
-        """Equal decisions are one."""
+        """A digest of the contents, so that equal decisions are stored once."""
         return digest("staff decision", codec.encode(self))[:16]
 
 
@@ -85,7 +85,7 @@ class Applied(Wire):
 
 
 class Report(Wire, tag=2):
-    """What one laptop really applies."""
+    """One laptop's report to its colleagues: its accounts, with the roles that it applies."""
 
     accounts: tuple[Applied, ...]
     heard: OptionalId
@@ -99,16 +99,16 @@ class Report(Wire, tag=2):
 
 
 class Standing(Value):
-    """What holds for a person, or for one of her accounts."""
+    """The roles, or the removal, in force for a person or for one of her accounts."""
 
     roles: HeldRoles
     is_removed: bool = False
 
 
 def brought(device: bytes, accounts: Iterable[Applied]) -> list[Decision]:
-    """What a laptop's accounts say when it joins. Its clinic can replace these beforehand."""
+    """Turn a joining laptop's accounts into decisions, which its clinic can replace beforehand."""
     named = (each for each in accounts if not each.is_fixed and each.roles != NO_ROLE)
-    return [Decision(e.name, Origin.BROUGHT, _known(e.roles), device=device) for e in named]
+    return [Decision(e.name, Basis.BROUGHT, _known(e.roles), device=device) for e in named]
 
 
 def _known(roles: Collection[str]) -> tuple[StaffRole, ...]:
@@ -116,7 +116,7 @@ def _known(roles: Collection[str]) -> tuple[StaffRole, ...]:
 
 
 class StaffList:
-    """Decisions, and accounts by key. Lists that have merged the same are equal, in any order."""
+    """A clinic's decisions about its staff, and their accounts. Merging works in any order."""
 
     def __init__(self, accounts: Iterable[Account] = (), decisions: Iterable[Decision] = ()):
         self.accounts = {each.person: each for each in accounts}
@@ -125,7 +125,7 @@ class StaffList:
         self.note(decisions)
 
     def note(self, decisions: Iterable[Decision]) -> None:
-        """Take in decisions, of this laptop or of a colleague."""
+        """Add decisions of this laptop or of a colleague to the list."""
         for each in decisions:
             self.decisions[key := each.id] = each
             self._about.setdefault(person_of(each.name), {})[key] = each
@@ -137,11 +137,11 @@ class StaffList:
             self.accounts[new.person] = max(both, key=lambda e: (e.is_removed, e.changed, e.roles))
 
     def digest(self) -> bytes:
-        """Equal on two laptops once each has heard all that the other has."""
+        """A digest of the list; it is equal on two laptops that have the same decisions."""
         return digest("staff list", b"".join(sorted(self.decisions)))
 
     def names(self) -> list[str]:
-        """Everybody about whom there is a decision, as the newest one spells her."""
+        """The name of everybody about whom there is a decision, in its newest spelling."""
         return sorted(self.in_force(each)[-1].name for each in self._about)
 
     def administrators(self) -> list[str]:
@@ -156,7 +156,7 @@ class StaffList:
         return [about[key] for _, key in found]
 
     def decide(self, decision: Decision) -> None:
-        """Let a decision replace all about that person that this laptop knows."""
+        """Add a decision that replaces all known ones about that person."""
         before = self.in_force(decision.name)
         at = max([decision.at, *(each.at + 1 for each in before)])
         self.note([replace(decision, at=at, replaces=tuple(each.id for each in before))])
@@ -166,10 +166,10 @@ class StaffList:
         return sorted(k for k, e in self.accounts.items() if person_of(e.name) == person_of(name))
 
     def standing(self, name: str, key: bytes = b"") -> Standing | None:
-        """What holds for a person, or for her account with this key; ``None`` for a stranger."""
+        """The roles in force for a person, or for her account ``key``; ``None`` if unknown."""
         if not (found := self._counting(name, key)):
             return None
-        returns = (e for e in self._about[person_of(name)].values() if e.origin is Origin.FIRST)
+        returns = (e for e in self._about[person_of(name)].values() if e.origin is Basis.FIRST)
         if any(each.is_removal for each in found) or any(key in each.keys for each in returns):
             return Standing(NO_ROLE, is_removed=True)
         roles: list[HeldRoles] = [each.roles for each in found]
@@ -178,13 +178,13 @@ class StaffList:
     def _counting(self, name: str, key: bytes) -> list[Decision]:
         """An update lowers nobody: an inherited account goes by no other inherited one."""
         found = self.in_force(name)
-        own = [each for each in found if each.origin is Origin.INHERITED and key in each.keys]
-        if not own or any(each.origin is Origin.BROUGHT for each in found):
+        own = [each for each in found if each.origin is Basis.INHERITED and key in each.keys]
+        if not own or any(each.origin is Basis.BROUGHT for each in found):
             return found
-        return [*own, *(each for each in found if each.origin is not Origin.INHERITED)]
+        return [*own, *(each for each in found if each.origin is not Basis.INHERITED)]
 
     def due(self, account: Applied, last_administrator: str = "") -> Standing:
-        """What a laptop must apply to an account."""
+        """The roles, or the removal, that a laptop must apply to an account."""
         found = None if account.is_fixed else self.standing(account.name, account.person)
         if found is None:
             return Standing(account.roles)
@@ -211,21 +211,21 @@ class StaffList:
             return "removed-earlier"
         if len({covered_by(each.roles) for each in found}) > 1:
             return "differs"
-        if all(each.origin is Origin.BROUGHT for each in found):
+        if all(each.origin is Basis.BROUGHT for each in found):
             return "arrived"
         return "by-removed" if any(map(self._is_by_removed, found)) else ""
 
     def _is_by_removed(self, decision: Decision) -> bool:
         """Whether its author was removed, and her laptop had not heard of it yet."""
-        removals = (e for e in self.in_force(decision.by) if e.origin is Origin.DECIDED)
+        removals = (e for e in self.in_force(decision.by) if e.origin is Basis.DECIDED)
         return any(each.is_removal and each.at < decision.at for each in removals)
 
     def inherit(self, accounts: Iterable[Account]) -> None:
-        """Take each account as an earlier version left it, and who has none left as removed."""
+        """Turn an earlier version's accounts into decisions; a person without any is removed."""
         accounts = list(accounts)
         staying = {person_of(each.name) for each in accounts if not each.is_removed}
         for each in accounts:
-            decision = Decision(each.name, Origin.INHERITED)
+            decision = Decision(each.name, Basis.INHERITED)
             if not each.is_removed:
                 self.note(
                     [replace(decision, roles=each.roles, at=each.changed, keys=(each.person,))]
@@ -247,14 +247,14 @@ class StaffList:
         if not news:
             return
         last = max(news, key=lambda each: (not each.is_removed, each.changed))
-        decision = Decision(last.name, Origin.DECIDED, last.roles, at=last.changed, device=device)
+        decision = Decision(last.name, Basis.DECIDED, last.roles, at=last.changed, device=device)
         state = {(each.is_removal, each.device) for each in self.in_force(last.name)}
         if all(each.is_removed for each in accounts):
             self.decide(replace(decision, is_removal=True))
         elif last.is_removed:
             return  # she only got new keys
         elif state == {(True, device)}:  # it had removed her itself
-            self.decide(replace(decision, origin=Origin.FIRST, keys=(*self.keys_of(last.name),)))
+            self.decide(replace(decision, origin=Basis.FIRST, keys=(*self.keys_of(last.name),)))
         elif self._is_plain_change(news):
             self.decide(decision)
         else:
@@ -272,7 +272,7 @@ class StaffList:
         return is_known and not any(each.is_removal for each in self.in_force(news[0].name))
 
     def follow_decisions(self) -> None:
-        """Write into each account what holds for it."""
+        """Update each stored account to the roles, or the removal, in force for it."""
         for key, each in self.accounts.items():
             if each.is_removed or (found := self.standing(each.name, key)) is None:
                 continue
@@ -285,4 +285,4 @@ class StaffList:
 
 def _inherited(decisions: Iterable[Decision]) -> list[bytes]:
     """No account, and then each that has a standing of its own."""
-    return [b"", *(key for e in decisions if e.origin is Origin.INHERITED for key in e.keys)]
+    return [b"", *(key for e in decisions if e.origin is Basis.INHERITED for key in e.keys)]

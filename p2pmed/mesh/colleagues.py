@@ -301,7 +301,7 @@ def first_laptop(view: Readable, logs: Logs, devices: Collection[bytes]) -> byte
 
 
 def is_refused_by_earlier(view: Readable, logs: Logs, device: bytes) -> bool:
-    """Whether a device is refused, unless it is older than its refuser and never asked that one.
+    """As ``is_refused``, but a later laptop cannot refuse an earlier one that never asked it.
 
     Before a clinic has a key, the rules take a refusal from any device of its place.
     """

@@ -64,7 +64,7 @@ def _is_still_critical(value: Decimal, old: Members, limits: tuple[Decimal, Deci
 
 
 def is_out_of_range(part: Members) -> bool | None:
-    """Of the sender's one reference range. A value such as ``>50`` stands for all above that."""
+    """Whether a result is outside its sender's one range. ``>50`` stands for all above 50."""
     ranges = objects(part.get("referenceRange"))
     if number := number_in(part):
         sign, value, quantity = number.comparator, number.value, number.quantity

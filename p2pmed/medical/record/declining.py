@@ -35,7 +35,7 @@ class AccessDecline(Wire):
 
 
 class Decline(Newest):
-    """One no of a patient."""
+    """The row of one ``access.decline``: when a patient ended a clinic's access, and where."""
 
     author: Bytes32
 

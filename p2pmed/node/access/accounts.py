@@ -12,8 +12,8 @@ from p2pmed.functions.roles import NO_ROLE, HeldRoles, StaffRole, lesser, manage
 from p2pmed.functions.staff_list import (
     Account,
     Applied,
+    Basis,
     Decision,
-    Origin,
     Report,
     StaffList,
     brought,
@@ -61,7 +61,7 @@ class LocalAccounts:
         return StaffList(self.stored_accounts(), (codec.decode(raw, Decision) for _, raw in rows))
 
     def report_of(self, device: bytes) -> Report | None:
-        """What a laptop last said that it applies."""
+        """A laptop's latest report of its accounts and their roles."""
         raw = REPORTS.get(self._node.desk.disk, device)
         return codec.decode(raw[8:], Report) if raw else None
 
@@ -99,7 +99,7 @@ class LocalAccounts:
         return [account for each in reports for account in each.accounts]
 
     def view(self) -> StaffView:
-        """What pages and commands show of all that. Raises ``StorageError``."""
+        """The staff and the laptops, as pages and commands show them. Raises ``StorageError``."""
         return StaffView(self, self._node.desk)
 
     def lacks_administrator(self) -> bool:
@@ -150,7 +150,7 @@ class LocalAccounts:
         yield staff
         for key in sorted(staff.decisions.keys() - decisions):
             DECISIONS.put(disk, key, codec.encode(new := staff.decisions[key]))
-            if new.is_removal and new.origin is Origin.DECIDED and new in staff.in_force(new.name):
+            if new.is_removal and new.origin is Basis.DECIDED and new in staff.in_force(new.name):
                 self._end_key_files(new.name)
         if applies:
             self._apply(staff)
@@ -176,10 +176,10 @@ class LocalAccounts:
             if known is None or known.is_removed:
                 roles = roles or roles_at(home).get(name, ())
                 former = (*staff.keys_of(name),) if known else ()
-                staff.decide(replace(self._decision(name, roles), origin=Origin.FIRST, keys=former))
+                staff.decide(replace(self._decision(name, roles), origin=Basis.FIRST, keys=former))
             elif roles and staff.open_question(name) == "arrived":
                 # Nobody has confirmed what her laptop brought, so the lesser roles hold.
-                staff.note([replace(self._decision(name, roles), origin=Origin.FIRST)])
+                staff.note([replace(self._decision(name, roles), origin=Basis.FIRST)])
                 roles = lesser(known.roles, (*roles,))
             else:
                 roles = known.roles
@@ -187,13 +187,13 @@ class LocalAccounts:
         return file
 
     def note_removed(self, file: StaffFile) -> None:
-        """An account was removed here, and so is its person, unless it was only misspelt."""
+        """Remove the person of a removed account, unless that account was only misspelt."""
         staying = map(person_of, self._node.desk.staff().values())
         if not file.anonymous and person_of(file.name) not in (*staying, files.ENVELOPE):
             self.decide(file.name, is_removal=True)
 
     def begin_again(self, since: bytes) -> None:
-        """This laptop has joined a clinic. Of its own past, only its present accounts count."""
+        """Restart the list from this laptop's present accounts, after it has joined a clinic."""
         disk, staff = self._node.desk.disk, StaffList()
         staff.note(brought(self._node.key, local := self.local()))
         for key, _ in list(DECISIONS.rows(disk)):
@@ -213,7 +213,7 @@ class LocalAccounts:
     def _decision(self, name: str, roles: Collection[str]) -> Decision:
         chosen, now = tuple(each for each in StaffRole if each in roles), self._node.desk.now_ms()
         by = self._sessions.name
-        return Decision(name, Origin.DECIDED, chosen, at=now, device=self._node.key, by=by)
+        return Decision(name, Basis.DECIDED, chosen, at=now, device=self._node.key, by=by)
 
     def _note_local(self, staff: StaffList) -> None:
         """Enter what the home has and the list lacks: it is older, or its files were changed."""

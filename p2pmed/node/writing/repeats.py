@@ -63,8 +63,8 @@ class Repeated(Conflict):
         self.written = (last,) if last else ()
 
 
-class Unfinished(Repeated):
-    """A request under this key has booked a part, and then failed or was refused."""
+class UnfinishedRequest(Repeated):
+    """A request under this ``once_key`` has written a part, and then failed or was refused."""
 
     code = "unfinished"
 
@@ -208,7 +208,7 @@ class Repeats:
         if before := self.before(key, digest):
             saved, has_refused = self._written(key)
             if has_refused or self._node.desk.disk.get(Space.LOCAL, UNFINISHED + key):
-                raise Unfinished(saved)
+                raise UnfinishedRequest(saved)
             raise Repeated(
                 say("this was done before, as {0}", (before.last or key).hex()), last=before.last
             )
@@ -217,7 +217,7 @@ class Repeats:
 
     @contextlib.asynccontextmanager
     async def to_the_end(self, attempt: Attempt) -> AsyncIterator[None]:
-        """Note whether the block ends. An error that leaves it names all that it has saved."""
+        """Record whether the block finishes. An error that leaves it names all that was saved."""
         attempt.submissions, desk = 0, self._node.desk
         try:
             yield

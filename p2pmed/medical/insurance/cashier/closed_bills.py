@@ -1,7 +1,7 @@
 """Keep the sums of a patient's open bills when she ends the clinic's access to her record.
 
-Her no stores each as a ``KeptBill``. Later receipts count against it, so she can still pay, and
-the clinic can still forgive the debt.
+Her ``access.decline`` stores each as a ``KeptBill``. Later receipts count against it, so she can
+still pay, and the clinic can still forgive the debt.
 """
 
 from __future__ import annotations

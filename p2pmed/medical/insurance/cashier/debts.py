@@ -95,7 +95,7 @@ class Debts:
         return [each for each in await self._of_patient(patient) or () if each and each.left]
 
     async def owed_without_record(self, book: ReceiptBook) -> list[str]:
-        """After ``search``: what recent part payments left owing, where no bill opens here.
+        """Describe the unpaid rests of recent receipts whose bills ``search`` could not open.
 
         Her no keeps the sums only under edition 12, and only of the bills that its laptop knew.
         """

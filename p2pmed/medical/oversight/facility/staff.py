@@ -65,7 +65,7 @@ class ClinicStaff:
         self._accounts.applicants = self.applicants.waiting
 
     async def exchange(self) -> None:
-        """Read what has come, and send what is new. Raises ``Locked``."""
+        """Read the colleagues' notes on staff, and send this laptop's news. Raises ``Locked``."""
         try:
             await self.read()
         finally:  # also if a removal has just locked this laptop: the clinic must learn of it

@@ -1,4 +1,4 @@
-"""A laptop that waits to be admitted tells the clinic its accounts, so that it can be asked."""
+"""A waiting laptop sends its accounts to the clinic, which shows them before it admits it."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ class _Accounts(Wire):
 
 
 class ApplicantAccounts:
-    """Both halves of that note. It informs, and decides nothing."""
+    """Sends and reads the lists of waiting laptops' accounts. They change nobody's roles."""
 
     def __init__(self, node: Records) -> None:
         self._node, self._desk = node, node.desk
 
     async def send_own(self) -> None:
-        """While this laptop waits, tell the clinic that it has named who signs in here."""
+        """While this laptop waits, send its accounts to the clinic that it wants to join."""
         desk = self._desk
         if self._node.sessions.home is None or not is_waiting(desk, desk.key):
             return
@@ -65,7 +65,7 @@ class ApplicantAccounts:
         return [row.box_key for key, row in there.items() if not clinic_of(desk, key).is_apart]
 
     def read(self) -> None:
-        """Store what the waiting laptops have told. Raises ``Locked``."""
+        """Store the accounts that waiting laptops have sent. Raises ``Locked``."""
         for device in self._devices():
             for text in notes_by(self._node, device, TOPIC, READ):
                 with suppress(DecodeError):
@@ -73,7 +73,7 @@ class ApplicantAccounts:
                     ANNOUNCED.put(self._desk.disk, device, text)
 
     def waiting(self) -> dict[bytes, tuple[Applied, ...]]:
-        """The accounts of each waiting laptop that has told them."""
+        """The accounts of each waiting laptop that has sent them."""
         rows = ((each, ANNOUNCED.get(self._desk.disk, each)) for each in self._devices())
         return {device: codec.decode(raw, _Accounts).accounts for device, raw in rows if raw}
 

@@ -77,7 +77,7 @@ class Origins:
 
     @cached_property
     def first_saved(self) -> dict[bytes, bytes]:
-        """By finished Encounter, its first version that was finished: the id that saving gave."""
+        """Map each finished Encounter to its first finished version, whose id saving returned."""
         found = dict[bytes, bytes]()
         for each in (e for e in self._items if e.kind == "Encounter"):
             if self._members[each.id].get("status") == "finished":

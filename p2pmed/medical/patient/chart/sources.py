@@ -108,7 +108,7 @@ class Item(Discreet, kw_only=True):
         return self.resource.get("resourceType") == "MedicationRequest"
 
     def is_before(self, end: Item, *, if_unsure: bool) -> bool:
-        """Whether it was recorded for an earlier time than ``end``; an undated one was.
+        """Whether a record is of an earlier time than ``end``; true for an undated one.
 
         Of equal times the order in one laptop's log decides, and else ``if_unsure``.
         """

@@ -51,7 +51,7 @@ class Weight(Discreet, kw_only=True):
 
 
 def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
-    """Of two at one moment the confirmed one counts, then the later written, then the lighter."""
+    """The newest weight. At one moment: the confirmed, then the later written, then the lighter."""
     weighed = [(first_day(occurred_day(e[1])) or date.min, *e) for e in records if _is_weight(e[1])]
     found, last_sure = [], date.min
     for day, record, members in sorted(weighed, key=itemgetter(0), reverse=True):

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Declining:
-    """Writes a patient's no, and revokes the grants that it ends."""
+    """Writes a patient's ``access.decline``, and revokes the grants that it ends."""
 
     def __init__(self, node: ConsentContext) -> None:
         self._node = node
@@ -68,7 +68,7 @@ class Declining:
         return node.receipt(names[-1])
 
     async def finish(self) -> None:
-        """Revoke this device's grants that a no has ended, and that its author could not revoke."""
+        """Revoke this device's grants that a decline has ended, and its author could not revoke."""
         node, state = self._node, self._node.state()
         for patient in dict.fromkeys(key[:16] for key, _ in DECLINES.scan(state)):
             left = [each for each in declined_grants(node.desk, patient) if not each.row.revoked]

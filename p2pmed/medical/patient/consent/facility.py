@@ -16,7 +16,7 @@ from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.patient.consent.policies import Policies
+from p2pmed.medical.patient.consent.policies import SharingPolicies
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import EPOCHS, readers
@@ -63,7 +63,7 @@ class Facility:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self.policies = Policies(node.desk)
+        self.policies = SharingPolicies(node.desk)
 
     @property
     def place(self) -> str:

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 POLICY: Final = "facility.policy"
 
 
-class Policies:
-    """``node.consent.facility.policies``."""
+class SharingPolicies:
+    """Says who gets the keys of each category: on this laptop, and in its clinic."""
 
     def __init__(self, desk: NodeDesk) -> None:
         self._desk = desk

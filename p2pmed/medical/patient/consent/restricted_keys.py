@@ -69,7 +69,7 @@ class RestrictedKeys:
         )
 
     async def share(self, *, is_asked: bool = True) -> UnsharedKeys:
-        """Grant the keys. If it is cut short, the next call gives the rest.
+        """Grant the restricted categories' keys. After an interruption the next call resumes.
 
         Unless an administrator ``is_asked``, a policy that a laptop brought along holds too.
         """

@@ -139,7 +139,7 @@ class IndexKeys:
         return self._private_place() if is_private else self.own_place()
 
     async def own_index(self, use: IndexUse) -> str:
-        """The name of its place's index if this device has those keys; else of the one it began."""
+        """The name of this device's index: its place's if it has those keys, else its own."""
         await self._table.refresh()
         place = self.own_place()
         return place if self.current(use, place) else self._default_place(use)

@@ -123,7 +123,7 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
 
 
 def referral_parties(desk: Desk, place: str) -> list[bytes]:
-    """As ``facility_parties``; a clinic that refers to its own place means the hospital there.
+    """The readers of a referral; a clinic that refers to its own place means the hospital there.
 
     That ends with the place's first key, and never holds for a laptop that was refused.
     """
@@ -140,7 +140,7 @@ def referral_parties(desk: Desk, place: str) -> list[bytes]:
 
 
 def readers_at(desk: Desk, place: str) -> list[bytes]:
-    """As ``facility_parties``; but a laptop that is not admitted at its own place reads alone."""
+    """The readers at a place. A laptop that is not admitted at its own place reads alone."""
     me = member(desk.state(), desk.key)
     if me is None or me.place != place or is_only_pharmacy(me) or CARERS.isdisjoint(me.roles):
         return facility_parties(desk, place)
@@ -181,7 +181,7 @@ class Islands:
         )
 
     def is_withdrawn(self, case: Entry) -> bool:
-        """Whether the patient's no closes a letter or question here; her card still opens it.
+        """Whether the patient's decline closes a letter or question here; her card still opens it.
 
         What another facility sends afterwards opens, since she has gone there for it.
         """
@@ -192,7 +192,7 @@ class Islands:
         return is_of_this_place(desk, case.author) or bool(no and case.envelope.hlc < no.hlc)
 
     def refuse_withdrawn(self, case: Entry) -> None:
-        """Raise ``Denied`` if the patient's no closes a letter or question here."""
+        """Raise ``Denied`` if the patient's decline closes a letter or question here."""
         if self.is_withdrawn(case):
             raise Denied(
                 "the patient has ended this clinic's access", hint="ask the patient for a grant"

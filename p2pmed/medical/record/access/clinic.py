@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 
 def clinic_of(desk: Desk, device: bytes = b"") -> Clinic:
-    """The clinic to which a device belongs; by default this one's. It is good for one step."""
+    """The clinic of a device, by default of this one. Do not keep it across an ``await``."""
     return Clinic(desk, device or desk.key)
 
 
@@ -65,12 +65,12 @@ class Clinic:
 
     @cached_property
     def devices(self) -> dict[bytes, Member]:
-        """The working devices."""
+        """The clinic's devices that are not revoked."""
         return {key: row for key, row in self._working.items() if key in self}
 
     @property
     def is_apart(self) -> bool:
-        """Whether the facility at its place is another one, which has not admitted it."""
+        """Whether the device's place has another clinic, which has not admitted the device."""
         if self.has_key or not self._who:
             return False
         if any(self._is_among(row, self._holders) for row in self._working.values()):
@@ -79,12 +79,12 @@ class Clinic:
 
     @property
     def needs_admission(self) -> bool:
-        """Whether it is a further device of its place that never had the key; also a till."""
+        """Whether the device, also a pharmacy's, is not its place's first and never had the key."""
         return not self.held_key() and (self.is_apart or self._first != self._device)
 
     @cached_property
     def key(self) -> bytes | None:
-        """The X25519 key that its devices share and no former one holds, if there is such a key."""
+        """The clinic's shared X25519 key; ``None`` if it has none that no former device holds."""
         if not self.has_key:
             return None
         there = self._at_place() if len(self._holders) > 1 else ()
@@ -108,15 +108,15 @@ class Clinic:
         return entry.envelope.hlc if entry and entry.author != device else 0
 
     def had(self, device: bytes) -> bool:
-        """Whether a device belongs to it, or did so earlier."""
+        """Whether a device belongs to the clinic, or did so earlier."""
         return device in self or self._parted(device) is not None
 
     def wrote(self, entry: Entry) -> bool:
-        """Whether an entry's author belonged to it when it wrote that entry."""
+        """Whether an entry's author belonged to the clinic when it wrote that entry."""
         return self.belonged(entry.author, entry.envelope.hlc)
 
     def belonged(self, device: bytes, hlc: int) -> bool:
-        """Whether a device belongs to it, or had not left it yet at that time."""
+        """Whether a device belongs to the clinic, or had not left it yet at ``hlc``."""
         if device in self:
             return True
         parted = self._parted(device)
@@ -124,7 +124,7 @@ class Clinic:
 
     @cached_property
     def left(self) -> dict[bytes, Member]:
-        """The working devices that it has left out or put out, pharmacies excepted."""
+        """The working devices that the clinic has left out or put out, pharmacies excepted."""
         if not self.has_key or self._is_unchanged():
             return {}
         others = ((key, row) for key, row in self._working.items() if key not in self)
@@ -140,7 +140,7 @@ class Clinic:
 
     @property
     def rivals(self) -> list[bytes]:
-        """Its devices that have put each other out, until the county revokes one of them."""
+        """The devices that have put each other out, until the county revokes one of them."""
         return [key for key, row in self._working.items() if rivals_of(self._state, row)]
 
     def key_ids(self) -> frozenset[bytes]:

@@ -90,7 +90,7 @@ def seal_notes(desk: Desk, *topics: Sequence[PlainNote]) -> list[Draft]:
 
 
 def note_for(desk: Desk, readers: Sequence[bytes], topic: str, text: bytes, size: int) -> Draft:
-    """A note for these X25519 keys, which need not be this clinic's."""
+    """Encrypt a note for these X25519 keys, which need not be this clinic's."""
     sealed = sealed_note(
         [NoteText(topic, text)],
         readers,

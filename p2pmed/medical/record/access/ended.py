@@ -1,4 +1,4 @@
-"""Whether a patient has ended this clinic's access, and which grants her no has ended."""
+"""Whether a patient has ended this clinic's access, and which grants that has ended."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 def last_no(desk: Desk, patient: bytes) -> Decline | None:
-    """The last time that a patient said no to this clinic."""
+    """A patient's latest ``access.decline`` for this clinic, if there is one."""
     state = desk.state()
     if not patient or not (rows := [row for _, row in DECLINES.scan(state, patient)]):
         return None
@@ -51,7 +51,7 @@ def last_no(desk: Desk, patient: bytes) -> Decline | None:
 
 
 def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
-    """A patient's grants to this clinic that her no has ended, whether revoked already or not.
+    """The grants to this clinic that a patient's decline has ended, whether revoked yet or not.
 
     A later grant counts if she signed it, or another facility gave it. One that a colleague gave on
     its own word counts only after such a one: that laptop may not have heard of the no.
@@ -63,8 +63,8 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
     every = grants(desk.state(), patient)
     ours = [e for e in every if e.row.grantee in own and e.row.purpose != Purpose.EMERGENCY]
     times = {each.id: _given_at(desk, each) for each in ours}
-    anew = (each for each in ours if _is_new_consent(clinic, each, times[each.id]))
-    back = min((times[each.id] for each in anew if times[each.id] > no.hlc), default=inf)
+    renewed = (each for each in ours if _is_new_consent(clinic, each, times[each.id]))
+    back = min((times[each.id] for each in renewed if times[each.id] > no.hlc), default=inf)
     return [each for each in ours if times[each.id] < back]
 
 

@@ -113,7 +113,7 @@ async def keep_contact(node: _RecallContactsContext, patient: bytes) -> None:
 async def sealed_decline(
     node: _RecallContactsContext, patient: bytes, *, keeps_contact: bool
 ) -> AccessDecline:
-    """The patient's no, with what the clinic's other laptops need of her closing record."""
+    """Build a patient's ``access.decline``, with what the clinic keeps of her record."""
     contact = await _contact(node, patient) if keeps_contact else None
     sheets = (*node.hooks.sheet_entries(patient), *closed_sheets(node, patient))[-SHEETS_MAX:]
     bills = (*await node.hooks.bills_to_keep(patient),)[:BILLS_MAX]
@@ -126,12 +126,12 @@ async def sealed_decline(
 
 
 def closed_sheets(node: Records, patient: bytes) -> tuple[bytes, ...]:
-    """The entries of a patient's prescriptions, as her last no names them."""
+    """The entries of a patient's prescriptions, as her latest decline lists them."""
     return kept.sheets if (kept := _kept(node, patient)) else ()
 
 
 def kept_bills(node: Records, patient: bytes) -> tuple[KeptBill, ...]:
-    """The bills that were open at a patient's last no, unless she has granted access again."""
+    """The bills that were open at a patient's latest decline, unless she has granted again."""
     kept = _kept(node, patient)
     return kept.bills if kept and kept.bills and has_ended(node.desk, patient) else ()
 

@@ -193,7 +193,7 @@ class Together:
                 self._drafts.append(step)
 
     async def only_repeats(self, record: bytes, stored: bytes) -> bool:
-        """Whether its one resource is ``record`` again: the FHIR ``stored``, in the same category.
+        """Whether this write only repeats ``record``: the same FHIR in the same category.
 
         What was added by ``also`` is not looked at.
         """

@@ -3,7 +3,7 @@
 from itertools import combinations, product
 
 from p2pmed.functions.roles import NO_ROLE, StaffRole, covered_by, lesser
-from p2pmed.functions.staff_list import Account, Decision, Origin, StaffList
+from p2pmed.functions.staff_list import Account, Basis, Decision, StaffList
 from p2pmed.node.functions import all_functions
 from p2pmed.values import replace
 
@@ -38,7 +38,7 @@ def test_an_update_lowers_nobody_until_somebody_decides():
     staff, _ = updated(RECEPTION, ())
     assert (held(staff), staff.open_question("Aye")) == ([RECEPTION, ()], "differs")
     assert staff.standing("Aye", NEW).roles == RECEPTION
-    staff.decide(Decision("Aye", Origin.DECIDED, NURSE))
+    staff.decide(Decision("Aye", Basis.DECIDED, NURSE))
     assert (held(staff), staff.open_question("Aye")) == ([NURSE, NURSE], "")
     assert updated(NURSE, NURSE)[0].open_question("Aye") == ""
 
@@ -62,7 +62,7 @@ def test_new_keys_on_an_older_laptop_remove_nobody():
 
 def test_an_account_on_an_older_laptop_takes_no_decision_back():
     staff, (here, _) = updated(NURSE, NURSE)
-    staff.decide(Decision("Aye", Origin.DECIDED, RECEPTION, at=3))
+    staff.decide(Decision("Aye", Basis.DECIDED, RECEPTION, at=3))
     staff.follow_decisions()
     staff.merge_older([replace(here, changed=7), replace(here, person=NEW, changed=7)], OLD)
     staff.follow_decisions()
