@@ -4,8 +4,8 @@ Rule: a run is dropped after both copies were read back and had its hash, in one
 hash. Until then nothing on the disk has changed, so a kill at any moment costs one unused piece.
 
 What new work reads stays: each log's first and last entries, seals, what is not anchored yet, who
-each patient is, all types but those that may be pruned and those of ``ALSO``, and the seat's own
-part (``history_own.py``).
+each patient is, all types but those that may be pruned or are ``READ_TO_LOOK_BACK``, and the seat's
+own part (``history_own.py``).
 
 Failure table:
 
@@ -50,13 +50,14 @@ from p2pmed.county.store_backups import lost_history
 from p2pmed.county.store_pieces import Holds, put_piece, read_piece
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.history import RUN, Run, key_in, run_at, run_name, runs_of
 from p2pmed.ledger.lane import Lane, place_of
 from p2pmed.ledger.spans import rows_in, spans_of
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock, newest_time_ms, next_epoch
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import Entry, open_entry
-from p2pmed.mesh.county import ANCHOR, anchored_height
+from p2pmed.mesh.county import anchored_height
 from p2pmed.node.admin.restored import TAKEN_IN
 from p2pmed.node.core.anchors.rounds import Anchoring
 from p2pmed.sentences import sentence_of
@@ -69,11 +70,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
     from p2pmed.node.core.ordering.local_ledger import LocalLedger
 
-ALSO: Final = frozenset(
-    {ANCHOR, "audit.search", "cashier.receipt", "cold.read", "match.entry"}
-    | {"payments.post", "scheme.claim", "scheme.settle"}
-)
-"""Types that are kept permanently, come with daily work, and are read only to look back."""
 PIECE_BYTES: Final = 256 * 1024
 """Smaller than a backup's: a reader waits for a whole piece."""
 LOOK_S: Final = 5.0
@@ -109,7 +105,9 @@ class HistoryKeeper:
         self._disk, self._near, self._copies = disk, disk.near, disk.copies
         self._copies.wait_s = WAIT_S
         registry = node.inner.core.registry
-        self._leaving = (ALSO | registry.prunable) - registry.ending
+        self._leaving = (
+            registry.having(Trait.READ_TO_LOOK_BACK) | registry.prunable
+        ) - registry.ending
         self._own, news = OwnHistory(node, disk), node.inner.news
         news.stored = (*news.stored, self._own.heard)
         self._read_to, self._pieces = b"", 0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Hashable, Iterable
 from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from typing import Any, Generic, TypedDict, Unpack
 
@@ -41,6 +41,7 @@ class KindOptions(TypedDict, Generic[BodyT], total=False):
     urgent: Callable[[BodyT], bool] | None
     roles: Collection[str]
     concerns: Concerns
+    traits: tuple[Hashable, ...]
     opens: Opens | None
     ends: bool
     calls: Callable[[BodyT], str | bytes] | None
@@ -76,7 +77,10 @@ def _check_declaration(name: str, rules: Iterable[object], roles: frozenset[str]
 
 
 class Family:
-    """Declares transaction types that share some fields of ``Kind``, such as their roles."""
+    """Declares transaction types that share some fields of ``Kind``, such as their roles.
+
+    A type's own fields replace the shared ones, but its ``traits`` are added to those.
+    """
 
     def __init__(self, **shared: Unpack[KindOptions[Any]]) -> None:
         self._shared = shared
@@ -93,6 +97,7 @@ class Family:
         def declare(apply: Callable[[Act[BodyT], View], None]) -> Kind[BodyT]:
             rules = " ".join((apply.__doc__ or "").partition("\n\n")[0].split())
             given: dict[str, Any] = {"rules": rules, **self._shared, **fields}
+            given["traits"] = (*self._shared.get("traits", ()), *fields.get("traits", ()))
             roles = given.get("roles") or ()
             given["roles"] = frozenset([roles] if isinstance(roles, str) else roles)
             _check_declaration(name, (check, apply), given["roles"])

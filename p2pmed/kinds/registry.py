@@ -12,8 +12,8 @@ entry point group ``p2pmed.transactions``. The registry's ``rules_hash`` names t
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections import defaultdict, deque
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from itertools import islice
@@ -27,6 +27,7 @@ from p2pmed.kinds.concerns import Concerns, Opening, Opens, PlacePairs
 from p2pmed.kinds.editions import editions_of, own_edition
 from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
+from p2pmed.kinds.traits import require_readership
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.sentences import say, say_as
@@ -38,6 +39,7 @@ from p2pmed.wire.hashing import digest
 __all__ = ["Act", "Kind", "Member", "Opening", "Refusal", "Registry", "always", "nothing"]
 
 BodyT = TypeVar("BodyT", bound=Wire)
+TraitT = TypeVar("TraitT")
 
 
 class Member(Wire):
@@ -111,6 +113,8 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """Whether a clinic that has one of ``roles`` lends it to the laptops that it admits."""
     concerns: Concerns = field(default_factory=Concerns)
     """Which other facilities get it."""
+    traits: tuple[Hashable, ...] = ()
+    """What else holds for it, in typed words (``traits.py``); each holds for all its versions."""
     alarm: str = ""
     """The alarm that a node raises when one comes in and counts."""
     contradicts: bool = False
@@ -168,6 +172,8 @@ class Kind(Value, Generic[BodyT], kw_only=True):
             force_setattr(self, old, getattr(self.concerns, new))
         if not self.body.__module__.startswith("p2pmed."):
             warn_of_class_names(self.body)
+        else:
+            require_readership(self.name, self.body, self.traits)
 
 
 CHANGE_WEIGHT: Final = 4
@@ -292,6 +298,29 @@ class Registry:
     @cached_property
     def _titles(self) -> Mapping[str, str]:
         return {kind.name: kind.title for kind in self._all if kind.title}
+
+    def having(self, trait: Hashable) -> frozenset[str]:
+        """The names of the types that declare a trait, or any trait of a class."""
+        return self._having.get(trait, frozenset())
+
+    def trait(self, name: str, wanted: type[TraitT]) -> TraitT | None:
+        """A type's trait of this class, if it declares one."""
+        return next((e for e in self._traits.get(name, ()) if isinstance(e, wanted)), None)
+
+    @cached_property
+    def _traits(self) -> Mapping[str, set[Hashable]]:
+        found = defaultdict[str, set[Hashable]](set)
+        for kind in self._all:
+            found[kind.name].update(kind.traits)
+        return dict(found)
+
+    @cached_property
+    def _having(self) -> Mapping[Hashable, frozenset[str]]:
+        found = defaultdict[Hashable, set[str]](set)
+        for name, traits in self._traits.items():
+            for key in (*traits, *map(type, traits)):
+                found[key].add(name)
+        return {key: frozenset(names) for key, names in found.items()}
 
     @cached_property
     def scopes(self) -> Mapping[str, str]:

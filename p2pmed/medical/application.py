@@ -172,7 +172,7 @@ class Medicine(Application["Node"]):
 
         kinds = [node.desk.kind_of(body).name for body in bodies]
         for kind, body in zip(kinds, bodies, strict=True):
-            public_reason(reason_in(kind, body))
+            public_reason(reason_in(node.desk.types, kind, body))
         # A reading writes its audit entry first, so this binds it too.
         if node.sessions.is_attended and not any(e.startswith("emergency.") for e in kinds):
             node.sessions.people.refuse_given(node.sessions.person)

@@ -23,6 +23,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always
 from p2pmed.kinds.roles import SUPERVISORS, Role
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.expulsions import expulsions_of
@@ -401,7 +402,15 @@ def _check_keep(act: Act[FacilityKeep], view: View) -> Checked:
     return None if may and is_within else Rejection.ISSUER_NOT_ABOVE
 
 
-@transaction(KEEP, FacilityKeep, _check_keep, urgent=always, everywhere=True, since=SINCE)
+@transaction(
+    KEEP,
+    FacilityKeep,
+    _check_keep,
+    urgent=always,
+    everywhere=True,
+    since=SINCE,
+    traits=(Trait.AUTOMATIC,),
+)
 def _keep(act: Act[FacilityKeep], view: View) -> None:
     """Refused `issuer_not_above` unless its author may revoke the lost device and is above the
     named ones; never may that device, an invitation, or one that is to stay. The newest counts.

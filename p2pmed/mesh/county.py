@@ -23,6 +23,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.replaying import FAILURES_KEPT_SINCE, Replay
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
@@ -249,7 +250,14 @@ def _check(act: Act[Anchor], view: View) -> Rejection | None:
     return None if 0 < blocks <= BLOCKS_PER_ANCHOR_MAX else Rejection.ANCHOR_STALE
 
 
-@transaction(ANCHOR, Anchor, _check, roles=frozenset({"county", "hospital"}), concerns=LOCAL)
+@transaction(
+    ANCHOR,
+    Anchor,
+    _check,
+    roles=frozenset({"county", "hospital"}),
+    concerns=LOCAL,
+    traits=(Trait.AUTOMATIC, Trait.READ_TO_LOOK_BACK),
+)
 def _anchor(act: Act[Anchor], view: View) -> None:
     """Refused if it does not start where the last one of that ledger ended, if it covers more than
     256 blocks, or if executing the blocks gives other verdicts than it states.

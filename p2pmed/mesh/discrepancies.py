@@ -28,6 +28,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
@@ -167,7 +168,7 @@ def withdraw_discrepancy(view: View, first: bytes, second: bytes) -> None:
         _DISCREPANCIES.delete(view, name)
 
 
-@_transaction("discrepancy.report", DiscrepancyReport, roles=OVERSEERS)
+@_transaction("discrepancy.report", DiscrepancyReport, roles=OVERSEERS, traits=(Trait.AUTOMATIC,))
 def _report(act: Act[DiscrepancyReport], view: View) -> None:
     """Opens the discrepancy wherever it is ordered; told twice it changes nothing."""
     body = act.body

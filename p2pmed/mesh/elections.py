@@ -38,6 +38,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Registry
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import engine_of, epoch_of
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import VALIDATORS_MAX
@@ -113,7 +114,7 @@ _BALLOTS: Final = Table("last_ballot", _Ballot, b"bl")
 """Key: device (32)."""
 EARLY_BALLOTS: Final = Table("ballot", EarlyBallot, b"ba")
 """Key: epoch (8) + device (32): until edition 4 of the rules."""
-_transaction: Final = Family(local=True, since=ELECTS_SINCE)
+_transaction: Final = Family(local=True, since=ELECTS_SINCE, traits=(Trait.AUTOMATIC,))
 Barred = Callable[[Readable, bytes], bool]
 
 # --- who takes part -------------------------------------------------------------------------

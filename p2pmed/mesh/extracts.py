@@ -11,7 +11,7 @@ the log itself. Implements ``spec/anchors.md``, section 6.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -22,6 +22,7 @@ from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.lane import is_accounts_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
@@ -150,7 +151,9 @@ def _by_name(kinds: Iterable[Kind[Any]]) -> dict[tuple[str, int], tuple[Kind[Any
     return {(e.name, e.version): (e, alone) for e in kinds if (alone := e.concerns.apply_alone)}
 
 
-def extract_kind(name: str, body: type[Extract], of: Iterable[Kind[Any]]) -> Kind[Any]:
+def extract_kind(
+    name: str, body: type[Extract], of: Iterable[Kind[Any]], *traits: Hashable
+) -> Kind[Any]:
     """The transaction type for extracts of these types."""
     kinds = _by_name(of)
 
@@ -198,6 +201,7 @@ def extract_kind(name: str, body: type[Extract], of: Iterable[Kind[Any]]) -> Kin
         ordered=False,
         everywhere=True,
         concerns=LOCAL,
+        traits=(Trait.AUTOMATIC, *traits),
         since=6,
         rules="A village's copy of an insurer's entry; its node writes it. Refused `malformed` "
         "without the insurer's signature, `not_the_party` for another place.",

@@ -17,6 +17,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import View
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.chunks import FILE_BYTES_MAX, PAD_BYTES
@@ -81,6 +82,7 @@ def may_be_encrypted(size: int) -> bool:
         topics=lambda body: [body.file],
     ),
     title="attached file",
+    traits=(Effect.ADDS,),
 )
 def _add(act: Act[AttachmentAdd], view: View) -> None:
     """Never refused to a member; how much a node stores for others is its own setting."""

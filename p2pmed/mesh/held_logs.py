@@ -16,6 +16,7 @@ from p2pmed.kinds.concerns import Concerns, Reach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import check_optional_id
 from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import View
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
@@ -42,6 +43,7 @@ def _check(act: Act[LogHeld], view: View) -> None:
     everywhere=True,
     since=5,
     concerns=Concerns(reach=Reach.INVOLVED, is_awaited=True),
+    traits=(Trait.AUTOMATIC,),
 )
 def _held(act: Act[LogHeld], view: View) -> None:
     """Refused by the general reasons only."""

@@ -23,6 +23,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.executing import tip_in
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LaneKey
@@ -196,7 +197,7 @@ def _check_lost(act: Act[CredentialLost], view: View) -> Checked:
 _transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE)
 
 
-@_transaction(WITNESS, LogWitness, _check_witness)
+@_transaction(WITNESS, LogWitness, _check_witness, traits=(Trait.AUTOMATIC,))
 def _witness(act: Act[LogWitness], view: View) -> None:
     """A node writes it when a laptop of its place is revoked. It is weighed only if its author
     stays in that laptop's clinic. Refused `malformed` outside a copy log, or unless its steps rise.

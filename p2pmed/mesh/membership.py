@@ -44,6 +44,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
 from p2pmed.kinds.roles import SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.root_tables import is_retired, note_top
@@ -443,7 +444,14 @@ def _check_revoke(act: Act[Revocation], view: View) -> Checked:
     return None
 
 
-@transaction("credential.revoke", Revocation, _check_revoke, urgent=always, everywhere=True)
+@transaction(
+    "credential.revoke",
+    Revocation,
+    _check_revoke,
+    urgent=always,
+    everywhere=True,
+    traits=(Trait.PROVINCE_WIDE,),
+)
 def _revoke(act: Act[Revocation], view: View) -> None:
     """Refused `issuer_not_above` unless the author is the device itself, issued the credential, or
     supervises the device's roles in its place. Repeating it changes nothing; one that comes before
@@ -528,6 +536,7 @@ _OPEN: Final = Kind(
     "to this device, `author_revoked` if that credential was revoked, or one above it before the "
     "device had a log here, `malformed` if it is not the first entry of its log, "
     "`vote_key_unproven` if a vote key did not sign for this device.",
+    traits=(Trait.AUTOMATIC,),
 )
 """From edition 3 on a revoked issuer makes no members any more."""
 

@@ -15,6 +15,7 @@ from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import View
 from p2pmed.mesh.health import Reported
 from p2pmed.mesh.membership import member
@@ -96,6 +97,7 @@ def news_of(
     prunable=True,
     since=9,
     concerns=LOCAL,
+    traits=(Trait.AUTOMATIC,),
 )
 def _news(act: Act[CountyNews], view: View) -> None:
     """It names no patient. A member's time moves forward, but not beyond the block's; only the

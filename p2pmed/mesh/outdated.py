@@ -14,6 +14,7 @@ from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import View
 from p2pmed.mesh.colleagues import SINCE
 from p2pmed.wire.codec import Bytes32, Text, Wire
@@ -53,6 +54,7 @@ LISTS: Final = Table("county_outdated", OutdatedList, b"fU")
     ordered=False,
     roles=roles(Role.COUNTY, Role.HOSPITAL),
     since=SINCE,
+    traits=(Trait.AUTOMATIC,),
 )
 def _outdated(act: Act[CountyOutdated], view: View) -> None:
     """A county's validator writes it by itself. The newest counts."""

@@ -20,6 +20,7 @@ from p2pmed.kinds.declaring import Family, no_patient
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.colleagues import (
@@ -194,7 +195,13 @@ def changes(before: dict[str, Listed], now: dict[str, Listed]) -> Iterator[Count
         yield CountyPlaces(tuple(rows[at : at + PLACES_MAX]))
 
 
-@_transaction("county.places", CountyPlaces, no_patient, roles=frozenset({"county", "hospital"}))
+@_transaction(
+    "county.places",
+    CountyPlaces,
+    no_patient,
+    roles=frozenset({"county", "hospital"}),
+    traits=(Trait.AUTOMATIC,),
+)
 def _list(act: Act[CountyPlaces], view: View) -> None:
     """It names no patient. For each place, the row that was written last holds."""
     envelope = act.entry.envelope

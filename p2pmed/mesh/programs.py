@@ -21,6 +21,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.retirements import roots_now
 from p2pmed.mesh.seats import epoch_for
@@ -89,7 +90,7 @@ _RUNS: Final = Table("program_runs", ProgramRuns, b"yb")
 """Key: device (32)."""
 _TURNS: Final = Table("program_turn", _Turn, b"yc")
 """Key: nothing: one row."""
-_transaction: Final = Family(since=5)
+_transaction: Final = Family(since=5, traits=(Trait.AUTOMATIC,))
 
 
 def version_of(state: Readable, device: bytes) -> str:

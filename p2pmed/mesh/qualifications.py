@@ -28,6 +28,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always
 from p2pmed.kinds.roles import OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.county import is_ordered_here
@@ -388,6 +389,7 @@ _CHANGE_RULES: Final = (
     follows=_issued,
     roles=_ISSUERS,
     rules=_CHANGE_RULES + " A moment in the past lifts the suspension.",
+    traits=(Trait.PROVINCE_WIDE,),
 )
 def _suspend(act: Act[QualificationSuspend], view: View) -> None:
     _replace(view, act.body.qualification, suspended_until=act.body.until)
@@ -401,6 +403,7 @@ def _suspend(act: Act[QualificationSuspend], view: View) -> None:
     follows=_issued,
     roles=_ISSUERS,
     rules=_CHANGE_RULES + " It is for good.",
+    traits=(Trait.PROVINCE_WIDE,),
 )
 def _revoke(act: Act[QualificationRevoke], view: View) -> None:
     _replace(view, act.body.qualification, revoked=True)

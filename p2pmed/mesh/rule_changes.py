@@ -26,6 +26,7 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import epoch_of, seal_rules
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.seats import (
@@ -87,7 +88,7 @@ def _check_ready(act: Act[MeshReady], view: View) -> Checked:
     return None if epoch.index_of(act.entry.author) is not None else Rejection.SEAT_UNKNOWN
 
 
-@transaction(READY, MeshReady, _check_ready, local=True)
+@transaction(READY, MeshReady, _check_ready, local=True, traits=(Trait.AUTOMATIC,))
 def _ready(act: Act[MeshReady], view: View) -> None:
     """Written by a node whose program knows newer rules than the ledger's. Refused `seat_unknown`
     without a seat.
@@ -135,6 +136,7 @@ _RULES: Final = Kind(
     rules="Ends the epoch; the seats stay. By a seat or a supervisor, else `role_missing`. "
     "Refused `epoch_stale`, `change_pending`, `vote_key_missing`, `rules_unready` unless a "
     "quorum of the seats said that it knows the rules, or if they are in force already.",
+    traits=(Trait.AUTOMATIC,),
 )
 """From edition 4 on it takes no seat in Raft."""
 

@@ -31,6 +31,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import engine_of, epoch_of, next_epoch_of, noted_block
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import VALIDATORS_MAX
@@ -67,7 +68,7 @@ KEYS_LOST_MAX: Final = KEYS_AHEAD_MAX + 8
 """All of them, those of its first log, and the one that it votes with."""
 DEVICES_MAX: Final = 256
 """Devices with a standing in one mesh."""
-_transaction: Final = Family(local=True)
+_transaction: Final = Family(local=True, traits=(Trait.AUTOMATIC,))
 
 Devices = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=VALIDATORS_MAX)]
 Liars = Annotated[int, msgspec.Meta(ge=0, le=(VALIDATORS_MAX - 1) // 3)]
@@ -325,6 +326,7 @@ _LEAVE: Final = Kind(
     rules="Ends the epoch if the author has a seat. Refused `epoch_stale`, `change_pending`, "
     "`seats_impossible` for the last seat, `seat_unknown` if it never joined, "
     "`vote_key_missing` if another seat cannot go on.",
+    traits=(Trait.AUTOMATIC,),
 )
 _CHANGE: Final = Kind(
     name="mesh.change",
@@ -340,6 +342,7 @@ _CHANGE: Final = Kind(
     "`consent_missing` if the device has not joined, `vote_key_missing`, "
     "`seats_impossible` if so many faulty ones cannot be tolerated, or nothing changes and no seat "
     "has lost its vote key. In BFT, who may not vote any more loses its seat with any change.",
+    traits=(Trait.AUTOMATIC,),
 )
 """From edition 4 on a Raft mesh moves one seat also while several devices are in quarantine."""
 

@@ -30,7 +30,7 @@ from p2pmed.identity.sealing import BoxSecret
 from p2pmed.kinds.concerns import topic_of
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.kinds.registry import Kind
+from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.kinds.tables import RowT, Table
 from p2pmed.ledger.copies import COPIES, PART
 from p2pmed.ledger.drafts import Draft
@@ -271,6 +271,11 @@ class NodeDesk:
     def so_far(self) -> Readable:
         """The last computed state, which may not include the newest transactions."""
         return self._node.inner.core.overlay.so_far
+
+    @property
+    def types(self) -> Registry:
+        """Internal: the transaction types that this program knows, with their traits."""
+        return self._node.inner.core.registry
 
     def kind_of(self, body: Wire) -> Kind[Any]:
         """The transaction type that has this body."""

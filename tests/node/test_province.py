@@ -22,7 +22,6 @@ from p2pmed.medical.care.prescriptions.rows import facts_of
 from p2pmed.medical.exchange.province import answers, at_county
 from p2pmed.medical.exchange.province.at_province import ProvinceBooks
 from p2pmed.medical.exchange.province.letters import (
-    CONTROL,
     Answer,
     Control,
     Head,
@@ -45,6 +44,8 @@ from p2pmed.node.node import Node
 from p2pmed.node.stick.parcel import Packer, Parcel
 from p2pmed.testing import LocalNetwork, local_network, until
 from p2pmed.web.server import serve_http
+
+PASSED_ON = ("drug.recall", "medicine.recall", "credential.revoke", "qual.suspend")
 
 GTIN = "09506000134352"
 
@@ -201,7 +202,7 @@ async def test_heads_recalls_and_revocations_pass_over_http(land: Land) -> None:
         assert not node.desk.is_doubtful(before[-1])
         assert node.receipt(before[-1].id).verdict.applied
     assert province.service("province").show().unchecked == (land.nam.key,)
-    written = province.desk.logs.of_kinds(province.desk.own_log, 0, 99, CONTROL)
+    written = province.desk.logs.of_kinds(province.desk.own_log, 0, 99, PASSED_ON)
     assert [each.kind for each in written] == ["drug.recall", "credential.revoke"]
     head = west.service("province").show().counties[0]
     assert head.ledger == east.ledger
@@ -317,7 +318,7 @@ async def test_a_loose_lot_is_recalled_until_all_have_lifted_it(land: Land, monk
         for lot in lots:
             await says(node, lot)
     logs, own = land.mu.desk.logs, land.mu.desk.own_log
-    [local] = logs.of_kinds(own, 0, 99, CONTROL)  # as if that clinic sat in the county's mesh
+    [local] = logs.of_kinds(own, 0, 99, PASSED_ON)  # as if that clinic sat in the county's mesh
     control = Control(local.raw, logs.entry(own, 0).raw, None)
     await ProvinceBooks(province)._pass_on(control, Head(east.ledger, "", "", 0, b"", 0))
     with monkeypatch.context() as patch:

@@ -6,6 +6,7 @@ from bisect import bisect
 from collections import Counter, deque
 from typing import Final
 
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.node_types import Node
@@ -13,12 +14,6 @@ from p2pmed.values import Value
 
 COUNTED: Final = 1_000
 """The newest entries of a log that are counted."""
-BY_ITSELF: Final = (
-    *("access.", "audit.", "county.", "discrepancy.report", "emergency.key", "evidence.report"),
-    *("facility.", "index.", "log.", "match.", "mesh.", "patient.rekey", "program."),
-    *("payments.extract", "record.reseal", "scheme.extract", "shred."),
-)
-"""How the kinds begin that a node writes without being told."""
 SPENT: Final = {
     **dict.fromkeys(("drug.dispense", "drug.part"), "packs"),
     "prescription.give": "prescriptions",
@@ -78,7 +73,7 @@ class OwnEntries:
         noted += [
             _Noted(each.id, each.kind, each.envelope.hlc >> 16)
             for each in logs.undropped(log, max(read, end - COUNTED), end)
-            if not each.kind.startswith(BY_ITSELF)
+            if each.kind not in self._node.desk.types.having(Trait.AUTOMATIC)
         ]
         self._noted[log] = end, noted
         return noted

@@ -29,9 +29,11 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import CategoryKey, Keeper, KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX, about_patient, wraps_fault
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import (
     places_of,
 )
@@ -129,7 +131,7 @@ class ScopeRow(Wire):
 
 SCOPES: Final = Table("scope", ScopeRow, b"ix")
 """Key: index scope (16)."""
-_transaction: Final = Family(ordered=False)
+_transaction: Final = Family(ordered=False, traits=(Trait.AUTOMATIC, Effect.NONE))
 
 
 def scope_id(use: IndexUse, place: str) -> bytes:
@@ -229,6 +231,7 @@ def _check_key(act: Act[IndexKey], view: View) -> Rejection | None:
     IndexKey,
     _check_key,
     concerns=Concerns(reach=Reach.INVOLVED, topics=_index_keyed, readers=_index_readers),
+    traits=(SealedFor.NAMED,),
 )
 def _key(act: Act[IndexKey], view: View) -> None:
     """Refused unless the author's credential is of that place or of one above it."""

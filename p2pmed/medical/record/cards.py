@@ -33,6 +33,7 @@ from p2pmed.medical.record.custody import MASTER_WRAP_BYTES
 from p2pmed.medical.record.grant_sources import end_everywhere, end_source, ending
 from p2pmed.medical.record.patients import about_patient, key_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, said
+from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
@@ -310,7 +311,13 @@ def _check_issue(act: Act[CardIssue], view: View) -> Rejection | Refusal | None:
     return None if is_proven(found[1].sign_key, body.proof, message) else Rejection.PROOF_INVALID
 
 
-@_transaction("card.issue", CardIssue, _check_issue, title="issue of a card")
+@_transaction(
+    "card.issue",
+    CardIssue,
+    _check_issue,
+    title="issue of a card",
+    traits=(SealedFor.NAMED, ReadersChange.CARD),
+)
 def _issue(act: Act[CardIssue], view: View) -> None:
     """Refused unless the patient's key of the named generation signed it, and the card is new."""
     body, entry = act.body, act.entry
@@ -345,6 +352,7 @@ def _check_revoke(act: Act[CardRevoke], view: View) -> Rejection | None:
     urgent=always,
     roles=CARERS | OVERSEERS,
     title="blocking of a card",
+    traits=(PublicReason(), ReadersChange.CARD_BLOCKED),
 )
 def _revoke(act: Act[CardRevoke], view: View) -> None:
     """Refused unless it names a card of the patient."""

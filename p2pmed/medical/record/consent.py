@@ -29,6 +29,7 @@ from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, always
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.delegation import (
@@ -60,6 +61,7 @@ from p2pmed.medical.record.patients import (
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.standing import is_grantee, is_manager, is_reader
+from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.expulsions import is_put_out
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as
@@ -198,7 +200,7 @@ READER_LEFT: Final = "reader-left"
 """The reason of a rotation that a node makes by itself; it changes no lock."""
 EPOCH_KEYS: Final = Table("epoch_keys", KeyedRow, b"ek")
 """Key: pseudonym (16) + id of what hands out keys of an epoch (32)."""
-_transaction: Final = Family(ordered=False)
+_transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, Trait.AUTOMATIC))
 
 
 class Grant(Discreet, kw_only=True):
@@ -383,6 +385,7 @@ def _may_turn(act: Act[Any], view: View, purpose: str) -> Rejection | None:
     _check_grant,
     concerns=Concerns(opens=granted),
     title="permission to read a record",
+    traits=(ReadersChange.GRANTED,),
 )
 def _grant(act: Act[AccessGrant], view: View) -> None:
     """Refused unless the patient is registered, the grant ends after it begins, and the patient or
@@ -442,6 +445,7 @@ def _is_against_own_clinic(act: Act[AccessRevoke], view: Readable, row: GrantRow
     concerns=ENDING,
     urgent=always,
     title="end of a permission to read",
+    traits=(ReadersChange.REVOKED,),
 )
 def _revoke(act: Act[AccessRevoke], view: View) -> None:
     """Refused unless it names a grant of the patient and an epoch newer than its keys, and the
@@ -459,7 +463,13 @@ def _check_rotate(act: Act[AccessRotate], view: View) -> Rejection | None:
     return fault or _may_turn(act, view, "rotate")
 
 
-@_transaction("access.rotate", AccessRotate, _check_rotate, title="change of a record's keys")
+@_transaction(
+    "access.rotate",
+    AccessRotate,
+    _check_rotate,
+    title="change of a record's keys",
+    traits=(PublicReason(), ReadersChange.REKEYED),
+)
 def _rotate(act: Act[AccessRotate], view: View) -> None:
     """Refused unless the patient signed it or its author manages the patient's consent."""
     _begin_epoch(view, act.entry, act.body.epoch, act.body.wraps)

@@ -26,6 +26,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.grant_sources import end_everywhere, ending
 from p2pmed.medical.record.holding import CUSTODIANS_MAX, SHARE_BYTES, Holding
@@ -37,6 +38,7 @@ from p2pmed.medical.record.patients import (
     key_made_by,
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, said
+from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 from p2pmed.wire.hashing import digest
@@ -175,7 +177,12 @@ def _release_fault(act: Act[PatientRekey], view: View) -> Rejection | None:
     return None if enough else Rejection.REFERENCE_MISSING
 
 
-@_transaction("patient.rekey", PatientRekey, _check_rekey)
+@_transaction(
+    "patient.rekey",
+    PatientRekey,
+    _check_rekey,
+    traits=(SealedFor.NAMED, ReadersChange.REKEYED, Trait.AUTOMATIC),
+)
 def _rekey(act: Act[PatientRekey], view: View) -> None:
     """Refused unless the key of the generation before signed it; where it claims that custodians
     released it, two of them, on two people's word, are among what it refers to.
@@ -199,7 +206,13 @@ def _check_request(act: Act[CardRequest], view: View) -> Rejection | None:
     return found if isinstance(found, Rejection) else None
 
 
-@_transaction("card.request", CardRequest, _check_request, title="request for a new card")
+@_transaction(
+    "card.request",
+    CardRequest,
+    _check_request,
+    title="request for a new card",
+    traits=(PublicReason(), ReadersChange.CARD_RECOVERY),
+)
 def _request(act: Act[CardRequest], view: View) -> None:
     """Refused unless it names a custody of the patient's key."""
     row = CardRequestRow(
@@ -226,7 +239,12 @@ def _check_release(act: Act[CardRelease], view: View) -> Rejection | None:
     return None
 
 
-@_transaction("card.release", CardRelease, _check_release)
+@_transaction(
+    "card.release",
+    CardRelease,
+    _check_release,
+    traits=(SealedFor.NAMED, ReadersChange.CARD_RECOVERY),
+)
 def _release(act: Act[CardRelease], view: View) -> None:
     """Refused unless it answers a request of the patient and a person signed it."""
     body, entry = act.body, act.entry

@@ -14,8 +14,10 @@ import msgspec
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Newest, Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Wire
 
 DECLINE: Final = "access.decline"
@@ -52,6 +54,7 @@ DECLINES: Final = Table("access_decline", Decline, b"aN")
     ends=True,
     since=12,
     title="end of a clinic's access",
+    traits=(SealedFor.FACILITY, ReadersChange.REVOKED, Trait.AUTOMATIC),
 )
 def _decline(act: Act[AccessDecline], view: View) -> None:
     """Refused unless the patient is registered. It binds only its author's clinic."""

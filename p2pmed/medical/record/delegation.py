@@ -22,6 +22,7 @@ from p2pmed.kinds.fields import period_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.grant_sources import giving
@@ -37,6 +38,7 @@ from p2pmed.medical.record.patients import (
 )
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.scopes import Told
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire.codec import ERASABLE, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
@@ -138,7 +140,7 @@ DELEGATIONS: Final = Table("delegation", DelegationRow, b"dg")
 """Key: pseudonym (16) + delegation (32)."""
 REQUESTS: Final = Table("access_request", RequestRow, b"aq")
 """Key: pseudonym (16) + request (32)."""
-_transaction: Final = Family(ordered=False)
+_transaction: Final = Family(ordered=False, traits=(SealedFor.NAMED, Trait.AUTOMATIC))
 
 
 def delegation_row(view: Readable, patient: bytes, delegation: bytes) -> DelegationRow | None:
@@ -214,7 +216,13 @@ def _check_delegate(act: Act[AccessDelegate], view: View) -> Rejection | None:
     return delegation_fault(act.entry, row, body.since, body.until)
 
 
-@_transaction("access.delegate", AccessDelegate, _check_delegate, concerns=Concerns(opens=granted))
+@_transaction(
+    "access.delegate",
+    AccessDelegate,
+    _check_delegate,
+    concerns=Concerns(opens=granted),
+    traits=(ReadersChange.GRANTED,),
+)
 def _delegate(act: Act[AccessDelegate], view: View) -> None:
     """Refused unless the patient, or the delegation it hangs on, signed it and reaches at least as
     long and one link deeper.

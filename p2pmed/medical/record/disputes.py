@@ -25,6 +25,7 @@ from p2pmed.medical.record.patients import about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
@@ -32,7 +33,7 @@ WORDS_TYPE: Final = "p2pmed/words"
 """Type of a sealed body that is plain text in UTF-8."""
 WORDS_BYTES_MAX: Final = 8 * 1024
 """Two pages by hand; one transaction holds them sealed."""
-_transaction: Final = Family(ordered=False)
+_transaction: Final = Family(ordered=False, traits=(SealedFor.RECORD,))
 
 
 class RecordDispute(Wire):

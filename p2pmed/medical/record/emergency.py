@@ -27,11 +27,13 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Refusal, always
 from p2pmed.kinds.roles import CARERS, OVERSEERS
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.category_keys import EVERY_CATEGORY, Category, categories_fault
 from p2pmed.medical.record.patients import about_patient
 from p2pmed.medical.record.standing import may_close
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
@@ -226,7 +228,13 @@ def _check_key(act: Act[EmergencyKey], view: View) -> Rejection | None:
     return None
 
 
-@_transaction("emergency.key", EmergencyKey, _check_key, roles=CARERS)
+@_transaction(
+    "emergency.key",
+    EmergencyKey,
+    _check_key,
+    roles=CARERS,
+    traits=(SealedFor.NAMED, Trait.AUTOMATIC),
+)
 def _key(act: Act[EmergencyKey], view: View) -> None:
     """Refused unless the author's credential names a place, whose key it is, and the shares are
     those of different people, at least two of whom are needed.
@@ -278,6 +286,7 @@ def _used(act: Act[EmergencyOpen], view: View) -> Refusal | None:
     urgent=always,
     roles=CARERS,
     title="opening of a record in an emergency",
+    traits=(ReadersChange.EMERGENCY,),
 )
 def _open(act: Act[EmergencyOpen], view: View) -> None:
     """Refused unless two different people signed it, both qualified for emergencies then, who have
@@ -317,7 +326,7 @@ def _check_close(act: Act[EmergencyClose], view: View) -> Rejection | None:
     return None if concerned else Rejection.NOT_THE_PARTY
 
 
-@_transaction("emergency.close", EmergencyClose, _check_close)
+@_transaction("emergency.close", EmergencyClose, _check_close, traits=(ReadersChange.UNSHARED,))
 def _close(act: Act[EmergencyClose], view: View) -> None:
     """Refused unless it names an emergency of the patient, and its author opened it, is of the same
     place, oversees, or manages the patient's consent.

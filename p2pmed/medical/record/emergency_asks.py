@@ -33,6 +33,7 @@ from p2pmed.medical.record.emergency import (
     open_digest,
 )
 from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
@@ -165,7 +166,12 @@ def _check_second(act: Act[EmergencySecond], view: View) -> Rejection | None:
     return _fault(act, view, body.second, message)
 
 
-@_transaction("emergency.second", EmergencySecond, _check_second)
+@_transaction(
+    "emergency.second",
+    EmergencySecond,
+    _check_second,
+    traits=(SealedFor.NAMED, ReadersChange.EMERGENCY),
+)
 def _second(act: Act[EmergencySecond], view: View) -> None:
     """Refused unless it names a request of the patient, and another person signed it who is
     qualified for emergencies then.

@@ -25,10 +25,12 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import readers_fault, wraps_fault
 from p2pmed.medical.record.policy import Audience, Policy, read_policy
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import (
     SINCE,
     dropped_devices,
@@ -129,7 +131,7 @@ HOLDERS: Final = Table("facility_holders", HoldersRow, b"fH")
 """Key: the transaction that made the key (32). Keys of earlier versions have no row."""
 _WRAPS: Final = Table("facility_wraps", _WrapsRow, b"fW")
 """Key: digest of the place (32) + the transaction (32)."""
-_transaction: Final = Family(ordered=False, roles=CARERS)
+_transaction: Final = Family(ordered=False, roles=CARERS, traits=(Trait.AUTOMATIC,))
 
 
 def facility_keys(view: Readable, place: str) -> list[FacilityKeyRow]:
@@ -296,7 +298,7 @@ def _check_key(act: Act[FacilityKey], view: View) -> Rejection | None:
     return Rejection.NOT_THE_PARTY if known not in (None, act.member.place) else None
 
 
-@_transaction("facility.key", FacilityKey, _check_key, until=8)
+@_transaction("facility.key", FacilityKey, _check_key, until=8, traits=(SealedFor.NAMED,))
 def _key(act: Act[FacilityKey], view: View) -> None:
     """Refused unless the author's credential names a place; it is that place's key."""
     body, entry, place = act.body, act.entry, act.member.place
@@ -340,7 +342,9 @@ def _check_wraps(act: Act[FacilityWraps], view: View) -> Rejection | None:
     return _place_fault(act)
 
 
-@_transaction(WRAPS, FacilityWraps, _check_wraps, since=SINCE, concerns=INVOLVED)
+@_transaction(
+    WRAPS, FacilityWraps, _check_wraps, since=SINCE, concerns=INVOLVED, traits=(SealedFor.NAMED,)
+)
 def _wraps(act: Act[FacilityWraps], view: View) -> None:
     """Refused unless the author has a place. It names no patient."""
     _WRAPS.add(view, _WrapsRow(), _name(act.member.place), act.entry.id)

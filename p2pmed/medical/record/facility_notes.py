@@ -21,10 +21,12 @@ from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.record.envelope import Envelope, Secret
 from p2pmed.medical.record.telling import READERS_MAX, Told
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Count, Wire
 
@@ -104,7 +106,16 @@ def _check(act: Act[FacilityNote], view: View) -> Checked:
     return Rejection.MALFORMED if act.entry.envelope.subject else None
 
 
-@transaction(NOTE, FacilityNote, _check, ordered=False, prunable=True, since=11, concerns=LOCAL)
+@transaction(
+    NOTE,
+    FacilityNote,
+    _check,
+    ordered=False,
+    prunable=True,
+    since=11,
+    concerns=LOCAL,
+    traits=(SealedFor.NAMED, Trait.AUTOMATIC),
+)
 def _note(act: Act[FacilityNote], view: View) -> None:
     """Refused `malformed` if it names a subject. It speaks to its author's place."""
     entry = act.entry

@@ -22,6 +22,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.patients import about_patient, patient_row
+from p2pmed.medical.record.traits import PublicReason, ReadersChange
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 
@@ -69,7 +70,7 @@ LINKS: Final = Table("link", LinkRow, b"lk")
 """Key: id of the link transaction (32)."""
 LINKED: Final = Table("linked", LinkedRow, b"ld")
 """Key: pseudonym (16) + other pseudonym (16) + id of the link transaction (32)."""
-_transaction: Final = Family(ordered=False)
+_transaction: Final = Family(ordered=False, traits=(PublicReason(),))
 
 
 class Link(Value, kw_only=True):
@@ -131,6 +132,7 @@ def _check_link(act: Act[PatientLink], view: View) -> Rejection | None:
     _check_link,
     title="linking of two records",
     concerns=Concerns(topics=lambda body: [body.other]),
+    traits=(ReadersChange.LINKED,),
 )
 def _link(act: Act[PatientLink], view: View) -> None:
     """Refused unless both patients are registered, before it in every order, and differ."""
@@ -159,7 +161,13 @@ def _check_unlink(act: Act[PatientUnlink], view: View) -> Rejection | None:
     return None
 
 
-@_transaction("patient.unlink", PatientUnlink, _check_unlink, title="separation of two records")
+@_transaction(
+    "patient.unlink",
+    PatientUnlink,
+    _check_unlink,
+    title="separation of two records",
+    traits=(ReadersChange.UNLINKED,),
+)
 def _unlink(act: Act[PatientUnlink], view: View) -> None:
     """Refused unless it follows from a link that names the subject."""
     row = LINKS.get(view, act.body.link)

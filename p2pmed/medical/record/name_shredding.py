@@ -19,6 +19,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.shredding import SHREDS, ShredReason, ShredRow
 from p2pmed.medical.record.telling import name_of
+from p2pmed.medical.record.traits import ReadersChange
 from p2pmed.wire.codec import Bytes32, Wire
 
 NAMES: Final = b"shred names"
@@ -40,7 +41,15 @@ def _check(act: Act[NameShred], view: View) -> Rejection | None:
     return None if fits else Rejection.PROOF_INVALID
 
 
-@transaction("name.shred", NameShred, _check, concerns=ENDING, ordered=False, since=5)
+@transaction(
+    "name.shred",
+    NameShred,
+    _check,
+    concerns=ENDING,
+    ordered=False,
+    since=5,
+    traits=(ReadersChange.ERASED,),
+)
 def _shred(act: Act[NameShred], view: View) -> None:
     """Refused `proof_invalid` unless the name was made of the secret."""
     row = ShredRow(

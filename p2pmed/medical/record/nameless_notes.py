@@ -16,10 +16,12 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARERS
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import View
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.sealed import OpenedBody, Place, Sealed, open_body, seal_body
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Wire
 
 NOTE: Final = "record.note"
@@ -64,7 +66,16 @@ def _check(act: Act[RecordNote], view: View) -> Rejection | None:
     return None if act.entry.envelope.subject else Rejection.MALFORMED
 
 
-@transaction(NOTE, RecordNote, _check, ordered=False, roles=CARERS, since=6, concerns=COUNTED)
+@transaction(
+    NOTE,
+    RecordNote,
+    _check,
+    ordered=False,
+    roles=CARERS,
+    since=6,
+    concerns=COUNTED,
+    traits=(SealedFor.RECORD, Effect.ADDS),
+)
 def _note(act: Act[RecordNote], view: View) -> None:
     """Refused without a subject. It is shown to whoever finds that name and opens it.
 

@@ -23,12 +23,14 @@ from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening, Refusal
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.executing import is_vouched, vouch
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.holding import Holding
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
@@ -236,6 +238,7 @@ def _drop_stand_in(view: View, patient: bytes) -> None:
     concerns=Concerns(opens=granted),
     ordered=False,
     title="registration of a patient",
+    traits=(SealedFor.RECORD, Effect.ADDS),
 )
 def _register(act: Act[PatientRegister], view: View) -> None:
     """Refused if the pseudonym is registered already."""

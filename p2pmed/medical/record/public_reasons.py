@@ -8,8 +8,10 @@ from typing import Annotated, Final, TypeAlias
 from p2pmed.errors import Invalid
 from p2pmed.functions.asked import reason_code
 from p2pmed.functions.function import Says
+from p2pmed.kinds.registry import Registry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, secret_of
+from p2pmed.medical.record.traits import PublicReason
 from p2pmed.wire.codec import Wire
 
 _NUMBER: Final = re.compile(r"[0-9a-f]{16}")
@@ -18,22 +20,13 @@ _NUMBER: Final = re.compile(r"[0-9a-f]{16}")
 IMPORTED: Final = "imported"
 """The reason of what an import amends or withdraws."""
 
-PUBLIC_FIELDS: Final = {
-    **dict.fromkeys(("record.amend", "record.retract", "patient.link", "patient.unlink"), "reason"),
-    **dict.fromkeys(("access.rotate", "card.revoke", "card.request", "case.open"), "reason"),
-    **dict.fromkeys(("referral.close", "prescription.end", "prescription.void"), "reason"),
-    **dict.fromkeys(("slot.note", "claim.withdraw", "cashier.cancel"), "reason"),
-    "surgery.close": "outcome",
-    "vaccine.finding": "result",
-}
-"""The transaction types about a patient that have such a reason, each with its field."""
 
-
-def reason_in(kind: str, body: Wire | None) -> str:
+def reason_in(types: Registry, kind: str, body: Wire | None) -> str:
     """The public reason of a transaction about a patient; empty if it has none."""
     if kind == "slot.note" and not getattr(body, "about", b""):
         return ""  # about a hospital's time, and no booking
-    return str(getattr(body, PUBLIC_FIELDS.get(kind, ""), ""))
+    reason = types.trait(kind, PublicReason)
+    return str(getattr(body, reason.field, "")) if reason else ""
 
 
 def secret_in_reason(code: str) -> Category | None:

@@ -28,10 +28,12 @@ from p2pmed.identity import sealing
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.traits import Effect, Trait
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import about_patient
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
@@ -212,7 +214,14 @@ def _check_read(act: Act[AuditRead], view: View) -> Rejection | None:
     return about_patient(act, view)
 
 
-@transaction("audit.read", AuditRead, _check_read, prunable=True, ordered=False)
+@transaction(
+    "audit.read",
+    AuditRead,
+    _check_read,
+    prunable=True,
+    ordered=False,
+    traits=(SealedFor.NAMED, Trait.AUTOMATIC, Effect.NONE),
+)
 def _read(act: Act[AuditRead], view: View) -> None:
     """Refused unless the patient is registered.
 

@@ -23,6 +23,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record import patients
@@ -40,6 +41,7 @@ from p2pmed.medical.record.sealed import (
     seal_body,
 )
 from p2pmed.medical.record.standing import is_reader
+from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
@@ -256,7 +258,9 @@ def _check_reseal(act: Act[RecordReseal], view: View) -> Rejection | None:
     return None if is_reader(act, view) else Rejection.NOT_THE_PARTY
 
 
-@_transaction("record.reseal", RecordReseal, _check_reseal)
+@_transaction(
+    "record.reseal", RecordReseal, _check_reseal, traits=(SealedFor.RECORD, Trait.AUTOMATIC)
+)
 def _reseal(act: Act[RecordReseal], view: View) -> None:
     """Refused unless it names a record of the same patient, and its author has leave."""
     RESEALS.put(view, ResealRow(), act.body.record, act.entry.id)
@@ -359,6 +363,7 @@ def _apply_amend_linked(act: Act[RecordAmend], view: View) -> None:
     scope="record",
     title="withdrawal of an entry",
     concerns=COUNTED,
+    traits=(PublicReason(),),
 )
 def _retract(act: Act[RecordRetract], view: View) -> None:
     """Refused unless it names a record of the same patient, of its device or facility."""
@@ -389,7 +394,9 @@ def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
     )
 
 
-@_transaction("record.part", Part, _check_part, prunable=True)
+@_transaction(
+    "record.part", Part, _check_part, prunable=True, traits=(SealedFor.RECORD, Effect.ADDS)
+)
 def _part(act: Act[Part], view: View) -> None:
     """Refused unless it names a patient and its index is below the total.
 
@@ -410,6 +417,7 @@ _AMEND: Final = Kind(
     "patient's registration, or a correction of it, and its author has leave.",
     title="correction of an entry",
     concerns=COUNTED,
+    traits=(SealedFor.RECORD, PublicReason(), ReadersChange.REFILED),
 )
 """From edition 2 on the state tells the first version, so that one visit is claimed once, and who
 a patient is can be corrected."""
@@ -427,6 +435,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused unless the patient is registered, before it in every order.",
         title="entry in a patient's record",
         concerns=COUNTED,
+        traits=(SealedFor.RECORD, Effect.ADDS),
     ),
     _part,
     _AMEND,

@@ -22,6 +22,7 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire import codec
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
 
@@ -85,7 +86,16 @@ def _check(act: Act[RecordRefile], view: View) -> Rejection | None:
     return None if act.entry.envelope.subject else Rejection.MALFORMED
 
 
-@transaction(REFILE, RecordRefile, _check, ordered=False, roles=CARERS, since=6, concerns=COUNTED)
+@transaction(
+    REFILE,
+    RecordRefile,
+    _check,
+    ordered=False,
+    roles=CARERS,
+    since=6,
+    concerns=COUNTED,
+    traits=(SealedFor.RECORD, ReadersChange.REFILED),
+)
 def _refile(act: Act[RecordRefile], view: View) -> None:
     """Refused without a subject. Readers heed the newest one of the place that wrote the entry to
     which it refers.

@@ -27,6 +27,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.blind_index import IndexEntry
@@ -36,6 +37,7 @@ from p2pmed.medical.record.patients import about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.standing import is_manager
+from p2pmed.medical.record.traits import ReadersChange
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
@@ -257,7 +259,9 @@ def _check_receipt(act: Act[ShredReceipt], view: View) -> Rejection | None:
     return None if comes_first else Rejection.REFERENCE_MISSING
 
 
-@transaction("shred.receipt", ShredReceipt, _check_receipt, ordered=False)
+@transaction(
+    "shred.receipt", ShredReceipt, _check_receipt, ordered=False, traits=(Trait.AUTOMATIC,)
+)
 def _receipt(act: Act[ShredReceipt], view: View) -> None:
     """Refused unless it names an erasure of the patient.
 
@@ -286,6 +290,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused unless the patient signed it, or its author manages the patient's consent "
         "and two different qualified people signed it.",
         title="erasure of records",
+        traits=(ReadersChange.ERASED,),
     ),
     Kind(
         name="record.shred",
@@ -299,6 +304,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         since=2,
         rules="Refused unless the patient or a guardian signed it, or its author manages the "
         "patient's consent and two different qualified people signed it.",
+        traits=(ReadersChange.ERASED,),
     ),
     _receipt,
 )

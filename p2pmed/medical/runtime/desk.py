@@ -93,7 +93,7 @@ class MedicalDesk(NodeDesk):
     async def check_public_texts(self, written: Iterable[tuple[bytes, Wire]]) -> None:
         node = self._node
         for subject, body in written:
-            reason = reason_in(self.kind_of(body).name, body)
+            reason = reason_in(self.types, self.kind_of(body).name, body)
             # An import's own reason is skipped: waiting here would reorder its submissions.
             if reason not in ("", IMPORTED) and node.patients.is_known(subject):
                 with suppress(Locked):  # then nobody has read the diagnosis either

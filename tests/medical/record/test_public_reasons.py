@@ -13,9 +13,10 @@ from p2pmed.functions.program_arguments import CheckedSignature
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.medical.record import public_reasons
-from p2pmed.medical.record.public_reasons import PUBLIC_FIELDS, public_reason
+from p2pmed.medical.record.public_reasons import public_reason
 from p2pmed.medical.record.records import RecordRetract
 from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.medical.record.traits import PublicReason
 from p2pmed.node.functions import all_functions
 
 from .test_nameless import AMOXICILLIN, log_of, register
@@ -80,11 +81,13 @@ async def test_every_act_checks_its_reason_before_it_runs(monkeypatch: Any) -> N
     assert {"claim.withdraw", "link.join", "surgery.close", "vaccines.classify"} <= {*tried}
 
 
-async def test_the_table_of_reasons_has_real_types_and_fields(opened_at: Any) -> None:
-    """A misspelled line would check nothing."""
+async def test_each_public_reason_names_a_field(opened_at: Any) -> None:
+    """A misspelled one would check nothing."""
     registry = (await opened_at("mu")).inner.replica.registry
     fields = {(kind.name, name) for kind in registry for name in kind.body.__struct_fields__}
-    assert {*PUBLIC_FIELDS.items()} <= fields
+    named = {(e, registry.trait(e, PublicReason).field) for e in registry.having(PublicReason)}
+    assert ("surgery.close", "outcome") in named
+    assert named <= fields
 
 
 async def test_reasons_of_earlier_versions_are_listed(opened_at: Any, monkeypatch: Any) -> None:

@@ -23,9 +23,11 @@ from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.mesh.colleagues import SINCE, is_at, places_of
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import member
@@ -307,6 +309,7 @@ def refused(
     roles=roles(Role.CLINIC, Role.HOSPITAL),
     refusals=SlotRefusal,
     since=5,
+    traits=(Effect.ADDS,),
 )
 def _offer(act: Act[SlotOffer], view: View) -> None:
     """Only the device that it names may book these times; from edition 11, any at its place."""
@@ -399,6 +402,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused by what its author knew: `slot_not_yours`, `slot_booked`, `slot_withdrawn`, "
         "`slot_returned`. Two bookings that did not know of each other open a discrepancy, "
         "`slot_twice`.",
+        traits=(SealedFor.ADMITTED, Effect.ADDS),
     ),
     replace(
         _offer,
@@ -413,5 +417,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="The owner passes a free time on or gives it back; the owner's place or the hospital "
         "cancels a booking; only the hospital withdraws a time, or says who came. Refused "
         "`not_the_party` for others.",
+        traits=(PublicReason(), Effect.ADDS),
     ),
 )

@@ -30,6 +30,7 @@ from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
@@ -207,6 +208,7 @@ def _asked(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening
     scope="refer",
     roles=CARERS,
     title="question to a specialist",
+    traits=(SealedFor.ADMITTED, ReadersChange.SHARED),
 )
 def _request(act: Act[ConsultRequest], view: View) -> None:
     """Refused unless the patient is registered, each party is named once, and who is asked is among
@@ -280,6 +282,7 @@ _ABOUT: Final = "Refused `consult_unknown` or `reference_missing`"
     roles=CARERS,
     since=6,
     rules=_ABOUT + ", `not_the_party` unless written where it was asked.",
+    traits=(SealedFor.NAMED, ReadersChange.SHARED),
 )
 def _invite(act: Act[ConsultInvite], view: View) -> None:
     INVITED.put(view, InvitedRow(), act.body.consult, act.body.wrap.grantee, act.entry.id)
@@ -293,6 +296,7 @@ def _invite(act: Act[ConsultInvite], view: View) -> None:
     scope="refer",
     roles=CARERS,
     rules=_ABOUT + ", `not_the_party` unless written where it was asked.",
+    traits=(ReadersChange.UNSHARED,),
 )
 def _close(act: Act[ConsultClose], view: View) -> None:
     patient, consult = act.entry.envelope.subject, act.body.consult
@@ -334,6 +338,7 @@ _SPECIALISTS: Final = CARERS | roles(Role.PRACTITIONER, Role.COUNTY)
     rules=_ABOUT + ". An answer that is not sealed under the case's key opens nowhere.",
     title="reply in a consultation",
     concerns=Concerns(is_counted=True, is_awaited=True),
+    traits=(SealedFor.NAMED,),
 )
 def _reply(act: Act[ConsultReply], view: View) -> None:
     REPLIES.put(view, ReplyRow(author=act.entry.author), act.body.consult, act.entry.id)

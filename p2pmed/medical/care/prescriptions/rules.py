@@ -13,7 +13,7 @@ Implements ``spec/prescriptions.md``.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from typing import Any, Final
 
 import msgspec
@@ -24,6 +24,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionEnd,
@@ -50,6 +51,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     facts_of,
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
+from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
@@ -57,7 +59,7 @@ from p2pmed.wire.codec import Wire
 
 GIFTS_MAX: Final = 48
 """Of one prescription: all of them fit among an entry's references."""
-_transaction: Final = Family(everywhere=True)
+_transaction: Final = Family(everywhere=True, traits=(Effect.ADDS,))
 
 
 # --- what an author knew -------------------------------------------------------------------
@@ -178,6 +180,7 @@ def _addressee(body: PrescriptionIssue) -> str:
     refusals=PrescriptionRefusal,
     since=5,
     title="writing of a prescription",
+    traits=(SealedFor.ADMITTED,),
 )
 def _issue(act: Act[PrescriptionIssue], view: View) -> None:
     """Refused `repeat_not_allowed` for a controlled medicine with more than one supply."""
@@ -297,6 +300,7 @@ def _apply_end(act: Act[PrescriptionEnd], view: View) -> None:
     roles=CARERS,
     since=6,
     title="cancellation of a prescription",
+    traits=(PublicReason(),),
 )
 def _void(act: Act[PrescriptionVoid], view: View) -> None:
     """Never refused. Whoever has a prescription's key heeds a tag of its prescriber's place."""
@@ -306,7 +310,15 @@ def _void(act: Act[PrescriptionVoid], view: View) -> None:
         VOIDED.put(view, row, tag, act.entry.id)
 
 
-def _kind(name: str, title: str, body: type[Wire], check: Any, apply: Any, rules: str) -> Kind[Any]:
+def _kind(
+    name: str,
+    title: str,
+    body: type[Wire],
+    check: Any,
+    apply: Any,
+    rules: str,
+    traits: tuple[Hashable, ...] = (),
+) -> Kind[Any]:
     """A type that is about a prescription, and written where medicines are handed out."""
     return replace(
         _issue,
@@ -321,6 +333,7 @@ def _kind(name: str, title: str, body: type[Wire], check: Any, apply: Any, rules
         follows=_follows,
         roles=CARERS,
         rules=rules,
+        traits=(*traits, Effect.ADDS),
     )
 
 
@@ -334,6 +347,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         _apply_hold,
         "Refused `prescription_unknown`, `prescription_elsewhere`, `prescription_held`, and for "
         "what is filled, ended or too old.",
+        traits=(SealedFor.ADMITTED,),
     ),
     _kind(
         "release",
@@ -352,6 +366,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "Refused by what its author knew: `prescription_held`, `quantity_over`, "
         "`prescription_early`, and for what is filled, ended or too old. What the author did not "
         "know opens a discrepancy, `prescription_twice` or `prescription_after_end`, and counts.",
+        traits=(SealedFor.ADMITTED,),
     ),
     _kind(
         "undo",
@@ -372,6 +387,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
             "Refused `not_the_party` unless the prescriber's place cancels it, "
             "`prescription_not_held` unless a pharmacy that holds it or gave some closes it, and "
             "for what is filled or ended.",
+            traits=(PublicReason(),),
         ),
         scope="",
     ),

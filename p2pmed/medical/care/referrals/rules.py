@@ -36,6 +36,7 @@ from p2pmed.medical.record.referrals import (
     ResultReturn,
 )
 from p2pmed.medical.record.standing import is_key_of
+from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import (
     is_at,
     places_of,
@@ -126,6 +127,7 @@ def _referred(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Open
     scope="refer",
     urgent=always,
     title="referral of a patient",
+    traits=(SealedFor.ADMITTED, ReadersChange.SHARED),
 )
 def _send(act: Act[ReferralSend], view: View) -> None:
     """Refused unless the patient is registered and each party is named once."""
@@ -213,6 +215,7 @@ def _accept(act: Act[ReferralAccept], view: View) -> None:
     scope="refer",
     rules=_PARTY + "the sending or the receiving facility.",
     title="end of a referral",
+    traits=(PublicReason(), ReadersChange.UNSHARED),
 )
 def _close(act: Act[ReferralClose], view: View) -> None:
     _note(act, view, "closed")
@@ -226,6 +229,7 @@ def _close(act: Act[ReferralClose], view: View) -> None:
     rules=_PARTY + "the receiving facility. A closed referral still takes results.",
     title="answer to a referral",
     concerns=Concerns(is_counted=True, is_awaited=True),
+    traits=(SealedFor.NAMED,),
 )
 def _result(act: Act[ResultReturn], view: View) -> None:
     row = ResultRow(patient=act.entry.envelope.subject)

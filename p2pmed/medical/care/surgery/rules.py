@@ -43,6 +43,7 @@ from p2pmed.medical.record.operations import SurgeryRow as SurgeryRow
 from p2pmed.medical.record.patients import about_patient
 from p2pmed.medical.record.records import add_record_row
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.values import replace
 from p2pmed.wire import cbor
@@ -222,6 +223,7 @@ def _check_plan(act: Act[SurgeryPlan], view: View) -> Rejection | None:
     scope="surgery",
     ordered=False,
     title="plan of an operation",
+    traits=(SealedFor.RECORD,),
 )
 def _plan(act: Act[SurgeryPlan], view: View) -> None:
     """Refused unless the patient is registered."""
@@ -324,6 +326,7 @@ _SIGNED: Final = (
     _check_signed,
     rules=_ENTRY + _SIGNED + " A surgeon signs. Later entries are recorded, and show as late.",
     title="end of an operation",
+    traits=(PublicReason("outcome"),),
 )
 def _close(act: Act[SurgeryClose], view: View) -> None:
     _count(act, view)
@@ -354,6 +357,12 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         title="checklist of an operation",
     )(_count),
     _entry("surgery.event", SurgeryEvent, _check_event, title="step of an operation")(_count),
-    _entry("surgery.note", SurgeryNote, _check_note, title="note on an operation")(_count),
+    _entry(
+        "surgery.note",
+        SurgeryNote,
+        _check_note,
+        title="note on an operation",
+        traits=(SealedFor.RECORD,),
+    )(_count),
     _close,
 )

@@ -27,6 +27,7 @@ from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fa
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
@@ -193,6 +194,7 @@ _ABOUT: Final = "Refused `consult_unknown` or `reference_missing`"
     TeachingConsent,
     _check_consent,
     rules=_ABOUT + ", `proof_invalid` unless the patient or a guardian signed it.",
+    traits=(ReadersChange.SHARED,),
 )
 def _consent(act: Act[TeachingConsent], view: View) -> None:
     CONSENTS.put(view, act.body.terms, act.entry.envelope.subject, act.body.terms.number)
@@ -204,6 +206,7 @@ def _consent(act: Act[TeachingConsent], view: View) -> None:
     _check_case,
     concerns=Concerns(opens=_readers),
     rules=_ABOUT + ". It is read only while the consent that it names is in force.",
+    traits=(SealedFor.NAMED, ReadersChange.SHARED),
 )
 def _case(act: Act[TeachingCase], view: View) -> None:
     row = CaseRow(
@@ -223,6 +226,7 @@ def _case(act: Act[TeachingCase], view: View) -> None:
     lambda act, view: _about(act, view, act.body.consult),
     concerns=ENDING,
     rules=_ABOUT + ". Any place that treats may write it, and nothing undoes it.",
+    traits=(ReadersChange.UNSHARED,),
 )
 def _end(act: Act[TeachingEnd], view: View) -> None:
     _ENDS.put(view, _EndRow(), act.entry.envelope.subject, act.body.target)

@@ -20,6 +20,7 @@ from p2pmed.medical.catalogue.defined import stored_by as stored_by
 from p2pmed.medical.catalogue.defined import versions_for as versions_for
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes32, Wire
 
 
@@ -69,7 +70,15 @@ def _define(act: Act[CatalogueDefine], view: View) -> None:
     new_version(act, view)
 
 
-@transaction("catalogue.seal", CatalogueSeal, no_patient, ordered=False, roles=AUTHORS, since=8)
+@transaction(
+    "catalogue.seal",
+    CatalogueSeal,
+    no_patient,
+    ordered=False,
+    roles=AUTHORS,
+    since=8,
+    traits=(SealedFor.ADMITTED,),
+)
 def _seal(act: Act[CatalogueSeal], view: View) -> None:
     """It names no patient, and holds at the devices that can open it."""
     entry = act.entry

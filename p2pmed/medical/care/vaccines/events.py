@@ -20,10 +20,12 @@ from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
@@ -145,7 +147,7 @@ _EVENTS: Final = Table("vaccine_event", EventRow, b"ve")
 
 _WITHDRAWN: Final = Table("vaccine_withdrawn", _WithdrawnRow, b"vW")
 """Key: id of the event (32)."""
-_transaction: Final = Family(everywhere=True)
+_transaction: Final = Family(everywhere=True, traits=(Effect.ADDS,))
 
 
 def voided_by(view: Readable, event: bytes) -> bytes:
@@ -188,6 +190,7 @@ def _is_serious(body: VaccineEvent) -> bool:
     roles=STAFF | OVERSEERS,
     since=5,
     title="report of a reaction to a vaccine",
+    traits=(SealedFor.ADMITTED,),
 )
 def _event_kind(act: Act[VaccineEvent], view: View) -> None:
     """It names no patient. A serious one holds the lot at its place."""
@@ -235,6 +238,7 @@ def _check_finding(act: Act[VaccineFinding], view: View) -> Checked:
     refusals=EventRefusal,
     since=5,
     title="finding on a reaction to a vaccine",
+    traits=(PublicReason("result"),),
 )
 def _finding(act: Act[VaccineFinding], view: View) -> None:
     """Refused `vaccine_event_unknown`, and `vaccine_event_open` where a serious event is classified

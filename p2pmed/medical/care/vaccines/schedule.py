@@ -20,6 +20,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.kinds.tables import Newest, put_newest
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 
@@ -129,7 +130,15 @@ def _check(act: Act[VaccineSchedule], view: View) -> Rejection | None:
     return Rejection.MALFORMED if act.entry.envelope.subject or act.body.fault else None
 
 
-@transaction("vaccine.schedule", VaccineSchedule, _check, ordered=False, roles=OVERSEERS, since=5)
+@transaction(
+    "vaccine.schedule",
+    VaccineSchedule,
+    _check,
+    ordered=False,
+    roles=OVERSEERS,
+    since=5,
+    traits=(Effect.ADDS,),
+)
 def _schedule(act: Act[VaccineSchedule], view: View) -> None:
     """Refused if a vaccine stands twice in it; it names no patient."""
     entry, since = act.entry, act.body.since

@@ -9,6 +9,7 @@ from p2pmed.aio.turns import give_way
 from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import Invalid
 from p2pmed.identity.revocation import Revocation
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.light import handovers_to, lighten
 from p2pmed.ledger.ordering import first_seq
 from p2pmed.ledger.state import APPLIED
@@ -17,7 +18,6 @@ from p2pmed.medical.exchange.couriers.labels import Reach
 from p2pmed.medical.exchange.province import spends
 from p2pmed.medical.exchange.province.letters import (
     CONFLICTS_MAX,
-    CONTROL,
     FULL_BYTES,
     Answer,
     Control,
@@ -46,7 +46,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 _TOLD: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
-_READ: Final = (*CONTROL, *_TOLD, *spends.KINDS, ANCHOR, RESUME)
+_READ: Final = (*_TOLD, *spends.KINDS, ANCHOR, RESUME)
 
 
 def county_ledger(node: Operator) -> bytes:
@@ -113,7 +113,7 @@ class _News:
     def add(self, entry: Entry) -> None:
         """One more transaction."""
         node = self._node
-        if entry.kind in CONTROL:
+        if entry.kind in node.desk.types.having(Trait.PROVINCE_WIDE):
             if control := _control(node, self._ledger, entry):
                 self.controls.append(control)
                 self.size += len(codec.encode(control))
@@ -174,9 +174,10 @@ async def report(node: Operator) -> Report:
 
 def _ordered(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:
     desk, body = node.desk, node.desk.villages.body(ledger, height)
+    kinds = desk.types.having(Trait.PROVINCE_WIDE).union(_READ)
     for tip in body.tips if body else ():
         start = first_seq(desk.disk, ledger, tip)
-        yield from desk.logs.of_kinds(tip.lane, start, tip.seq + 1, _READ)
+        yield from desk.logs.of_kinds(tip.lane, start, tip.seq + 1, kinds)
 
 
 def brought(node: Operator, ledger: bytes, height: int) -> Iterator[Entry]:

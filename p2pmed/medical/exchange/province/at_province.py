@@ -20,12 +20,12 @@ from p2pmed.identity.credentials import covers
 from p2pmed.identity.revocation import Revocation, may_revoke
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS, SUPERVISORS
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.light import LightChain
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.exchange.province.letters import (
     CONFLICTS_MAX,
-    CONTROL,
     FULL_BYTES,
     Answer,
     Conflict,
@@ -177,7 +177,8 @@ class ProvinceBooks:
             author, body = opener_of(node, opening), node.body(entry)
         except DecodeError:
             raise CredentialError("a report with a recall or revocation that is false") from None
-        if entry.kind not in CONTROL or body is None or opening.lane != entry.lane:
+        is_passed_on = entry.kind in node.desk.types.having(Trait.PROVINCE_WIDE)
+        if not is_passed_on or body is None or opening.lane != entry.lane:
             raise CredentialError("a report with a recall or revocation that is false")
         if node.desk.logs.place(entry.id) or _PASSED.get(node.desk.disk, entry.id) is not None:
             return

@@ -25,10 +25,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Labelled, OptionalId, Text, TimeMs, Wire
 from p2pmed.world import Disk
 
-CONTROL: Final = (
-    *("drug.recall", "medicine.recall", "device.recall"),
-    *("credential.revoke", "qual.suspend", "qual.revoke"),
-)
 FULL_BYTES: Final = 3 * 1024 * 1024
 """A letter takes no further block, or entry, from this size on."""
 LETTER_BYTES_MAX: Final = LABEL_BYTES_MAX + 1024

@@ -28,6 +28,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme import Order, claim_head, note_dispute, order
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import ARBITER_SCOPES, is_registered, lack_of, qualifications
@@ -337,6 +338,7 @@ _STEP: Final = Concerns(
     _check_open,
     follows=lambda body, state: (body.matter.claim,),
     concerns=Concerns(to=lambda body: body.matter.provider, readers=_takers, joint=True),
+    traits=(SealedFor.ADMITTED,),
 )
 def _open(act: Act[DisputeOpen], view: View) -> None:
     """Refused `claim_unknown`, `reference_mismatch` unless the parties are the claim's,
@@ -387,7 +389,14 @@ def _before(body: Submission | PanelSeat | Vote | DisputeClose, state: Readable)
             yield offer.id
 
 
-@_transaction("arbitration.submit", Submission, _check_submit, follows=_before, concerns=_STEP)
+@_transaction(
+    "arbitration.submit",
+    Submission,
+    _check_submit,
+    follows=_before,
+    concerns=_STEP,
+    traits=(SealedFor.ADMITTED,),
+)
 def _submit(act: Act[Submission], view: View) -> None:
     """Refused `arbitration_unknown`, or `not_the_party` unless a party's device wrote it or the
     patient signed it. Only the claimant withdraws.
@@ -421,7 +430,14 @@ def _check_seat(act: Act[PanelSeat], view: View) -> Checked:
     return next(filter(None, faults), None)
 
 
-@_transaction("arbitration.seat", PanelSeat, _check_seat, follows=_before, concerns=_STEP)
+@_transaction(
+    "arbitration.seat",
+    PanelSeat,
+    _check_seat,
+    follows=_before,
+    concerns=_STEP,
+    traits=(SealedFor.ADMITTED,),
+)
 def _seat(act: Act[PanelSeat], view: View) -> None:
     """Only by the dispute's office. Refused `arbitration_partial`, `arbitration_closed`, for an
     arbiter's qualification, and on appeal `arbitration_no_appeal` or `arbitration_voted`.
@@ -454,7 +470,14 @@ def _check_vote(act: Act[Vote], view: View) -> Checked:
     return unfit(view, row.matter, person, _now(act))
 
 
-@_transaction("arbitration.vote", Vote, _check_vote, follows=_before, concerns=_STEP)
+@_transaction(
+    "arbitration.vote",
+    Vote,
+    _check_vote,
+    follows=_before,
+    concerns=_STEP,
+    traits=(SealedFor.NAMED,),
+)
 def _vote(act: Act[Vote], view: View) -> None:
     """Refused `not_the_party` unless the signer is on the panel, `signature_wrong`,
     `arbitration_voted`, `arbitration_unheard`, and for the signer's qualification.
@@ -483,7 +506,14 @@ def _check_close(act: Act[DisputeClose], view: View) -> Checked:
     return None if panel.appeal or is_over or is_accepted else Refused.EARLY
 
 
-@_transaction("arbitration.close", DisputeClose, _check_close, follows=_before, concerns=_STEP)
+@_transaction(
+    "arbitration.close",
+    DisputeClose,
+    _check_close,
+    follows=_before,
+    concerns=_STEP,
+    traits=(SealedFor.NAMED,),
+)
 def _close(act: Act[DisputeClose], view: View) -> None:
     """Only by the dispute's office. Refused `signer_missing` without votes of most of the last
     panel, `arbitration_early`, `arbitration_closed`. It may order the insurer to pay.

@@ -18,8 +18,10 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect, Trait
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.parties import Readers
+from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 
@@ -149,6 +151,7 @@ SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
     since=6,
     title="receipt for a payment",
     concerns=INVOLVED,
+    traits=(SealedFor.FACILITY, Effect.ADDS, Trait.READ_TO_LOOK_BACK),
 )
 def _issue(act: Act[IssueReceipt], view: View) -> None:
     """It names no patient, and gets the next number of its author's log."""
@@ -180,6 +183,7 @@ def _check_own_receipt(act: Act[CancelReceipt] | Act[SettleHandOver], view: View
     since=12,
     concerns=INVOLVED,
     title="payment for a hand-over",
+    traits=(SealedFor.NAMED, Effect.ADDS),
 )
 def _settle(act: Act[SettleHandOver], view: View) -> None:
     """Refused `reference_mismatch` for an unknown receipt, `not_the_party` for one of another
@@ -207,5 +211,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "another place.",
         title="cancellation of a receipt",
         concerns=INVOLVED,
+        traits=(PublicReason(), Effect.ADDS),
     ),
 )

@@ -48,6 +48,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
     product_row,
 )
 from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as, with_successors
 from p2pmed.values import replace
@@ -285,6 +286,7 @@ def same_facility(act: Act[Any], view: View, device: bytes) -> bool:
     since=2,
     title="claim for a visit",
     concerns=INVOLVED,
+    traits=(SealedFor.ADMITTED,),
 )
 def _submit(act: Act[ClaimSubmit], view: View) -> None:
     """Refused for the acting person's qualification (scope `claim`), `policy_unknown`,

@@ -44,6 +44,7 @@ from p2pmed.medical.insurance.claims.insurance import (
     the_claim,
 )
 from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.traits import PublicReason, SealedFor
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -130,6 +131,7 @@ def _check_withdraw(act: Act[ClaimWithdraw], view: View) -> Checked:
     since=2,
     title="withdrawal of a claim",
     concerns=INVOLVED,
+    traits=(PublicReason(),),
 )
 def _withdraw(act: Act[ClaimWithdraw], view: View) -> None:
     """Refused `claim_unknown`, `not_the_party` unless the author published or approved the product
@@ -162,6 +164,7 @@ _DATED: Final = Kind(
     rules="As version 1, but judged by the day of the care (10:00 UTC): `policy_not_in_force` if "
     "the policy was not in force then; refused `care_to_come` for a day that has begun nowhere.",
     concerns=INVOLVED,
+    traits=(SealedFor.ADMITTED,),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

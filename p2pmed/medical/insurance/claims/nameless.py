@@ -49,6 +49,7 @@ from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category, KeyRing, Wrapped
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.wire import cbor
@@ -122,6 +123,7 @@ def _follows(body: NamelessClaim, state: Readable) -> tuple[bytes, ...]:
     roles=CARERS | roles(Role.COUNTY),
     since=5,
     concerns=INVOLVED,
+    traits=(SealedFor.ADMITTED,),
 )
 def _submit(act: Act[NamelessClaim], view: View) -> None:
     """As version 2, for a policy whose members are names that the insurer was given; the ledger

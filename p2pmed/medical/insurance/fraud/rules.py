@@ -16,6 +16,7 @@ from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.fraud.facts import Fact, Sort
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
 
 FACTS_MAX: Final = 50_000
@@ -91,6 +92,7 @@ def _check(act: Act[FraudNote], view: View) -> Checked:
     roles=CARERS | roles(Role.INSURER),
     since=6,
     concerns=Concerns(reach=Reach.INVOLVED, public_from=roles(Role.INSURER)),
+    traits=(SealedFor.NAMED,),
 )
 def _note(act: Act[FraudNote], view: View) -> None:
     """Sealed for one device; it changes no verdict."""

@@ -8,6 +8,7 @@ the same one, with or without a quorum.
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from functools import partial
 from typing import Annotated, Any, Final, TypeAlias
 
@@ -18,8 +19,10 @@ from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.extracts import (
     EXTRACTED_BYTES_MAX,
     Applies,
@@ -296,7 +299,13 @@ def _in_accounts(apply_alone: Applies | None) -> Concerns:
 
 
 def _kind(
-    name: str, body: Any, check: Any, apply: Any, who: frozenset[str], rules: str
+    name: str,
+    body: Any,
+    check: Any,
+    apply: Any,
+    who: frozenset[str],
+    rules: str,
+    traits: tuple[Hashable, ...] = (),
 ) -> Kind[Any]:
     return Kind(
         name=f"payments.{name}",
@@ -310,6 +319,7 @@ def _kind(
         concerns=_in_accounts(_ALONE.get(name)) if who == _INSURER else INVOLVED,
         since=6,
         rules=rules,
+        traits=traits,
     )
 
 
@@ -322,6 +332,7 @@ _POST, _SEAL, *_OTHERS = (
         _apply_post,
         _INSURER,
         "Refused `books_changed` unless it is the next of the author's journal, `quarter_sealed`.",
+        traits=(SealedFor.FACILITY, Trait.READ_TO_LOOK_BACK),
     ),
     _kind(
         "seal",
@@ -330,6 +341,7 @@ _POST, _SEAL, *_OTHERS = (
         _apply_seal,
         _INSURER,
         "Refused `quarter_sealed`, `books_changed` unless it follows the journal's last entry.",
+        traits=(SealedFor.NAMED,),
     ),
     _kind(
         "share",
@@ -338,6 +350,7 @@ _POST, _SEAL, *_OTHERS = (
         _apply_share,
         _INSURER,
         "Refused `reference_mismatch` unless the author has sealed that quarter.",
+        traits=(SealedFor.FACILITY,),
     ),
     _kind(
         "attest",
@@ -360,5 +373,5 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
     _POST,
     _SEAL,
     *_OTHERS,
-    extract_kind("payments.extract", JournalExtract, [_POST, _SEAL]),
+    extract_kind("payments.extract", JournalExtract, [_POST, _SEAL], SealedFor.FACILITY),
 )

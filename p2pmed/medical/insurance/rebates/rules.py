@@ -19,6 +19,7 @@ from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs import one_shelf
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, Wire
@@ -65,7 +66,9 @@ CONTRACTS: Final = Offers("rebate_contract", ContractRow, b"Mc", lambda e: e.pay
 """Key: the offer's id (32)."""
 NOTES: Final = Table("rebate_note", NoteRow, b"Mn")
 """Key: the offer's id (32) + the note's id (32)."""
-_transaction: Final = Family(ordered=False, everywhere=True, roles=TRADERS, since=6)
+_transaction: Final = Family(
+    ordered=False, everywhere=True, roles=TRADERS, since=6, traits=(SealedFor.NAMED,)
+)
 
 
 def acts_for(state: Readable, device: bytes, party: bytes) -> bool:

@@ -21,10 +21,12 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme.judged import Order
 from p2pmed.medical.insurance.scheme.pricing import Bill, Use
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Addressed, Extract, address, extract_kind
 from p2pmed.mesh.successors import acts_as, continued, with_successors
@@ -531,12 +533,29 @@ _SETTLE: Final = _kind(
     _OF_INSURER,
     check=_check_settle,
     concerns=Concerns(extract=SchemeExtract, apply_alone=_keep_decision),
+    traits=(SealedFor.NAMED, Trait.READ_TO_LOOK_BACK),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _kind("product", SchemeProduct, _product, INSURERS, "It counts at the places that sign it."),
     _kind("agree", SchemeAgree, _agree, CARERS, "Readers heed it from a place in the product."),
-    _kind("policy", SchemePolicy, _policy, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
-    _kind("member", SchemeMember, _member, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
+    _kind(
+        "policy",
+        SchemePolicy,
+        _policy,
+        _BOTH,
+        _OF_PARTY,
+        concerns=_OF_FAMILY,
+        traits=(SealedFor.FACILITY,),
+    ),
+    _kind(
+        "member",
+        SchemeMember,
+        _member,
+        _BOTH,
+        _OF_PARTY,
+        concerns=_OF_FAMILY,
+        traits=(SealedFor.FACILITY,),
+    ),
     _kind("premium", SchemePremium, _premium, _BOTH, _OF_PARTY, concerns=_OF_FAMILY),
     _kind("standing", SchemeStanding, _kept(STANDINGS), INSURERS, _OF_INSURER),
     _kind(
@@ -549,6 +568,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         title="claim on an insurance",
         check=lambda act, view: None,
         concerns=_OF_FAMILY,
+        traits=(SealedFor.ADMITTED, Trait.READ_TO_LOOK_BACK),
     ),
     _kind(
         "withdraw",
@@ -575,5 +595,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         frozenset(),
         "Only a reader of the claim has its key.",
         concerns=Concerns(reach=Reach.INVOLVED, readers=_shown_to),
+        traits=(SealedFor.ADMITTED, ReadersChange.SHARED),
     ),
 )

@@ -16,6 +16,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
 from p2pmed.kinds.roles import CARERS, SUPERVISORS
 from p2pmed.kinds.tables import put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
 from p2pmed.mesh.colleagues import (
@@ -64,7 +65,7 @@ class FacilityExpel(Wire):
     """Of the ``facility.key`` that follows, and leaves the device out."""
 
 
-_transaction: Final = Family(ordered=False, roles=CARERS, since=SINCE)
+_transaction: Final = Family(ordered=False, roles=CARERS, since=SINCE, traits=(Trait.AUTOMATIC,))
 
 
 def open_admissions(view: Readable, admitter: bytes, place: str) -> list[bytes]:
@@ -220,6 +221,7 @@ def _holders(view: Readable, key: bytes) -> tuple[bytes, ...]:
     roles=CARERS,
     since=12,
     title="a computer is put out of its clinic",
+    traits=(Trait.AUTOMATIC,),
 )
 def _expel(act: Act[FacilityExpel], view: View) -> None:
     """Refused `reference_mismatch` unless the device is of the author's place, which has a key;

@@ -24,7 +24,7 @@ from p2pmed.medical.oversight.facility.rules import (
     FacilityExpel,
     may_move,
 )
-from p2pmed.medical.oversight.facility.sharing import BUSINESS, CLINICAL, WITHHELD, WrapSharing
+from p2pmed.medical.oversight.facility.sharing import WITHHELD, WrapSharing
 from p2pmed.medical.oversight.facility.staff import ClinicStaff
 from p2pmed.medical.oversight.facility.waiting import (
     arriving_at,
@@ -39,6 +39,7 @@ from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.facilities import FacilityKey
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import ADMIT, REQUESTS, FacilityAsk, is_dropped
 from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import device_names, member
@@ -268,7 +269,10 @@ class Facilities:
         """Wake the background task if these new transactions may give it work."""
         # Each visit here writes a note about the shelf, which gives this task nothing to do.
         self._upkeep.heard(e for e in entries if e.kind != NOTE or e.author != self._node.key)
-        if self._has_colleagues and any(e.kind in BUSINESS or e.kind in CLINICAL for e in entries):
+        sealed_for = (self._node.desk.types.trait(each.kind, SealedFor) for each in entries)
+        if self._has_colleagues and not {SealedFor.FACILITY, SealedFor.ADMITTED}.isdisjoint(
+            sealed_for
+        ):
             self._upkeep.stir()
         if any(e.kind == "access.grant" for e in entries) and any(WITHHELD.rows(self._desk.disk)):
             self._upkeep.stir()  # she may have granted again

@@ -26,6 +26,7 @@ from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.declining import DECLINE, AccessDecline
 from p2pmed.medical.record.facilities import WRAPS, facility_keys
 from p2pmed.medical.record.keyring import Category, Wrapped
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.record.vault.face import ephemeral_of
 from p2pmed.mesh.extracts import Extract
 
@@ -37,24 +38,6 @@ SEARCHED: Final = LocalTable(b"facility searched.", erased="never")
 WITHHELD: Final = LocalTable(b"facility withheld.", erased="never")
 """By transaction: those that a patient's no keeps back, and that are shared if she grants again."""
 ENTRIES_AT_ONCE: Final = 512
-BUSINESS: Final = frozenset(
-    {
-        *("cashier.receipt", "scheme.member", "scheme.policy"),
-        *("payments.post", "payments.share", "payments.extract"),
-        DECLINE,
-    }
-)
-"""Types that every laptop of a facility would have got, had it been there."""
-CLINICAL: Final = frozenset(
-    {
-        *("prescription.issue", "prescription.hold", "prescription.give", "slot.book"),
-        *("referral.send", "consult.request", "vaccine.event", "catalogue.seal"),
-        *("drug.dispense", "drug.part", "recall.called", "stock.move"),
-        *("claim.submit", "scheme.claim", "scheme.show", "report.sign"),
-        *("arbitration.open", "arbitration.seat", "arbitration.submit"),
-    }
-)
-"""Types that may tell of a restricted illness: they need an admission, and an open policy."""
 
 
 class WrapSharing:
@@ -75,12 +58,14 @@ class WrapSharing:
         if box_id(self._key) not in self._shared or not desk.knows(WRAPS, 1):
             return
         await self._share_withheld()
+        kinds = desk.types.having(SealedFor.FACILITY)
+        if self._is_clinical:
+            kinds |= desk.types.having(SealedFor.ADMITTED)
         for lane, end in list(desk.logs.readable_ends()):
             name = bytes([self._is_clinical]) + lane.to_bytes()
             start = int.from_bytes(SEARCHED.get(desk.disk, name) or b"")
             for at in range(start, end, ENTRIES_AT_ONCE):
                 upto = min(end, at + ENTRIES_AT_ONCE)
-                kinds = BUSINESS | CLINICAL if self._is_clinical else BUSINESS
                 if drafts := list(self._drafts(desk.logs.of_kinds(lane, at, upto, kinds))):
                     await self._node.submit_drafts(drafts)
                 SEARCHED.put(desk.disk, name, upto.to_bytes(8))

@@ -20,6 +20,7 @@ from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARERS, SUPERVISORS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.compressed import compress, decompress, fits
 
@@ -203,6 +204,7 @@ def _key(author: Member, definition: ReportDefine) -> bytes:
     roles=CARERS,
     title="signing of a report",
     concerns=INVOLVED,
+    traits=(SealedFor.ADMITTED,),
 )
 def _sign(act: Act[ReportSign], view: View) -> None:
     """It names no patient, and speaks of its author's place. Of a period, the highest revision

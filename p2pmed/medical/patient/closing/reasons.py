@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.patient.closing.answers import ExposedEntry
 from p2pmed.medical.record.access import lookups
-from p2pmed.medical.record.public_reasons import PUBLIC_FIELDS, reason_in, secret_in_reason
+from p2pmed.medical.record.public_reasons import reason_in, secret_in_reason
+from p2pmed.medical.record.traits import PublicReason
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -15,14 +16,15 @@ if TYPE_CHECKING:
 
 async def exposed_reasons(node: Records, patient: bytes | None) -> list[ExposedEntry]:
     """Those under the pseudonym of ``patient``, or all on this device. Nothing is decrypted."""
-    found = []
+    found, types = [], node.desk.types
+    with_reason = types.having(PublicReason)
     entries = (
         node.desk.paced(node.desk.about(patient), lookups.ENTRIES_A_SLICE)
         if patient
-        else lookups.of_kinds(node, PUBLIC_FIELDS)
+        else lookups.of_kinds(node, with_reason)
     )
     async for entry in entries:
-        reason = reason_in(entry.kind, node.body(entry)) if entry.kind in PUBLIC_FIELDS else ""
+        reason = reason_in(types, entry.kind, node.body(entry)) if entry.kind in with_reason else ""
         if reason and (secret := secret_in_reason(reason)):
             subject = entry.envelope.subject
             found.append(

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from p2pmed.errors import Denied, OutOfReach, RottenRow
 from p2pmed.functions.hooks import Result, Withdrawal
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access import lookups
@@ -37,13 +38,6 @@ BYTES_MAX: Final = 4 * 1024 * 1024
 """Of all kept resources, each counted with ``RECORD_BYTES`` more."""
 RECORD_BYTES: Final = 512
 KEPT_S: Final = 300.0
-QUIET: Final = ("audit.", "index.", "match.")
-"""Types that change no record and no permission."""
-ADDING: Final = (
-    *("record.add", "record.note", "record.part", "patient.register", "attachment.add"),
-    *("cashier.", "drug.", "prescription.", "price.", "slot.", "stock.", "vaccine."),
-)
-"""Types that may add to a timeline, but change no record that is in it, and no permission."""
 LOOKED_AT_MAX: Final = 256
 """More new entries than this count as a change without being read."""
 
@@ -54,7 +48,7 @@ class Stamp(NamedTuple):
     stored: object
     permission: object
     added: int
-    """Changes with each ``ADDING`` entry."""
+    """Changes with each ``ADDS`` entry."""
     order: object
     """Changes with each block, which may give provisional entries another verdict."""
     is_settled: bool
@@ -93,7 +87,7 @@ class Kept:
     results: dict[bytes, Result] = field(default_factory=dict)
     items: tuple[TimelineItem, ...] = ()
     settled: Mapping[bytes, TimelineItem] = field(default_factory=dict)
-    """Those of ``items`` that neither an ``ADDING`` entry nor a block can change, by id."""
+    """Those of ``items`` that neither an ``ADDS`` entry nor a block can change, by id."""
     is_final: bool = False
     newest_ms: int = 0
     size: int = 0
@@ -178,9 +172,10 @@ class KeptTimelines:
         if logs is self._logs and logs.grown == self._grown:
             return
         kinds = self._new_kinds(logs) if logs is self._logs else None
-        if kinds is None or not all(each.startswith(QUIET + ADDING) for each in kinds):
+        types = self._node.desk.types
+        if kinds is None or not types.having(Effect).issuperset(kinds):
             self.forget()
-        elif any(each.startswith(ADDING) for each in kinds):
+        elif not types.having(Effect.ADDS).isdisjoint(kinds):
             self._added += 1
         lanes = logs.grown_since(self._grown) if logs is self._logs else logs
         self._next |= {lane.key: lane.next_seq for lane in lanes}
@@ -251,7 +246,7 @@ class KeptTimelines:
         return (is_settled or stamp.order == before.order) and self._holds_in_part(kept, stamp)
 
     def _holds_in_part(self, kept: Kept, stamp: Stamp) -> bool:
-        """Whether ``kept.settled`` holds: nothing has come but ``ADDING`` entries and blocks."""
+        """Whether ``kept.settled`` holds: nothing has come but ``ADDS`` entries and blocks."""
         return (
             (before := kept.stamp) is not None
             and (stamp.stored, stamp.permission) == (before.stored, before.permission)

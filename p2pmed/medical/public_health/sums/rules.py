@@ -6,6 +6,7 @@ Whether it counts is judged by whoever reads it (``steps.py``). Implements ``spe
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -20,6 +21,7 @@ from p2pmed.kinds.tables import Newest, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.oversight.reports.rules import ReportDefine
 from p2pmed.medical.public_health.shares import COUNTERS, PAIR_BYTES, THRESHOLD
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
 
 CELLS_MAX: Final = 20
@@ -158,8 +160,11 @@ def _apply(act: Act[Any], view: View) -> None:
         STEPS.put(view, Filed(*who), body.question, f"{entry.kind}\0".encode(), entry.id)
 
 
-def _kind(name: str, body: type[Wire], role: Role, rules: str) -> Kind[Any]:
+def _kind(
+    name: str, body: type[Wire], role: Role, rules: str, traits: tuple[Hashable, ...] = ()
+) -> Kind[Any]:
     return Kind(
+        traits=traits,
         name=name,
         body=body,
         check=_check,
@@ -174,10 +179,22 @@ def _kind(name: str, body: type[Wire], role: Role, rules: str) -> Kind[Any]:
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _kind("sum.offer", SumOffer, Role.CLINIC, "Refused from an office or a hospital."),
     _kind("sum.open", SumOpen, Role.COUNTY, "Each clinic judges whether it answers."),
-    _kind("sum.give", SumGive, Role.CLINIC, "Readers heed it from a device on the roll."),
+    _kind(
+        "sum.give",
+        SumGive,
+        Role.CLINIC,
+        "Readers heed it from a device on the roll.",
+        traits=(SealedFor.NAMED,),
+    ),
     _kind("sum.bad", SumBad, Role.CLINIC, "Readers heed it from a counter."),
     _kind("sum.close", SumClose, Role.COUNTY, "Readers heed it from the device that asked."),
     _kind("sum.agree", SumAgree, Role.CLINIC, "Readers heed it from a device on the roll."),
-    _kind("sum.part", SumPart, Role.CLINIC, "Readers heed it from a counter."),
+    _kind(
+        "sum.part",
+        SumPart,
+        Role.CLINIC,
+        "Readers heed it from a counter.",
+        traits=(SealedFor.NAMED,),
+    ),
     _kind("sum.table", SumTable, Role.CLINIC, "Readers heed it if it fits the commitments."),
 )

@@ -19,6 +19,7 @@ from p2pmed.kinds.tables import Newest, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.public_health.shares import are_points
 from p2pmed.medical.public_health.trials.packets import HOLDERS, THRESHOLD, Packet, Wrapped
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.successors import with_successors
 from p2pmed.wire.codec import ERASABLE, Bytes32, OptionalId, Text, Wire
 
@@ -280,14 +281,21 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "trial.register",
         TrialRegister,
         "Refused `not_the_party` if the sponsor is its own board or holds a share.",
+        traits=(SealedFor.NAMED,),
     ),
-    _kind("trial.amend", TrialAmend, "Readers heed it from the sponsor."),
+    _kind(
+        "trial.amend", TrialAmend, "Readers heed it from the sponsor.", traits=(SealedFor.NAMED,)
+    ),
     _kind("trial.approve", TrialApprove, "Readers heed it from the board.", roles=OVERSEERS),
     _kind("trial.hold", TrialHold, "Readers heed it from a holder."),
-    _kind("trial.entry", TrialEntry, _SITE, roles=STAFF),
-    _kind("trial.safety", TrialSafety, _SITE, roles=STAFF, urgent=always),
+    _kind("trial.entry", TrialEntry, _SITE, roles=STAFF, traits=(SealedFor.NAMED,)),
+    _kind(
+        "trial.safety", TrialSafety, _SITE, roles=STAFF, urgent=always, traits=(SealedFor.NAMED,)
+    ),
     _kind("trial.forward", TrialForward, "Readers heed it from the sponsor."),
-    _kind("trial.release", TrialRelease, "Readers heed it from a holder."),
+    _kind(
+        "trial.release", TrialRelease, "Readers heed it from a holder.", traits=(SealedFor.NAMED,)
+    ),
     _kind(
         "trial.reveal",
         TrialReveal,

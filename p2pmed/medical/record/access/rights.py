@@ -1,7 +1,7 @@
-"""Which transactions change who can read a patient: the one list behind both logs.
+"""Say how a transaction changes who can read a patient, for both logs.
 
 Every submission passes ``log_changes``, whatever operation made it, and a patient's own log
-(``patient/audit/changes.py``) reads the same list.
+(``patient/audit/changes.py``) asks ``change_in`` too.
 """
 
 from __future__ import annotations
@@ -12,31 +12,12 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.consent import grant_row
+from p2pmed.medical.record.traits import ReadersChange
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.context import Records
 
-_TYPES: Final = {
-    "granted": ("access.grant", "access.delegate"),
-    "revoked": ("access.revoke", "access.decline"),
-    "rekeyed": ("access.rotate", "patient.rekey"),
-    "linked": ("patient.link",),
-    "unlinked": ("patient.unlink",),
-    "card": ("card.issue",),
-    "card_blocked": ("card.revoke",),
-    "card_recovery": ("card.request", "card.release"),
-    "emergency": ("emergency.open", "emergency.second"),
-    "shared": (
-        *("referral.send", "consult.request", "consult.invite"),
-        *("teaching.consent", "teaching.case", "scheme.show"),
-    ),
-    "unshared": ("referral.close", "consult.close", "teaching.end", "emergency.close"),
-    "refiled": ("record.refile", "record.amend"),
-    "erased": ("record.shred", "name.shred"),
-}
-CHANGES: Final = {kind: what for what, kinds in _TYPES.items() for kind in kinds}
-"""What each transaction type does to a patient's readers."""
 PASSPHRASE: Final = "passphrase"  # noqa: S105
 STAFF_CHANGED: Final = "staff-changed"
 """The two reasons of an ``access.rotate`` that the logs tell apart."""
@@ -52,7 +33,7 @@ def change_in(node: Records, entry: Entry) -> str:
         return ""
     if entry.kind == "access.rotate" and _reason(node, entry) == PASSPHRASE:
         return PASSPHRASE
-    return CHANGES.get(entry.kind, "")
+    return str(node.desk.types.trait(entry.kind, ReadersChange) or "")
 
 
 def is_void_grant(node: Records, entry: Entry) -> bool:
@@ -61,7 +42,7 @@ def is_void_grant(node: Records, entry: Entry) -> bool:
     An earlier version may have shown it as valid: until a ledger orders a transaction, it is judged
     by the newest rules. So one from before the update counts too if it has ended with its source.
     """
-    if CHANGES.get(entry.kind) != "granted":
+    if entry.kind not in node.desk.types.having(ReadersChange.GRANTED):
         return False
     patient = entry.envelope.subject
     if (row := grant_row(node.state(), patient, entry.id)) is None:

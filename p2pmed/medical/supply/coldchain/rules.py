@@ -19,6 +19,7 @@ from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.coldchain.heat import Warm
 from p2pmed.medical.supply.coldchain.judging import Excursion, Running, judge
@@ -194,6 +195,7 @@ def _before_read(body: ColdRead, state: Readable) -> Iterator[bytes]:
     since=5,
     title="temperatures of a refrigerator",
     concerns=Concerns(is_public=lambda body: bool(body.items or body.stays or body.logged_since)),
+    traits=(Trait.READ_TO_LOOK_BACK,),
 )
 def _read_kind(act: Act[ColdRead], view: View) -> None:
     """Never refused, unless its numbers cannot be. It holds what was beyond a limit."""

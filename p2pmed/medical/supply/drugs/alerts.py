@@ -20,8 +20,10 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, one_shelf, shares_shelf
 from p2pmed.medical.supply.drugs.rows import (
     LOTS,
@@ -203,6 +205,7 @@ def _seen_and_held(state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
     roles=STOCKISTS,
     concerns=Concerns(reach=Reach.INVOLVED, links=_seen_and_held),
     title="scan of a pack at another place",
+    traits=(Effect.ADDS,),
 )
 def _seen(act: Act[SeenPack], view: View) -> None:
     """Never refused: news of the pack may come later."""
@@ -237,6 +240,7 @@ def _check_settle(act: Act[SettleSeen], view: View) -> Checked:
     roles=STOCKISTS,
     title="decision on a scanned pack",
     concerns=INVOLVED,
+    traits=(Effect.ADDS,),
 )
 def _settle(act: Act[SettleSeen], view: View) -> None:
     """Refused `reference_missing` without what was seen, and `discrepancy_resolved` for one that
@@ -277,6 +281,7 @@ def _check_called_for_closed(act: Act[CalledPatient], view: View) -> Checked:
     follows=_before_called,
     roles=CARERS,
     concerns=INVOLVED,
+    traits=(SealedFor.ADMITTED,),
 )
 def _called(act: Act[CalledPatient], view: View) -> None:
     """Refused `unit_unknown`, and `unit_not_held` for whom another place gave it. The last one

@@ -24,6 +24,7 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
 from p2pmed.kinds.roles import CARERS, Role, roles
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.lane import is_side_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
@@ -198,6 +199,7 @@ def packs_named(body: Any, state: Readable) -> int:
     roles=STOCKISTS | roles(Role.AUTHORITY),
     since=4,
     title="shipment of packs",
+    traits=(Effect.ADDS,),
 )
 def _ship(act: Act[Ship], view: View) -> None:
     """Refused `member_unknown`, `unit_unknown`, `unit_dispensed`, `unit_not_held` unless all packs
@@ -291,6 +293,7 @@ _RECEIVE: Final = Kind(
     "`shipment_not_for_us`, `shipment_received` (a discrepancy if the sender took it back).",
     title="receipt of packs",
     concerns=_TRACED,
+    traits=(Effect.ADDS,),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (
@@ -315,5 +318,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="As version 1, for some packs of the shipment; the rest stays on its way. Refused "
         "`reference_mismatch` for a pack that is not, or no longer, on its way in it.",
         concerns=_TRACED,
+        traits=(Effect.ADDS,),
     ),
 )

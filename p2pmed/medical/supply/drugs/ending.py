@@ -25,6 +25,7 @@ from p2pmed.kinds.fields import (
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.boxes import take_out
 from p2pmed.medical.supply.drugs.custody import (
@@ -51,7 +52,12 @@ from p2pmed.medical.supply.drugs.rows import (
 from p2pmed.wire.codec import OptionalId, TimeMs, Wire
 
 _transaction: Final = Family(
-    prunable=True, everywhere=True, in_turn=True, refusals=DrugRefusal, since=5
+    prunable=True,
+    everywhere=True,
+    in_turn=True,
+    refusals=DrugRefusal,
+    since=5,
+    traits=(Effect.ADDS,),
 )
 
 Some = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]

@@ -13,6 +13,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.boxes import (
     CONTENTS,
@@ -29,7 +30,13 @@ from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, last_moves,
 from p2pmed.wire.codec import Wire
 
 _transaction: Final = Family(
-    prunable=True, everywhere=True, in_turn=True, roles=STOCKISTS, refusals=DrugRefusal, since=5
+    prunable=True,
+    everywhere=True,
+    in_turn=True,
+    roles=STOCKISTS,
+    refusals=DrugRefusal,
+    since=5,
+    traits=(Effect.ADDS,),
 )
 
 Packs = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]

@@ -39,7 +39,9 @@ from p2pmed.kinds.fields import (
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal, always
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
+from p2pmed.kinds.traits import Effect, Trait
 from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs import rivals
 from p2pmed.medical.supply.drugs.boxes import take_out
 from p2pmed.medical.supply.drugs.custody import (
@@ -77,7 +79,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
 DISPENSE_SCOPE: Final = "dispense"
-_transaction: Final = Family(everywhere=True)
+_transaction: Final = Family(everywhere=True, traits=(Effect.ADDS,))
 
 
 class Commission(Wire):
@@ -305,6 +307,7 @@ def _check_recall_1(act: Act[Recall], view: View) -> Checked:
     roles=OVERSEERS | roles(Role.MANUFACTURER),
     since=2,
     title="recall of a lot",
+    traits=(Trait.PROVINCE_WIDE,),
 )
 def _recall(act: Act[Recall], view: View) -> None:
     """Refused `not_the_party` when a manufacturer recalls another's lot, `lot_already_recalled`. A
@@ -349,6 +352,7 @@ DISPENSE: Final = Kind(
     "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
     title="hand-over of a pack",
     concerns=INVOLVED,
+    traits=(SealedFor.ADMITTED, Effect.ADDS),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

@@ -17,6 +17,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, always
 from p2pmed.kinds.roles import OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.products import is_maker
 from p2pmed.medical.supply.stockbook import KEEPERS
@@ -429,6 +430,7 @@ def _check_recall(act: Act[DeviceRecall], view: View) -> Checked:
     alarm="recall",
     urgent=always,
     roles=OVERSEERS | roles(Role.MANUFACTURER),
+    traits=(Trait.PROVINCE_WIDE,),
 )
 def _recall(act: Act[DeviceRecall], view: View) -> None:
     """Of one lot, or of all with that GTIN. Refused `not_the_party` where a manufacturer recalls

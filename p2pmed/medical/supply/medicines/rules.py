@@ -19,6 +19,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
 from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.countries.adoption import ADOPTED, Adopted, AdoptedRow
 from p2pmed.medical.countries.adoption import adopted as adopted
@@ -217,6 +218,7 @@ def _list(act: Act[MedicineList], view: View) -> None:
     urgent=always,
     concerns=AWAITED,
     title="recall of a medicine",
+    traits=(Trait.PROVINCE_WIDE,),
 )
 def _recall(act: Act[MedicineRecall], view: View) -> None:
     """It names no patient. An overseer's holds everywhere, that of others at their own place; each

@@ -23,8 +23,10 @@ from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
 from p2pmed.kinds.roles import STAFF, SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.stockbook import norms
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
@@ -455,7 +457,7 @@ def _ends(move: Move) -> tuple[End, End]:
 
 KEEPERS: Final[frozenset[str]] = STAFF | SUPERVISORS | roles(Role.MANUFACTURER)
 """Who keeps stock."""
-_transaction: Final = Family(roles=KEEPERS, since=5)
+_transaction: Final = Family(roles=KEEPERS, since=5, traits=(Effect.ADDS,))
 
 
 def answers_for(author: Member, place: str) -> bool:
@@ -524,6 +526,7 @@ def _addressee(body: StockMove) -> str:
     concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=topics_of),
     prunable=True,
     title="movement of stock",
+    traits=(SealedFor.ADMITTED,),
 )
 def _move(act: Act[StockMove], view: View) -> None:
     """Refused `not_the_party` where the author answers for neither end's place; never for a

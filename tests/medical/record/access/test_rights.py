@@ -7,11 +7,14 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed.errors import Invalid
+from p2pmed.kinds.registry import Registry
 from p2pmed.medical import Demographics, PatientName, kinds
 from p2pmed.medical.patient.audit.words import reads
-from p2pmed.medical.record.access.rights import CHANGES
+from p2pmed.medical.record.traits import ReadersChange
 
 FAMILIES = ("access.", "card.", "patient.", "emergency.", "referral.", "consult.", "teaching.")
+TYPES = Registry(kinds())
+CHANGES = {e: TYPES.trait(e, ReadersChange) for e in sorted(TYPES.having(ReadersChange))}
 NO_CHANGE = {
     *("patient.register", "emergency.key"),  # the beginning; no patient's
     *("access.request", "emergency.ask", "patient.asked"),  # they only ask
@@ -26,14 +29,12 @@ def somebody(node) -> Demographics:
 
 
 def test_every_type_about_keys_is_a_change_or_known_to_be_none():
-    every = {each.name for each in kinds()}
     about_keys = {
         e.name
         for e in kinds()
         if e.concerns.opens or e.concerns.ends or e.name.startswith(FAMILIES)
     }
     assert about_keys - CHANGES.keys() == NO_CHANGE
-    assert CHANGES.keys() <= every
 
 
 @pytest.mark.promise("privacy.md", "Patients see the log")

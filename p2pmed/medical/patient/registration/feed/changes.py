@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 import msgspec
 
 from p2pmed.functions.finding import own_place
+from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.revisions import revision, revision_count
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.patient.registration.feed.current import CurrentRecords
@@ -43,7 +44,6 @@ from p2pmed.medical.patient.registration.feed.stream import (
     shared_key,
 )
 from p2pmed.medical.patient.registration.following import CURSOR_FORMS
-from p2pmed.medical.patient.timelines.kept import QUIET
 from p2pmed.medical.record.lost_keys import lost_keys
 from p2pmed.medical.record.typed_reading import CLASSES
 from p2pmed.values import replace
@@ -95,7 +95,7 @@ class _Cause(NamedTuple):
     """Whether to give an event also if nothing shows that the patient was ever open here."""
 
 
-_NOTHING: Final = _Cause(QUIET[0], b"")
+_NOTHING: Final = _Cause("", b"")
 
 
 class ChangeFeed(Stream[FeedEvent]):
@@ -200,7 +200,9 @@ class ChangeFeed(Stream[FeedEvent]):
             self._cause = cause = self._cause or next(self._round, None)
             if cause is None:
                 return None
-            if not cause.kind.startswith(QUIET):
+            if cause is not _NOTHING and cause.kind not in self._node.desk.types.having(
+                Effect.NONE
+            ):
                 if self._with_chart and cause.kind.startswith(TABLES):
                     self._swept = b""
                 find = partial(self._records.concerned, cause.kind, cause.subject, cause.entry)

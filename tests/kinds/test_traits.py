@@ -1,0 +1,58 @@
+from typing import get_args
+
+import msgspec
+import pytest
+
+from p2pmed.kinds import transaction
+from p2pmed.kinds.declaring import Family
+from p2pmed.kinds.registry import Registry
+from p2pmed.kinds.traits import Effect, Readership, Trait
+from p2pmed.medical.record.traits import SealedFor
+from p2pmed.node.home.kinds import built_in_kinds
+from p2pmed.wire.codec import Wire
+
+
+class Letter(Wire):
+    sealed: bytes
+
+
+def declared(body, declare=transaction, **options):
+    return declare("ward.letter", body, **options)(lambda act, view: None)
+
+
+def field_names(hint):
+    names = [name for each in get_args(hint) for name in field_names(each)]
+    if isinstance(hint, type) and issubclass(hint, msgspec.Struct):
+        for field in msgspec.structs.fields(hint):
+            names += [field.name, *field_names(field.type)]
+    return names
+
+
+def test_a_built_in_type_with_sealed_content_must_say_who_gets_it():
+    built_in = msgspec.defstruct("Letter", [("sealed", bytes)], bases=(Wire,), module="p2pmed.ward")
+    with pytest.raises(TypeError, match=r"ward\.letter has sealed content"):
+        declared(built_in, traits=(Effect.ADDS,))
+    assert declared(built_in, traits=(SealedFor.NAMED,)).name == "ward.letter"
+
+
+def test_an_applications_type_needs_no_trait():
+    assert Registry([declared(Letter)]).trait("ward.letter", Readership) is None
+
+
+def test_sealed_content_deep_in_a_body_has_its_one_readership_too():
+    found = {}
+    for kind in built_in_kinds(medicine=True):
+        if any("sealed" in name or "wrap" in name for name in field_names(kind.body)):
+            found.setdefault(kind.name, set()).update(
+                each for each in kind.traits if isinstance(each, Readership)
+            )
+    assert found["fraud.note"] == {SealedFor.NAMED}
+    assert [name for name, said in found.items() if len(said) != 1] == []
+
+
+def test_a_types_traits_are_added_to_its_familys():
+    kind = declared(Letter, Family(traits=(Effect.ADDS,)), traits=(Trait.AUTOMATIC,))
+    types = Registry([kind])
+    assert types.having(Effect.ADDS) == types.having(Trait) == {"ward.letter"}
+    assert types.having(Effect.NONE) == set()
+    assert types.trait("ward.letter", Effect) is Effect.ADDS
