@@ -7,13 +7,18 @@ from datetime import date, timedelta
 from p2pmed.functions.clinic_days import ClinicDays, doubts_of_today, today
 from p2pmed.system.local_time import local, utc_at
 
-__all__ = ["ClinicDays", "day_before", "doubts_of_today", "local_time", "today"]
+__all__ = ["ClinicDays", "clock_time", "day_before", "doubts_of_today", "local_time", "today"]
 
 
 def local_time(moment_ms: int) -> str:
     """A moment as FHIR writes it, by the clinic's clock and with its zone."""
     moment = utc_at(moment_ms)
     return local(moment).isoformat(timespec="seconds")
+
+
+def clock_time(moment_ms: int) -> str:
+    """The time of day here, such as ``08:30``; empty for 0, which stands for an unknown one."""
+    return local_time(moment_ms)[11:16] if moment_ms else ""
 
 
 def day_before(day: str) -> str:

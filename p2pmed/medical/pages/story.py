@@ -33,6 +33,7 @@ from p2pmed.medical.pages.dose_words import as_dose
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.pictures import Picture, pictures
 from p2pmed.medical.patient.chart import origins_of, sources
+from p2pmed.medical.patient.chart.measurements import repeat_times
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.origins import is_dose, origin_in
@@ -114,6 +115,8 @@ class Happening(Discreet, kw_only=True):
     has_curve: bool
     dose: GivenDose | None = None
     """Of a medicine that staff gave with this entry."""
+    at_ms: int = 0
+    """When a reading was taken, if its row has several of its kind."""
 
     @property
     def source(self) -> tuple[str, int]:
@@ -172,6 +175,8 @@ def _row(person: Person, key: bytes | str, some: list[Happening]) -> Day:
     if visit is not None:
         parts.reverse()  # in the order of writing
         parts.sort(key=lambda each: (ORDER.get(each.type, len(ORDER)), each.recorded_ms))
+    times = repeat_times([person.said[each.record][1] for each in parts])
+    parts = [replace(e, at_ms=at) if at else e for e, at in zip(parts, times, strict=True)]
     is_later = visit is not None and bool(origin_in(person.said[visit.record][1]).follows)
     day = _day_of(visit or some[0])
     return Day(day=day, visit=visit, entries=tuple(parts), is_later=is_later)

@@ -20,6 +20,7 @@ from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnai
 from p2pmed.medical.care.forms.reading import Member, given, shown
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.schema import is_resource_type, spellings
 from p2pmed.sentences import say, say_as
 
@@ -28,6 +29,7 @@ CATEGORY: Final = "sdc-questionnaire-observation-extract-category"
 DEFINITION: Final = "sdc-questionnaire-definitionExtract"
 VALUE: Final = "sdc-questionnaire-definitionExtractValue"
 SEE_FIRST: Final = "urn:p2pmed:form:see-first"
+SUGAR: Final = "14743-9"
 TYPES: Final = "http://hl7.org/fhir/StructureDefinition/"
 SURVEY: Final = {
     "coding": [
@@ -137,7 +139,16 @@ def _observations(
             "effectiveDateTime": response["authored"],
             name: value,
             "derivedFrom": [{"reference": f"QuestionnaireResponse/{response['id']}"}],
+            **(Meal.FASTING.members if _is_fasting_sugar(filled, item) else {}),
         }
+
+
+def _is_fasting_sugar(filled: Filled, item: Item) -> bool:
+    """Whether an item is a sugar, and the form's question ``fasting`` was answered with yes."""
+    if all(each.code != SUGAR for each in item.code):
+        return False
+    said = (e.answers for e in filled.every() if e.is_asked and e.item.link_id == "fasting")
+    return any(("valueBoolean", True) in answers for answers in said)
 
 
 def _is_chosen(extension: Extension) -> bool:

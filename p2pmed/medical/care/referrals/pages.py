@@ -44,6 +44,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.story import Happening, is_shown, moment_of, story, told
 from p2pmed.medical.patient.chart import GONE, BarReason, chart_of, sources
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT
+from p2pmed.medical.patient.chart.measurements import repeat_times
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.parties import is_own_place
@@ -431,6 +432,8 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
     doses, sent = dict(doses_given(chart)), _sent_for(told)
     apart = {*reactions, *notes, *doses, *sent}
     dated = [(e[0], occurred_day(e[1]), e[1]) for at, e in told.items() if at not in apart]
+    times = iter(repeat_times([members for *_, members in dated]))
+    lines = [(said, day, next(times), members) for said, day, members in dated]
     return {
         "notes": [*notes.values()],
         "allergies": allergies(chart.must_not_have, lambda item: told[item.record][0]),
@@ -440,11 +443,11 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
         "pregnancy": chart.pregnancy,
         "reactions": [(each.name, told[at][0], each.day) for at, each in reactions.items()],
         "done": [
-            (described, day)
-            for described, day, members in dated
+            (described, day, at_ms)
+            for described, day, at_ms, members in lines
             if section_of(members) not in (*NEEDED, VITAL) and not is_certificate(members)
         ],
-        "measured": [(said, day) for said, day, members in dated if section_of(members) == VITAL],
+        "measured": [each[:3] for each in lines if section_of(each[3]) == VITAL],
     }
 
 

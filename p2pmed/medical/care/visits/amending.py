@@ -58,6 +58,7 @@ from p2pmed.medical.patient.chart.allergies import tested_in
 from p2pmed.medical.patient.chart.complaints import not_among
 from p2pmed.medical.patient.chart.illnesses import passed_in
 from p2pmed.medical.patient.chart.medicines import MEDICINE
+from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.origins import Origin, first_record, origin_in
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
@@ -276,7 +277,8 @@ class VisitCorrection:
             names = {each.name for each in held}
             names |= fhir.PRESSURES if names & fhir.PRESSURES else set()
             new = [each for each in readings if each.name in names]
-            if {*map(_value, new)} == {*map(_value, held)} and status_of(members) != "preliminary":
+            now, was = ({_value(replace(e, meal=None)) for e in some} for some in (new, held))
+            if now == was and status_of(members) != "preliminary":
                 readings = [replace(e, question=None) if e in new else e for e in readings]
         return readings
 
@@ -449,7 +451,8 @@ class VisitCorrection:
         """Name the entries that are or may be of the visit, and that its value does not hold."""
         stored, said = self._stored, self._stored.opened.said
         has_formula = any(e.get("resourceType") == FORMULA for _, e in stored.parts[OTHER])
-        left = [r for r, e in stored.parts[OTHER] if not (has_formula and is_handed_out(e))]
+        others = (each for each in stored.parts[OTHER] if not fhir.readings_of(each[1]))
+        left = [r for r, e in others if not (has_formula and is_handed_out(e))]
         left = [*filter(self._untouched.__contains__, left)]  # a skin test may be entered again
         yield from (_not_changed(said[record][0].shown()) for record in left)
         # A test's result alone corrects nothing on which a prescription rested.
@@ -651,7 +654,8 @@ def _skin_tested(members: Mapping[str, Any]) -> str:
 
 
 def _value(reading: Reading) -> tuple[str, object]:
-    return reading.name, (reading.word or reading.typed) if reading.value is None else reading.value
+    value = (reading.word or reading.typed) if reading.value is None else reading.value
+    return reading.name, (value, reading.meal)
 
 
 def _without(stored: VisitParts, staying: set[bytes]) -> Opened:
@@ -670,8 +674,10 @@ async def _standing(
     now = await standing_of(node, answer.patient, moment, without=parts)
     about = replace(now.about, visit=answer.encounter, at=stored.at if is_same else now.about.at)
     start = stored.arrived if is_same else ""
-    origin = replace(origin_in(stored.opened.said.members[answer.record]), event="")
-    return replace(now, about=about, arrived=answer.record, start=start, came_for=(), origin=origin)
+    encounter = stored.opened.said.members[answer.record]
+    origin = replace(origin_in(encounter), event="")
+    now = replace(now, origin=origin, attendance=attendance_in(encounter))
+    return replace(now, about=about, arrived=answer.record, start=start, came_for=())
 
 
 def _is_same_time(node: Records, at: datetime | date, stored: VisitParts) -> bool:

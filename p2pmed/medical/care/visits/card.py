@@ -5,47 +5,53 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from decimal import Decimal
 from typing import Final
 
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.episodes import stopped
 from p2pmed.medical.care.visits.facts import Fact, What, facts_of, when
-from p2pmed.medical.care.visits.follow_up import plans_of
+from p2pmed.medical.care.visits.follow_up import Verdict, plans_of, verdict_of
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.care.visits.usual import Plan, usual
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import Item
 from p2pmed.medical.patient.chart.measurements import measured_codes
 from p2pmed.medical.patient.chart.sources import Source
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
-READINGS: Final = 3
+DAYS: Final = 3
+POINTS_MAX: Final = 6
 PRESSURE: Final = ("upper", "lower")
 
 
 class Point(Discreet, kw_only=True):
-    """The last reading of one day."""
+    """One reading."""
 
     day: str
+    at_ms: int
+    """Its time, if its day has several; else 0."""
     text: str
-    is_high: bool
+    verdict: Verdict
+    meal: Meal | None
 
 
 class Trend(Discreet, kw_only=True):
-    """One measurement's last readings, the newest first."""
+    """One measurement's readings of its last days, the newest first."""
 
     label: str
     unit: str
     goal: str
     """Readings should stay under it."""
+    is_fasting: bool
+    """Whether the goal is for fasting readings only."""
     points: tuple[Point, ...]
 
 
@@ -57,13 +63,13 @@ def trends(codes: Iterable[str], records: Sequence[Source], systolic: int = 0) -
             first, by_record = usual().measurement(names[0]), dict[bytes, dict[str, Fact]]()
             for fact in _measured(names, records):
                 by_record.setdefault(fact.record, {})[fact.code] = fact
-            points = (_point(names, each, plan.high) for each in by_record.values())
-            if days := {each.day: each for each in points}:
+            if points := [_point(names, each, plan) for each in by_record.values()]:
                 yield Trend(
                     label=plan.words if is_pressure else first.label,
                     unit=first.shown,
                     goal="/".join(str(plan.high[name]) for name in names),
-                    points=tuple(reversed(days.values()))[:READINGS],
+                    is_fasting=names[0] in plan.fasting,
+                    points=_newest_first(points),
                 )
 
 
@@ -77,7 +83,7 @@ def _measured(names: Sequence[str], records: Sequence[Source]) -> list[Fact]:
         if not codes.isdisjoint(measured_codes(each))
         if not (is_from_home(each) or is_of_another(each))
     ]
-    days = sorted({day for day, _, _ in found})[-READINGS:]
+    days = sorted({day for day, _, _ in found})[-DAYS:]
     last = {record: members for day, record, members in found if day in days}
     facts = (
         fact
@@ -87,14 +93,23 @@ def _measured(names: Sequence[str], records: Sequence[Source]) -> list[Fact]:
     return sorted((e for e in facts if e.what is What.MEASURED and e.code in names), key=when)
 
 
-def _point(names: Sequence[str], facts: Mapping[str, Fact], goal: Mapping[str, Decimal]) -> Point:
+def _newest_first(points: Sequence[Point]) -> tuple[Point, ...]:
+    days = [each.day for each in points]
+    shown = (each if days.count(each.day) > 1 else replace(each, at_ms=0) for each in points)
+    return (*shown,)[::-1][:POINTS_MAX]
+
+
+def _point(names: Sequence[str], facts: Mapping[str, Fact], plan: Plan) -> Point:
     """A reading without a number in our unit stands in its own words."""
     texts = {n: e.said if e.value is None else f"{e.value:f}" for n, e in facts.items()}
     doubt = "?" * any(each.doubted for each in facts.values())
+    first, verdicts = next(iter(facts.values())), [verdict_of(plan, e) for e in facts.values()]
     return Point(
-        day=day_text(next(iter(facts.values())).day),
+        day=day_text(first.day),
+        at_ms=first.at,
         text="/".join(texts.get(name, "-") for name in names) + doubt,
-        is_high=any(e.value is not None and e.value >= goal[n] for n, e in facts.items()),
+        verdict=Verdict.HIGH if Verdict.HIGH in verdicts else verdicts[0],
+        meal=first.meal,
     )
 
 

@@ -19,7 +19,7 @@ from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.visits.resources import is_called_in
 from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, result_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
-from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.parts import listed, objects, plain
 from p2pmed.medical.fhir.display.standing import is_empty
 from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
@@ -28,6 +28,7 @@ from p2pmed.medical.patient.chart import Origins, Source, origins_of
 from p2pmed.medical.patient.chart.illnesses import NEGATIVE_SKIN_TEST
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.chart.medicines import fills_order
+from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.implants import implants_in
 from p2pmed.medical.record.origins import event_in, origin_in
 from p2pmed.medical.supply.drugs import GTIN_SYSTEM
@@ -121,6 +122,8 @@ class ChargedVisit(Discreet, kw_only=True):
     """Whether it is a later treatment whose visit was withdrawn. It has no fee."""
     restricted: frozenset[bytes] = frozenset()
     """Those of its ``parts`` that are restricted."""
+    is_attendance: bool = False
+    """Whether its Encounter stores an ``Attendance``, so that a repeated test is charged once."""
 
 
 def charges_of(
@@ -135,8 +138,41 @@ def charges_of(
     own = Charge(kind=kind, record=visit.record, name=name, quantity=max(1, nights))
     return [
         *([] if visit.at_counter or visit.is_later else [own]),
-        *charges_in(visit.parts, catalogue, restricted),
+        *charges_of_parts(visit.parts, catalogue, restricted, is_attendance=visit.is_attendance),
     ]
+
+
+def charges_of_parts(
+    parts: Sequence[Source],
+    catalogue: Catalogue,
+    restricted: Container[bytes],
+    *,
+    is_attendance: bool = False,
+) -> list[Charge]:
+    """List the charges of one visit's records. A repeated test is one, with all its results.
+
+    Bills of earlier releases stay as they were paid.
+    """
+    charges = charges_in(parts, catalogue, restricted)
+    if not (is_attendance or any(attendance_in(members) for _, members in parts)):
+        return [*charges]
+    same = dict[object, list[Charge]]()
+    for each in charges:
+        is_reading = each.kind in (ChargeKind.TEST, ChargeKind.MEASUREMENT) and each.is_done
+        test = key_of_test(catalogue, each.row, each.name, each.result), each.is_restricted
+        same.setdefault(test if is_reading else each.record, []).append(each)
+    return [
+        replace(some[0], result=listed("; ", (e.result for e in some))) if some[1:] else some[0]
+        for some in same.values()
+    ]
+
+
+def key_of_test(catalogue: Catalogue, row: str, name: str, result: str) -> tuple[str, ...]:
+    """Equal for repeats of one test. X-rays of two parts differ only in their result."""
+    known = catalogue.rows.get(row)
+    if known is None or row == "other-test":
+        return (name.casefold(),)
+    return (row, result) if known.kind == "service" else (row,)
 
 
 def charges_in(
@@ -314,6 +350,7 @@ def _encounter(source: Source) -> ChargedVisit | None:
         emergency=kind == "EMER",
         parts=(),
         is_later=bool(origin_in(members).follows),
+        is_attendance=attendance_in(members) is not None,
     )
 
 

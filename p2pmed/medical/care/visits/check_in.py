@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Hashable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.purposes import reads_to
@@ -10,9 +10,8 @@ from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.drafting import VisitDraft, draft_of, readings_in
-from p2pmed.medical.care.visits.numbers import Reading
-from p2pmed.medical.care.visits.standing import Standing, read_typed, standing_of
-from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, by_form_name
+from p2pmed.medical.care.visits.standing import Standing, standing_of
+from p2pmed.medical.care.visits.value import ClinicVisit, by_form_name
 from p2pmed.medical.care.visits.withheld import VisitRecords
 from p2pmed.medical.catalogue import is_test
 from p2pmed.medical.catalogue.lookup import words_of
@@ -50,53 +49,13 @@ def adds_to_check_in(now: Standing, reasons: Sequence[str], *findings: object) -
     return any(findings) or tuple(reasons) not in ((), now.came_for)
 
 
-def _numbers_in(found: Iterable[Source]) -> dict[str, Reading]:
-    """The measurements among a check-in's entries, by their names on the form."""
-    return {each.name: each for _, members in found for each in fhir.readings_of(members)}
-
-
-async def clashing_findings(
-    node: VisitsContext,
-    now: Standing,
-    found: Sequence[Source],
-    numbers: Mapping[str, str],
-    tests: Sequence[str],
-) -> dict[str, bytes]:
-    """Map each typed measurement or test to the check-in's entry that contradicts it."""
-    own = {each.name: each for each in read_typed(node, numbers, now, sure=True)}
-    clashing = dict[str, bytes]()
-    for source in found:
-        theirs = _numbers_in([source])
-        if any(_said(own[name]) != _said(theirs[name]) for name in own.keys() & theirs):
-            clashing |= dict.fromkeys(theirs, source[0])
-    for words in tests if found else ():
-        draft = await draft_of(node, now, ClinicVisit(tests=(LabTest(words),)), ())
-        for test in (parse(fhir.lab_test(now.about, each), "record") for each in draft.said.tests):
-            clashing.update((words, record) for record, each in found if _contradicts(test, each))
-    return clashing
-
-
-def _said(reading: Reading) -> tuple[object, str]:
-    return reading.value, reading.word
-
-
-def _contradicts(*tests: Mapping[str, Any]) -> bool:
-    """Whether two Observations have different results of one test."""
-    one, other = ([v for name, v in each.items() if name.startswith("value")] for each in tests)
-    return len({*map(_subject, tests)}) == 1 and bool(one and other) and one != other
-
-
-async def _with_both_pressures(
-    node: VisitsContext, now: Standing, visit: ClinicVisit
-) -> ClinicVisit:
+def _with_both_pressures(visit: ClinicVisit, corrected: Iterable[Source]) -> ClinicVisit:
     """A pressure is one entry, so correcting one of its numbers must keep the other."""
     lacking = PRESSURE.keys() - by_form_name(visit.measurements).keys()
-    if len(lacking) != 1 or not now.arrived:
+    saved = {each.name: each for _, members in corrected for each in fhir.readings_of(members)}
+    if len(lacking) != 1 or not PRESSURE.keys() <= saved.keys():
         return visit
-    with reads_to("select"):
-        opened = await node.charts.open(now.about.patient)
-    saved = _numbers_in(found_at_check_in(opened, now.about.at[:10]))
-    kept = {PRESSURE[e]: saved[e].value for e in lacking if PRESSURE.keys() <= saved.keys()}
+    kept = {PRESSURE[each]: saved[each].value for each in lacking}
     return replace(visit, measurements=replace(visit.measurements, **kept))
 
 
@@ -109,32 +68,78 @@ def _subject(members: Mapping[str, Any]) -> Hashable:
     return ((*own_codes(members),) or words_of(members.get("code"))) if is_test(members) else None
 
 
-async def continue_check_in(node: VisitsContext, written: VisitRecords, draft: VisitDraft) -> None:
-    """Let what is measured or tested again replace the check-in's entry, so it is billed once."""
-    about = draft.now.about
-    if not (draft.now.arrived and (draft.numbers or draft.visit.tests)):
-        return
+async def _earlier(node: VisitsContext, now: Standing, visit: ClinicVisit) -> list[Source]:
+    """The check-in's measurements and tests, if ``visit`` has some that may follow them."""
+    if not (now.arrived and (by_form_name(visit.measurements) or visit.tests)):
+        return []
     with reads_to("select"):
-        records = (await node.charts.open(about.patient)).records
-    earlier = {_subject(each): record for record, each in records if event_in(each) == about.visit}
-    earlier.pop(None, None)
+        records = (await node.charts.open(now.about.patient)).records
+    return [each for each in records if event_in(each[1]) == now.about.visit and _subject(each[1])]
+
+
+def _values(members: Mapping[str, Any]) -> list[object]:
+    """What an entry found. A pending test has nothing, nor has a number that nobody can have."""
+    if readings := fhir.readings_of(members):
+        is_slip = any(e.is_impossible or (e.value is None and not e.word) for e in readings)
+        return [] if is_slip else [(each.value, each.word) for each in readings]
+    return [each for name, each in members.items() if name.startswith("value")]
+
+
+def _why_replaced(earlier: Source, members: Mapping[str, Any], wrong: Container[bytes]) -> str:
+    """The reason for which an entry replaces one of its kind; empty if it stands beside it."""
+    if status_of(members) == "registered":  # that must not hide a result
+        return "added-to" if status_of(earlier[1]) == "registered" else ""
+    if status_of(earlier[1]) == "preliminary" and _values(earlier[1]) == _values(members):
+        return "measured-again"  # it is confirmed
+    if status_of(earlier[1]) == "registered":
+        return "added-to"
+    return "typing-error" if earlier[0] in wrong or not _values(earlier[1]) else ""
+
+
+def _follower(
+    earlier: Iterable[Source], wrong: Container[bytes] = ()
+) -> Callable[[bytes], dict[str, Any]]:
+    """Make a reading replace the last of its kind only if it completes or corrects that."""
+    last = {_subject(each[1]): each for each in earlier}
 
     def follows(raw: bytes) -> dict[str, Any]:
         members = parse(raw, "record")
-        is_pending = status_of(members) == "registered"  # that must not hide a result
-        record = None if is_pending else earlier.pop(_subject(members), None)
-        return {"instead": record, "reason": "measured-again"} if record else {}
+        before = last.pop(_subject(members), None)
+        reason = _why_replaced(before, members, wrong) if before else ""
+        return {"instead": before[0], "reason": reason} if before and reason else {}
 
-    written.follows = follows
+    return follows
+
+
+async def continue_check_in(node: VisitsContext, written: VisitRecords, draft: VisitDraft) -> None:
+    """Let a visit complete its check-in's entries. What is measured again stands beside them."""
+    if earlier := await _earlier(node, draft.now, draft.visit):
+        written.follows = _follower(earlier)
 
 
 async def add_findings(
-    node: VisitsContext, written: VisitRecords, now: Standing, visit: ClinicVisit, *, sure: bool
+    node: VisitsContext,
+    written: VisitRecords,
+    now: Standing,
+    visit: ClinicVisit,
+    *,
+    sure: bool,
+    wrong: Container[bytes],
 ) -> Danger:
-    """Add a check-in's measurements and tests, and judge them with its signs as a visit does."""
-    visit = await _with_both_pressures(node, now, visit)
-    draft = await draft_of(node, now, visit, readings_in(node, now, visit, sure=sure))
-    await continue_check_in(node, written, draft)
+    """Add a check-in's measurements and tests, and judge them with its signs as a visit does.
+
+    Each replaces the last entry of its kind if that is among the ``wrong`` ones.
+    """
+    earlier = await _earlier(node, now, visit)
+    slips = (each for each in earlier if each[0] in wrong or not _values(each[1]))
+    visit = _with_both_pressures(visit, slips)
+    readings = readings_in(node, now, visit, sure=sure)
+    # A correction is no second measurement of itself.
+    mistyped = {e.name for at, each in earlier if at in wrong for e in fhir.readings_of(each)}
+    mistyped &= {each.name for each in readings}
+    now = replace(now, earlier={name: e for name, e in now.earlier.items() if name not in mistyped})
+    draft = await draft_of(node, now, visit, readings)
+    written.follows = _follower(earlier, wrong)
     for _, raw in draft.numbers:
         written.offer(raw)
     for each in draft.said.tests:

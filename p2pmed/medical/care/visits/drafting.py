@@ -62,6 +62,7 @@ from p2pmed.medical.catalogue import (
 )
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.parts import stripped
+from p2pmed.medical.fhir.meals import split_meal
 from p2pmed.medical.patient.chart import Pregnancy, could_bear
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.supply.medicines.carriers import AssignedTests
@@ -169,7 +170,12 @@ def readings_in(node: Records, now: Standing, visit: ClinicVisit, *, sure: bool)
         else:
             given[name] = Decimal(each.value)
     confirmed, bare = confirmed_names(visit.measurements), bare_names(visit.measurements)
-    return read_typed(node, given, now, sure=sure, confirmed=confirmed, bare=bare) + bounds
+    meal = visit.measurements.meal
+    if isinstance(sugar := given.get("sugar"), str):  # such as "fasting 6.5"
+        typed, given["sugar"] = split_meal(sugar)
+        meal = typed or meal
+    found = read_typed(node, given, now, sure=sure, confirmed=confirmed, bare=bare) + bounds
+    return [replace(each, meal=meal) if each.name == "sugar" else each for each in found]
 
 
 async def draft_of(

@@ -29,6 +29,7 @@ from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.meals import Meal, meal_in
 from p2pmed.medical.fhir.observations import number_in, observations_in
 from p2pmed.medical.fhir.reading import own_codes, status_of, time_of
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
@@ -81,6 +82,7 @@ class What(IntEnum):
 KEPT: Final = {
     What.ARRIVED: 8,
     What.DANGER: 8,
+    What.MEASURED: 8,  # two visits, each with several readings
     What.CALLED: 8,
     What.SEEN: 32,
     What.ASKED: 8,
@@ -132,6 +134,8 @@ class Fact(Discreet, kw_only=True):
     """Of a visit, its id; of a danger sign, that of the visit that found it."""
     by: str = ""
     """Of a check-in, who has called the patient in."""
+    meal: Meal | None = None
+    """Of a sugar."""
 
     @property
     def said(self) -> str:
@@ -289,7 +293,9 @@ def _one_observation(members: Members) -> Read:
     text = number.text if number else plain(members.get("valueString"))
     for known in filter(None, map(by_code.get, measured_codes(members) if text else ())):
         value = _comparable(members, known)
-        told = {"at": _at(time_of(members)), "code": known.name, "text": text, "value": value}
+        told: dict[str, Any] = {"at": _at(time_of(members)), "code": known.name, "text": text}
+        told["value"] = value
+        told["meal"] = meal_in(members) if known.name == "sugar" else None
         yield What.MEASURED, told | {"doubted": status_of(members) == "preliminary"}
 
 

@@ -69,8 +69,12 @@ def stored_texts(visit: ClinicVisit) -> dict[tuple[str, str], str]:
 def visit_fields(visit: ClinicVisit) -> dict[str, list[str]]:
     """Convert a visit to the values of its form fields, leaving out the medication orders."""
     tests = [without_choice(each.text).partition(": ") for each in visit.tests]
-    ticked = {name: said for name, _, said in tests if said in usual().tests.get(name, ())}
-    others = [e for e, (name, *_) in zip(visit.tests, tests, strict=True) if name not in ticked]
+    ticked, others = dict[str, str](), list[LabTest]()
+    for test, (name, _, said) in zip(visit.tests, tests, strict=True):
+        if name not in ticked and said in usual().tests.get(name, ()):
+            ticked[name] = said
+        else:  # also the second result of a test that has ticks
+            others.append(test)
     renewed = {each.medicine for each in _products(visit.orders)}
     at = visit.at.astimezone() if isinstance(visit.at, datetime) else None
     single = visit.measurements.as_typed() | {
@@ -164,7 +168,8 @@ def _measurements(typed: Typed, before: Measurements) -> Measurements:
         if (pair := answers.get(name, "").split("/"))[1:]:
             texts["upper"], texts["lower"] = pair[:2]
             sure += ["upper", "lower"]
-    return Measurements.typed(texts | _left_as_shown(texts, before), tuple(sure))
+    meal = {"meal": one_of(typed, "meal")}
+    return Measurements.typed(texts | _left_as_shown(texts, before) | meal, tuple(sure))
 
 
 def _left_as_shown(texts: Mapping[str, str], before: Measurements) -> dict[str, Any]:

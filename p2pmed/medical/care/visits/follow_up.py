@@ -7,18 +7,30 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from decimal import Decimal
+from enum import StrEnum
 from typing import Final
 
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.numbers import Reading
 from p2pmed.medical.care.visits.usual import Plan, usual
 from p2pmed.medical.countries.folders import Country
+from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.patient.chart import Age
 from p2pmed.values import replace
 
 TUBERCULOSIS: Final = ("A15", "A16", "A17", "A18", "A19")
 BABY_MONTHS: Final = 12
 CHILD_MONTHS: Final = 60
+
+
+class Verdict(StrEnum):
+    """How a reading stands against its goal."""
+
+    MET = "met"
+    HIGH = "high"
+    LOW = "low"
+    UNJUDGED = "unjudged"
+    """It is no number, or not of the kind that the goal is for."""
 
 
 def needs_of(codes: Iterable[str]) -> tuple[str, ...]:
@@ -97,11 +109,22 @@ def plans_of(codes: Iterable[str], systolic: int = 0) -> list[Plan]:
     return [each for each in _plans(systolic) if any(code.startswith(each.codes) for code in known)]
 
 
+def verdict_of(plan: Plan, fact: Fact) -> Verdict:
+    """How a reading stands against a plan's goal."""
+    if fact.value is None:
+        return Verdict.UNJUDGED
+    if fact.value < plan.low.get(fact.code, 0):
+        return Verdict.LOW
+    if fact.code in plan.fasting and fact.meal is not Meal.FASTING:
+        return Verdict.UNJUDGED
+    return Verdict.HIGH if fact.value >= plan.high[fact.code] else Verdict.MET
+
+
 def _is_good(plan: Plan, facts: Sequence[Fact]) -> bool:
-    """Whether the last two visits on which it was measured found nothing high."""
-    values: dict[int, list[bool]] = {}
-    for fact in facts:
-        if fact.what is What.MEASURED and fact.code in plan.high and fact.value is not None:
-            values.setdefault(fact.day, []).append(fact.value >= plan.high[fact.code])
-    newest = sorted(values, reverse=True)[:2]
-    return len(newest) == 2 and not any(any(values[day]) for day in newest)
+    """Whether every reading met the goal on the last two days on which it was measured."""
+    readings = [each for each in facts if each.what is What.MEASURED and each.code in plan.high]
+    # A meter's "Lo" has no value, and must not be passed over.
+    readings = [each for each in readings if each.value is not None or each.code in plan.low]
+    days = sorted({each.day for each in readings})[-2:]
+    verdicts = {verdict_of(plan, each) for each in readings if each.day in days}
+    return len(days) == 2 and verdicts == {Verdict.MET}

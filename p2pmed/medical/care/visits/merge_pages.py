@@ -42,12 +42,14 @@ def _merged_numbers(*versions: Measurements) -> tuple[Measurements, Clashes]:
     """Compared as the form shows them, since a typed number is still text."""
     names = [each.name for each in usual().measurements]
     shown, typed, now = (dict.fromkeys(names, "") | each.as_typed() for each in versions)
-    clashes = [
-        (usual().measurement(name).label, now[name]) for name in merged(shown, typed, now)[1]
-    ]
+    both = merged(*({name: each[name] for name in names} for each in (shown, typed, now)))[1]
+    clashes = [(usual().measurement(name).label, now[name]) for name in both]
     own, theirs = map(by_form_name, versions[1:])
     values = {name: (theirs if typed[name] == shown[name] else own).get(name) for name in names}
-    return replace(Measurements.typed(values), confirmed=versions[1].confirmed), clashes
+    meal = versions[2 if typed.get("meal") == shown.get("meal") else 1].meal
+    return replace(
+        Measurements.typed(values | {"meal": meal}), confirmed=versions[1].confirmed
+    ), clashes
 
 
 def _merged_list(

@@ -17,6 +17,7 @@ from p2pmed.medical.care.visits.entered import PRESSURES, Entered, Given, entere
 from p2pmed.medical.care.visits.entered import shown as shown
 from p2pmed.medical.care.visits.units import Limits
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.patient.chart import LONGEST_DAYS, Age
 from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.sentences import joined, say, say_amount, say_as
@@ -74,6 +75,8 @@ class Reading(Discreet, kw_only=True):
     """Nobody of that age can have ``value``: no dose or graph rests on it."""
     bound: Quantity | None = None
     """The end of a meter's scale, beyond which the value lies; ``word`` shows it."""
+    meal: Meal | None = None
+    """Of a sugar, if somebody has said it."""
 
     @property
     def label(self) -> str:

@@ -20,7 +20,6 @@ from p2pmed.medical.care.visits.boxed_totals import with_totals_in_units
 from p2pmed.medical.care.visits.check_in import (
     adds_to_check_in,
     caller_name,
-    clashing_findings,
     found_at_check_in,
 )
 from p2pmed.medical.care.visits.facts import Fact, What
@@ -36,6 +35,7 @@ from p2pmed.medical.care.visits.medicine_fields import (
 from p2pmed.medical.care.visits.pregnancy_questions import (
     has_positive_test,
 )
+from p2pmed.medical.care.visits.resources import PRESSURES
 from p2pmed.medical.care.visits.sheet import visit_of_day
 from p2pmed.medical.care.visits.standing import Standing, read_typed, standing_of
 from p2pmed.medical.care.visits.stocked_names import with_stocked_names
@@ -101,7 +101,8 @@ async def _check_in_form(
         reason = before.arrived or ", ".join(before.planned_for)
     variables = door_variables(person, before, typed) | {
         "reason": one_of(typed, "reason") or reason,
-        SHOWN: as_shown({"reason": reason, "found": " ".join(map(_mark, _found(person)))}),
+        SHOWN: as_shown({"reason": reason}),
+        "correctable": " ".join(record.hex() for record, _ in _found(person)),
         "after": await _last_saved(site, person.patient),
         "is_over": False,
         "taken_by": (await standing_of(site.node, person.patient, None)).taken_by,
@@ -283,20 +284,31 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     if await _is_over(site, typed, now):
         return await _check_in_form(site, request, await site.person(request), typed, is_over=True)
     reasons, clashes = _merged_reason(site, typed, now)
-    numbers, tests, others = await _merged_findings(site, request, typed, now)
-    clashes += others
+    numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
+    tests, meal = _results_in(typed), one_of(typed, "meal")
     doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
-    found = {"tests": tests, "sure": "sure" in typed, **numbers}
+    wrong = [*map(site.node.desk.record, one_of(typed, "replaces").split())]
+    found = {"tests": tests, "sure": "sure" in typed, "meal": meal or None, "wrong": wrong}
     is_taken = goes_on and site.may("visits.record")
     ticks = texts_of(typed, "sign", "pregnant")
     is_news = adds_to_check_in(now, reasons, is_taken, numbers, tests, ticks)
     if is_news or not now.taken_by:  # only the button for that puts her back in the queue
-        await _arrive(site, patient, {**typed, "reason": reasons}, taken=is_taken, **found)
+        await _arrive(
+            site, patient, {**typed, "reason": reasons}, taken=is_taken, **found, **numbers
+        )
     if clashes or any(doubts):
-        again = {name: each for name, each in typed.items() if name != "sign"}
         asked: Any = {"clashes": clashes, "doubts": [*filter(None, doubts)]}
+        again = _still_asked(typed, {each.name for each in asked["doubts"]})
         return await _check_in_form(site, request, await site.person(request), again, **asked)
     raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
+
+
+def _still_asked(typed: Typed, doubted: set[str]) -> Typed:
+    """The fields of a saved check-in that come back. Any other would be saved a second time."""
+    names = {"reason", "pregnant", *doubted}
+    names |= PRESSURES if doubted & PRESSURES else set()
+    names |= {"meal"} if "sugar" in doubted else set()
+    return {name: each for name, each in typed.items() if name in names}
 
 
 def _must_still_wait(site: Site, handle: str, now: Standing) -> None:
@@ -325,26 +337,6 @@ async def _is_over(site: Site, typed: Typed, now: Standing) -> bool:
 
 def _found(person: Person) -> list[Source]:
     return found_at_check_in(person.opened, str(person.chart.day))
-
-
-def _mark(found: Source) -> str:
-    return found[0][:4].hex()
-
-
-async def _merged_findings(
-    site: Site, request: web.Request, typed: Typed, now: Standing
-) -> tuple[dict[str, str], tuple[str, ...], list[tuple[str, str]]]:
-    """The numbers and results to save, and a colleague's that the others would replace unseen."""
-    numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
-    tests, shown = _results_in(typed), shown_in(one_of(typed, SHOWN))
-    if not (shown and now.arrived):
-        return numbers, tests, []
-    person = await site.person(request)
-    new = [each for each in _found(person) if _mark(each) not in str(shown.get("found"))]
-    clashing = await clashing_findings(site.node, now, new, numbers, tests)
-    said = (person.opened.said[each][0].sentence() for each in dict.fromkeys(clashing.values()))
-    numbers = {name: text for name, text in numbers.items() if name not in clashing}
-    return numbers, tuple(each for each in tests if each not in clashing), [("", e) for e in said]
 
 
 def _results_in(typed: Typed) -> tuple[str, ...]:

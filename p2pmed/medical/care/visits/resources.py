@@ -28,6 +28,7 @@ from p2pmed.medical.catalogue.medicines import MedicineCodes, StoredCodes
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.findings import typed_text
 from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.meals import meal_in
 from p2pmed.medical.fhir.observations import IMPOSSIBLE, number_in, observations_in
 from p2pmed.medical.fhir.reading import time_of
 from p2pmed.medical.fhir.secrecy import RestrictedWords
@@ -45,7 +46,7 @@ from p2pmed.medical.record.typed_fields import (
     reference,
 )
 from p2pmed.sentences import say, say_as
-from p2pmed.values import Discreet, Value, field
+from p2pmed.values import Discreet, Value, field, replace
 
 PRESSURE: Final = "85354-9"
 """LOINC: blood pressure with all children optional."""
@@ -192,7 +193,8 @@ def numbers(about: About, readings: Sequence[Reading]) -> Iterator[tuple[tuple[s
             known = usual().measurement(each.name)
             code = concept(Coding(known.code, LOINC, known.label))
             code["coding"] += [{"system": LOINC, "code": SATURATION}] * (each.name == "oxygen")
-            yield (each.name,), _observation(about, [each], code=code, **_value(each))
+            meal = each.meal.members if each.meal else {}
+            yield (each.name,), _observation(about, [each], code=code, **_value(each), **meal)
 
 
 def _pressure(about: About, pressures: Sequence[Reading]) -> bytes:
@@ -258,7 +260,7 @@ def readings_of(members: Mapping[str, Any]) -> list[Reading]:
                         is_impossible=is_impossible(part),
                     )
                 )
-    return found
+    return [replace(e, meal=meal_in(members)) if e.name == "sugar" else e for e in found]
 
 
 def about_of(members: Mapping[str, Any], patient: bytes) -> About:

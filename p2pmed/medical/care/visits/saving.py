@@ -67,6 +67,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
 from p2pmed.medical.patient.chart.treatments import may_last
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.origins import Origin, with_origin
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.medicines.booking import Taken
@@ -239,7 +240,7 @@ def add_encounter(node: VisitsContext, written: Together, draft: VisitDraft, rea
     times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
     why = draft.said.reasons or now.came_for
     raw = fhir.encounter(now.about, status="finished", reasons=why, **times)
-    raw = without(raw, draft.telling)
+    raw = with_attendance(without(raw, draft.telling), now.attendance)
     written.add(with_origin(raw, now.origin), instead=now.arrived, reason=reason)
     shared_orders.conceal(node, written)
 

@@ -83,6 +83,7 @@ from p2pmed.medical.care.visits.standing import (
     GROWTH,
     Standing,
     corrected_readings,
+    own_attendance,
     read_typed,
     standing_of,
     time_of_fact,
@@ -107,6 +108,7 @@ from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.catalogue import Certainty, result_in, typed_result
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.fhir.reading import own_codes
 from p2pmed.medical.fhir.resources import occurred_ms
@@ -122,6 +124,7 @@ from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
@@ -147,6 +150,7 @@ Reasons: TypeAlias = Annotated[
 Signs: TypeAlias = Annotated[Texts, Says(option="sign", help="a danger sign, as asked at the door")]
 Pregnant: TypeAlias = Annotated[bool, Says(help="or within six weeks after a birth")]
 Sure: TypeAlias = Annotated[bool, Says(help="somebody looked again: the numbers are right")]
+SugarMeal: TypeAlias = Annotated[Meal | None, Says(help="when the sugar was measured")]
 LastPeriod: TypeAlias = Annotated[
     Day | None, Says(help="its first day, of a pregnant woman: when she comes again")
 ]
@@ -168,6 +172,7 @@ VisitValue: TypeAlias = Annotated[
 ]
 Seen: TypeAlias = Annotated[Container[str] | None, Says(hidden=True)]
 More: TypeAlias = Annotated[Callable[[About], Iterable[bytes]] | None, Says(hidden=True)]
+Shown: TypeAlias = Annotated[Sequence[bytes] | None, Says(hidden=True)]
 Follows: TypeAlias = PatientRecord | None
 
 
@@ -389,17 +394,19 @@ class Visits:
         tests: Annotated[Texts, Says(option="test", help='"Malaria test: negative"')] = (),
         sure: Sure = False,
         taken: Annotated[bool, Says(help="you are calling the patient in")] = False,
+        meal: SugarMeal = None,
+        wrong: Annotated[Container[bytes], Says(hidden=True)] = (),
         **numbers: Unpack[Numbers],
     ) -> Receipt:
         """Check a patient in; patients with a danger sign are seen first.
 
-        Measurements and tests become parts of the visit that follows. Call it again to add some.
+        Measurements and tests become parts of the visit that follows. Call it again to add some: a
+        second reading stands beside the first, and `visits correct` replaces a mistyped one.
         A call that adds nothing puts a patient who was called in back in the queue.
         """
         must_be_few(reasons, signs, tests)
-        found = ClinicVisit(
-            measurements=Measurements.typed(numbers_given(numbers)), tests=(*map(LabTest, tests),)
-        )
+        measured = Measurements.typed({**numbers_given(numbers), "meal": meal})
+        found = ClinicVisit(measurements=measured, tests=(*map(LabTest, tests),))
         if (taken or found != ClinicVisit()) and not self._node.desk.reads_records():
             raise Denied(say("this needs one of these roles: {0}", ", ".join(sorted(CARE))))
         now = await standing_of(self._node, patient, undoubted(self._node, at))
@@ -416,7 +423,7 @@ class Visits:
         # What is added may make an earlier measurement dangerous.
         if found != ClinicVisit() or (is_addition and self._has_measured(now)):
             found = replace(found, complaints=reasons, danger_signs=signs, pregnant=pregnant)
-            danger = await add_findings(self._node, written, now, found, sure=sure)
+            danger = await add_findings(self._node, written, now, found, sure=sure, wrong=wrong)
         mark(written, now, danger)
         written.offer_words(now.about, fhir.sign, unsaid(now, signs, danger, pregnant=pregnant))
         written.offer_words(
@@ -426,6 +433,7 @@ class Visits:
         status, by = self._status_at_door(now, taken=taken, is_addition=is_addition)
         raw = fhir.encounter(now.about, status=status, start=start, reasons=reasons, taken_by=by)
         raw = await restricted_at_door(self._node, written, now.about, reasons, raw)
+        raw = with_attendance(raw, own_attendance(self._node))
         written.add(raw, instead=now.arrived, reason="came-again")
         return (await written.write())[-1]
 
@@ -463,6 +471,7 @@ class Visits:
                 reasons=[fact.text] if fact.text else (),
                 reason=LEAVES,
             )
+            raw = with_attendance(raw, own_attendance(self._node))
             written.add(raw, instead=fact.record, reason="left")
         return (await written.write())[-1]
 
@@ -514,6 +523,7 @@ class Visits:
         seen: Seen = None,
         more: More = None,
         follows: Follows = None,
+        shown: Shown = None,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
     ) -> Recorded:
@@ -529,10 +539,15 @@ class Visits:
 
         With ``follows`` it is a later treatment after that visit, such as the afternoon's
         injection: it joins that visit's sheet and bill, and is no further consultation.
+
+        ``shown`` are the records of the day's test results that a form has shown. With it, or after
+        a check-in, a colleague's other results of that day are new in ``today``.
         """
         must_fit(visit)
         overrides = Overrides(because, second, happened, seen)
-        return await self._save(patient, visit, overrides, more, sure=sure, follows=follows)
+        return await self._save(
+            patient, visit, overrides, more, sure=sure, follows=follows, shown=shown
+        )
 
     async def _origin(self, patient: bytes, follows: bytes | None) -> Origin:
         """The origin of a new Encounter. Raises ``NotFound`` if ``follows`` is no visit here."""
@@ -553,6 +568,7 @@ class Visits:
         sure: bool,
         named: Sequence[str] = (),
         follows: bytes | None = None,
+        shown: Sequence[bytes] | None = None,
     ) -> Recorded:
         """The answer has the measurements in the order in which they were ``named``."""
         node = self._node
@@ -560,6 +576,8 @@ class Visits:
             now = await standing_of(node, patient, undoubted(node, moment_of(node, visit.at)))
             origin = await self._origin(patient, follows)
             now = replace(now, origin=as_treatment(origin, visit, now.about.visit))
+            if shown is not None or now.arrived:
+                now = replace(now, attendance=own_attendance(node, shown or ()))
             if any(e.pack for order in visit.orders for e in (order, *order.additives)):
                 # Under older rules packs leave the shelf before the visit is written.
                 await check_dates(node, [("at", now.about.at)], patient)
@@ -677,6 +695,7 @@ class Visits:
         at: When = None,
         close: OneOrMore[str] = (),
         leave_open: OneOrMore[str] = (),
+        meal: SugarMeal = None,
         **numbers: Unpack[Numbers],
     ) -> Recorded:
         """Record a visit from single texts, as `visits save` does from one typed value."""
@@ -687,7 +706,7 @@ class Visits:
             next_visit += (date.fromisoformat(local_time(at)[:10]) - today(self._node)).days
         visit = ClinicVisit(
             complaints=reasons,
-            measurements=Measurements.typed(typed),
+            measurements=Measurements.typed({**typed, "meal": meal}),
             diagnoses=tuple(VisitDiagnosis(e, certainty=c) for c, some in stated for e in some),
             tests=(*map(LabTest, tests), *(LabTest(each, restricted=True) for each in closed)),
             orders=orders_from(gives, wishes, packs),

@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Any
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.prescriptions import PaperLine, line_of
-from p2pmed.medical.care.visits.charges import Charge, ChargeKind, charges_in
+from p2pmed.medical.care.visits.charges import Charge, ChargeKind, charges_of_parts
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.typed_words import is_suspected
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.whole import saved_versions
 from p2pmed.medical.catalogue import Diagnosis
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clock_time, today
 from p2pmed.medical.fhir.display.codes import concept_text, concept_words
-from p2pmed.medical.fhir.display.parts import objects, plain, worded
+from p2pmed.medical.fhir.display.parts import listed, objects, plain, worded
 from p2pmed.medical.fhir.display.standing import is_empty, stands_in_summary
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.resources import occurred_day
@@ -128,7 +128,7 @@ def visit_sheet(
     reasons = (say_as("complaint", concept_text(e)) for e in objects(visit.get("reasonCode")))
     resources = [members for _, members in parts]
     restricted = {at for at, _ in parts if not is_open(at)}
-    charges = tuple(charges_in(parts, node.codes.catalogue(), restricted))
+    charges = tuple(charges_of_parts(parts, node.codes.catalogue(), restricted))
     by_record = dict(parts)
     given = [(e.record, by_record[e.record]) for e in charges if e.kind is ChargeKind.MEDICINE]
     given = [given[at] for order in stored_infusions([e for _, e in given]) for at in order]
@@ -205,17 +205,22 @@ def _diagnoses(diagnoses: Sequence[tuple[Item, Diagnosis]]) -> Iterator[str]:
 def _measured(resources: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
     """Both numbers of a pressure as one. A number that is still in question has a question mark;
     such a weight is left out, since it may be twice the true one and others dose by it.
+    Repeated readings have their times.
     """
-    for members in resources:
-        texts = {each.name: each.text for each in readings_of(members)}
+    taken = [(members, some) for members in resources if (some := readings_of(members))]
+    firsts = [readings[0].name for _, readings in taken]
+    for members, readings in sorted(taken, key=lambda each: moment_of(each[0])):
+        texts = {each.name: each.text for each in readings}
         if texts.keys() == {"upper", "lower"}:
             found = {"Blood pressure": f"{texts['upper'].split()[0]}/{texts['lower']}"}
         else:
             found = {usual().measurement(name).label: text for name, text in texts.items()}
-        if status_of(members) != "preliminary":
-            yield from found.items()
-        elif "weight" not in texts:
-            yield from ((label, say("{0}?", text)) for label, text in found.items())
+        if status_of(members) == "preliminary":
+            found = {e: say("{0}?", text) for e, text in found.items() if "weight" not in texts}
+        time = clock_time(moment_of(members)) if firsts.count(readings[0].name) > 1 else ""
+        beside = listed(", ", (readings[0].meal.words if readings[0].meal else "", time))
+        for label, text in found.items():
+            yield label, say("{0} ({1})", text, beside) if beside else text
 
 
 def line_of_given(node: VisitsContext, members: Mapping[str, Any]) -> PaperLine:

@@ -38,8 +38,9 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.restricting import answers_restricted
+from p2pmed.medical.record.attendance import Attendance, writer_name
 from p2pmed.medical.record.origins import NO_ORIGIN, Origin
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
@@ -78,6 +79,8 @@ class Standing(Discreet, kw_only=True):
     """For a child that may be under five, where they are loaded."""
     origin: Origin = NO_ORIGIN
     """What the visit's Encounter follows from."""
+    attendance: Attendance | None = None
+    """What that Encounter stores of its writer and its form."""
 
     @property
     def coming(self) -> int:
@@ -90,6 +93,12 @@ class Standing(Discreet, kw_only=True):
         """Who has called the patient in; empty while she waits, or has not come."""
         came = (f for f in self.facts if f.what is What.ARRIVED and f.record == self.arrived)
         return next((each.by for each in came), "")
+
+
+def own_attendance(node: Records, shown: Sequence[bytes] = ()) -> Attendance:
+    """What the current user's check-in or visit stores, if its form has ``shown`` these results."""
+    writer = writer_name(node.key, node.sessions.actor)
+    return Attendance(writer=writer, results=tuple(each.hex() for each in shown))
 
 
 def undoubted(node: Records, at_ms: int | None) -> int | None:
@@ -224,4 +233,5 @@ def corrected_readings(
     impossible = {each.name: held[each.name] for each in stored if each.is_impossible}
     fresh = read_typed(node, impossible, now, sure=True)
     fresh += read_typed(node, {**given, **same}, now, sure=sure)
-    return [*{each.name: each for each in (*stored, *fresh)}.values()]
+    meals = {each.name: each.meal for each in stored}
+    return [*{e.name: replace(e, meal=meals.get(e.name)) for e in (*stored, *fresh)}.values()]

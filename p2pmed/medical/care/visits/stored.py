@@ -52,7 +52,7 @@ from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.record import flag_words
 from p2pmed.medical.fhir.reading import own_codes, status_of
-from p2pmed.medical.patient.chart import Source, names_illness
+from p2pmed.medical.patient.chart import Source, moment_of, names_illness
 from p2pmed.medical.patient.chart.medicines import MEDICINE, STATED, is_stop
 from p2pmed.medical.patient.chart.pregnancy_clues import STATUS
 from p2pmed.medical.record.typed_fields import Quantity
@@ -150,16 +150,23 @@ def _separate_ids(orders: Sequence[StoredOrder]) -> tuple[str, ...]:
 
 def _by_field(records: Sequence[Source]) -> dict[str, list[Source]]:
     """Sort a visit's parts into the value's fields; a second one of a single field is ``OTHER``."""
-    found, measured = defaultdict[str, list[Source]](list), set[str]()
+    found, earlier = defaultdict[str, list[Source]](list), _measured_again(records)
     for record, members in records:
-        name = _field_of(members)
-        if name == "measurements":
-            names = {each.name for each in fhir.readings_of(members)}
-            names |= fhir.PRESSURES if names & fhir.PRESSURES else set()
-            name = name if measured.isdisjoint(names) else "tests" if is_test(members) else OTHER
-            measured |= names
+        name = OTHER if record in earlier else _field_of(members)
         found[OTHER if name in _SINGLE and found[name] else name].append((record, members))
     return found
+
+
+def _measured_again(records: Sequence[Source]) -> set[bytes]:
+    """The readings, such as a check-in's, of which a later one is the visit's measurement."""
+    readings = (each for each in records if _field_of(each[1]) == "measurements")
+    earlier, measured = set[bytes](), set[str]()
+    for record, members in sorted(readings, key=lambda each: moment_of(each[1]))[::-1]:
+        names = {each.name for each in fhir.readings_of(members)}
+        if not measured.isdisjoint(names):
+            earlier.add(record)
+        measured |= names | (fhir.PRESSURES if names & fhir.PRESSURES else set())
+    return earlier
 
 
 def _field_of(members: Members) -> str:
@@ -187,6 +194,7 @@ def _measurements(readings: Sequence[Reading]) -> Measurements:
             else Quantity(value=each.value, unit=usual().measurement(each.name).unit)
             for each in readings
         }
+        | {"meal": next((each.meal for each in readings if each.meal), None)}
     )
 
 

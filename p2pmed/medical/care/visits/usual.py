@@ -88,6 +88,10 @@ class Plan(Value, kw_only=True):
     days: int
     days_good: int
     late: int
+    low: dict[str, Decimal] = field(default_factory=dict)
+    """Under it a reading is too low, whatever its circumstances."""
+    fasting: tuple[str, ...] = ()
+    """The measurements whose ``high`` judges only a fasting reading."""
 
 
 class Pregnancy(Value, kw_only=True):

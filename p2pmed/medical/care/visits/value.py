@@ -24,6 +24,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue.diagnoses import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.lookup import starter
 from p2pmed.medical.catalogue.results import number_text
+from p2pmed.medical.fhir.meals import Meal
 from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.medical.supply.medicines.order_values import Additive as Additive
 from p2pmed.medical.supply.medicines.order_values import DoseStep as DoseStep
@@ -50,8 +51,9 @@ if TYPE_CHECKING:
     TestResult: TypeAlias = Converted[Quantity | int | Decimal | str, Measure]
     CertaintyField: TypeAlias = Converted[Certainty, Certainty | str]
     EndedField: TypeAlias = Converted[Ended | None, Ended | str | None]
+    MealField: TypeAlias = Converted[Meal | None, Meal | str | None]
 else:
-    CertaintyField, EndedField = Certainty, Ended | None
+    CertaintyField, EndedField, MealField = Certainty, Ended | None, Meal | None
     Measured = TestResult = Measure
 _NONE: Final[Any] = None
 _EMPTY: Final[Any] = ""
@@ -118,10 +120,12 @@ class Measurements(CheckedValue, kw_only=True, dict=True):
     """Heart rate of the fetus, in /min."""
     confirmed: Items[str] = NO_ITEMS
     """The names of those that somebody has checked again: unusual values raise no question."""
+    meal: MealField = _NONE
+    """Whether ``glucose`` was measured fasting or after a meal. Only a fasting one has a goal."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        names = [name for name in Measurements.__struct_fields__ if name != "confirmed"]
+        names = [each.field for each in usual().measurements]
         vars(self)["_bare"] = {e for e in names if isinstance(getattr(self, e), Number)}
         for name in names:
             if (given := getattr(self, name)) is not None:
@@ -136,15 +140,18 @@ class Measurements(CheckedValue, kw_only=True, dict=True):
         """Build a visit's measurements from form fields, such as ``upper`` and ``sugar``."""
         rows = usual().measurements
         given = {each.field: texts.get(each.name) or None for each in rows}
-        return cls(**given, confirmed=tuple(each.field for each in rows if each.name in confirmed))
+        sure = tuple(each.field for each in rows if each.name in confirmed)
+        meal = texts.get("meal") if given["glucose"] else None
+        return cls(**given, confirmed=sure, meal=meal or None)
 
     def as_typed(self) -> dict[str, str]:
         """Return the measurements as the texts of a form's fields."""
         given = by_form_name(self).items()
-        return {
+        texts = {
             name: e if isinstance(e, str) else e.comparator + number_text(e.value)
             for name, e in given
         }
+        return texts | ({"meal": self.meal.value} if self.meal else {})
 
 
 def by_form_name(measurements: Measurements) -> dict[str, Quantity | str]:

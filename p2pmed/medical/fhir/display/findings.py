@@ -26,6 +26,7 @@ from p2pmed.medical.fhir.display.values import (
     undated,
     until,
 )
+from p2pmed.medical.fhir.meals import meal_marked
 from p2pmed.medical.fhir.observations import observations_in
 from p2pmed.medical.stored_english import read, value_in
 from p2pmed.sentences import Sentence, say, say_as, say_check
@@ -59,6 +60,8 @@ def components(value: Any) -> Iterator[str]:
 
 def _observation(members: Members) -> Iterator[str]:
     yield _finding(members)
+    if meal := meal_marked(members):
+        yield meal.words
     pair = {concept_text(e.get("code")): _finding(e) for e in objects(members.get("component"))}
     numbers = [each.removesuffix(" mmHg") for each in pair.values() if _MMHG.fullmatch(each)]
     if [*pair] == ["upper", "lower"] and len(numbers) == len(members["component"]) == 2:

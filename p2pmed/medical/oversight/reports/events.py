@@ -18,6 +18,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines.doses import TD
 from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.visits import key_of_test
 from p2pmed.medical.catalogue import Catalogue, Row, starter
 from p2pmed.medical.catalogue.spelling import every_word, spelled
 from p2pmed.medical.oversight.reports.definitions import WAITS, has_illness
@@ -196,13 +197,24 @@ class History:
         yield from self._doses(done, vaccines)
         yield from self._deliveries(period)
         yield from self._infants(period, vaccines)
-        for fact in done:
-            if fact.what == "test":
-                yield Event(count="tests", day=fact.day, fact=fact, marks=(fact.mark,))
+        yield from self._tests(done)
         yield from self._referrals(period)
         died = [day.toordinal() for day in days_of(self.person.died) or ()]
         if died and all(map(period.has, died)):
             yield Event(count="deaths", day=sum(died) // 2)
+
+    def _tests(self, done: Sequence[Fact]) -> Iterator[Event]:
+        """A test that a visit repeats counts once: as positive if it ever was, else as the last."""
+        counted = dict[object, Fact]()
+        for fact in (each for each in done if each.what == "test"):
+            named = self.visits_named(fact.day) if fact.visit else {}
+            visit = named.get(fact.visit) or next(iter(named.values()), None)
+            test = key_of_test(self.catalogue, fact.row, fact.text, fact.result)
+            key = (fact.day, visit.visit if visit else fact.visit or fact.record, test)
+            if key not in counted or counted[key].mark != "positive":
+                counted[key] = fact
+        for fact in counted.values():
+            yield Event(count="tests", day=fact.day, fact=fact, marks=(fact.mark,))
 
     def _referrals(self, period: Period) -> Iterator[Event]:
         """A transfer counts once with its letter, which may be written on the next day."""

@@ -37,6 +37,7 @@ from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import dosage_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.meals import Meal, meal_marked
 from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.pregnancy_clues import TOLD_IN, Says, clues_in
@@ -121,6 +122,8 @@ class Fact(Discreet, kw_only=True):
     """Of an illness, in a ``History``: it was never confirmed, and was ruled out afterwards."""
     saved_ms: int = 0
     """Of a corrected visit, in a ``History``: when it was first saved."""
+    meal: Meal | None = None
+    """Of a sugar that is marked with it."""
 
 
 class Person(Discreet, kw_only=True):
@@ -352,6 +355,7 @@ def _observed(
             if mark.endswith("-plus")
             else _MARKS.get(mark, "" if test.waits else "unclear"),
             "result": _as_typed(catalogue, test, members),
+            "meal": meal_marked(members),
             "is_unclear": mark in ("", "unclear")
             and "positive" in (test.row.results if test.row else ()),
             "is_proposed": is_proposed,
@@ -461,7 +465,7 @@ def _source_rows(record: OpenedRecord, facts: list[Fact]) -> Iterator[Row]:
 
 FACTS: Final = View(
     name="reports",
-    version=24,
+    version=25,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, found TEXT, fact BLOB",

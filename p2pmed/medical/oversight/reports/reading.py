@@ -24,7 +24,7 @@ from p2pmed.medical.catalogue.results import TESTS
 from p2pmed.medical.catalogue.suitability import Who
 from p2pmed.medical.catalogue.topics import explains_itself
 from p2pmed.medical.catalogue.waiting import waiting_in
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clock_time, today
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.oversight.reports.answers import NotCounted, RegisterLine
@@ -51,7 +51,7 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.stored_english import read
 from p2pmed.medical.supply.stockbook import own_place
-from p2pmed.sentences import say_as
+from p2pmed.sentences import say, say_as
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -495,7 +495,7 @@ def register_line(
         months=history.months(event.day),
         sex=who.gender,
         attendance=history.attendance(visit) if visit else "",
-        tests=words("test"),
+        tests=_tests(said),
         diagnoses=diagnoses,
         reason=_reason(visit, diagnoses),
         treatment=words("given", "dose"),
@@ -514,11 +514,34 @@ def _reason(visit: Fact | None, diagnoses: str) -> str:
 
 
 def _measured(said: Sequence[Fact], visit: Fact | None, *parts: str) -> str:
-    """The visit's own last reading. One that was taken apart from it only fills a gap."""
+    """The visit's own readings. The last that was taken apart from it only fills a gap."""
     found = [each for each in said if each.what in parts and not each.is_closed]
     own = [each for each in found if visit and each.visit == visit.visit]
-    last = {each.what: f"{each.numbers[0]:g}" for each in own or found}
-    return "/".join(last.get(part, "") for part in parts).removesuffix("/")
+    # A check-in that was written apart has an id of its own.
+    own += (e for e in found if visit and e.visit not in ("", visit.visit) and e.at <= visit.at)
+    readings = dict[bytes, dict[str, Fact]]()
+    for each in sorted(own or found, key=lambda each: each.at):
+        readings.setdefault(each.record if own else b"", {})[each.what] = each
+    texts = list[str]()
+    for numbers in readings.values():
+        text = "/".join(f"{numbers[e].numbers[0]:g}" if e in numbers else "" for e in parts)
+        time = clock_time(max(e.at for e in numbers.values())) if len(readings) > 1 else ""
+        texts.append(text.removesuffix("/") + (f" ({time})" if time else ""))
+    return "; ".join(texts)
+
+
+def _tests(said: Sequence[Fact]) -> str:
+    """Each result with its meal, and a repeated test's with their times."""
+    tests = [each for each in said if each.what == "test"]
+    names, texts = [each.row or each.text for each in tests], list[str]()
+    for each, name in zip(tests, names, strict=True):
+        time = clock_time(each.at) if names.count(name) > 1 else ""
+        beside = (
+            "" if each.is_closed else listed(", ", (each.meal.words if each.meal else "", time))
+        )
+        text = read(_shown(each), "entered")
+        texts.append(say("{0} ({1})", text, beside) if beside else text)
+    return listed(", ", dict.fromkeys(texts))
 
 
 def _shown(fact: Fact) -> str:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any, Final
 
+from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.specimens import SpecimenKind, specimen_kind, specimen_of
@@ -61,6 +63,19 @@ def latest_of(observations: Iterable[Source], today: date) -> dict[str, list[Sou
             elif found[code][0] == day:
                 found[code][1].append(each)
     return {code: sorted(some, key=_order) for code, (_, some) in found.items()}
+
+
+def repeat_times(resources: Sequence[Mapping[str, Any]]) -> list[int]:
+    """For each resource, its time if it is one of several readings of a kind on a day; else 0."""
+    kinds = [
+        (shown_day(each), next(own_codes(each), concept_text(each.get("code"))))
+        if each.get("resourceType") == "Observation"
+        else None
+        for each in resources
+    ]
+    counts = Counter(filter(None, kinds))
+    pairs = zip(resources, kinds, strict=True)
+    return [moment_of(each) if kind and counts[kind] > 1 else 0 for each, kind in pairs]
 
 
 def _order(reading: Source) -> tuple[int, bool]:

@@ -72,7 +72,8 @@ async def test_a_patient_goes_from_desk_to_desk_in_one_visit(two, meet):
     assert stored.visit.measurements == Measurements(
         systolic=137, diastolic=83, weight=57.5, pulse=88
     )
-    assert ([each.result for each in stored.visit.tests], stored.others) == (["positive"], ())
+    assert [each.result for each in stored.visit.tests] == ["negative", "positive"]
+    assert ["70" in each.text for each in stored.others] == [True]
     assert (await desk.visits.amend(saved.receipt.id, stored.visit)).removed == ()
     assert len((await desk.reports.register(str(today(desk))[:7])).lines) == 1
     assert [each.kind for each in (await desk.cashier.bill_of(patient)).lines].count("fee") == 1
@@ -83,29 +84,25 @@ async def test_a_patient_goes_from_desk_to_desk_in_one_visit(two, meet):
     assert (await desk.visits.today()).waiting == ()
 
 
-async def test_a_check_in_asks_before_it_replaces_what_it_did_not_show(two):
+async def test_a_check_in_replaces_nothing_that_it_did_not_show(two):
     desk, _, patient = two
     async with pages_of(desk) as site:
         form = f"{await site.find('Khin')}/arrive"
         page = await site.get(form)
-        theirs = {"temperature": "38.4", "upper": "150", "lower": "95", "pulse": "71"}
-        await desk.visits.arrive(
-            patient, reasons=["Cough"], tests=["Malaria test: positive"], **theirs
-        )
-        typed = {"temperature": "36.6", "pulse": "71", "test": "Malaria test: negative"}
+        theirs = {"temperature": "38.4", "tests": ["Malaria test: positive"]}
+        await desk.visits.arrive(patient, reasons=["Cough"], **theirs)
+        typed = {"temperature": "36.6", "test": "Malaria test: negative"}
         *_, page = await site.post(form, **hidden(page), **typed, weight="57", reason="Pain")
-        asked = page.partition("A colleague has changed")[2].partition("Which is right")[0]
-        assert [e in asked for e in ("38.4", "positive", "Cough", "71")] == [True] * 3 + [False]
-        await site.post(form, **hidden(page), temperature="36.6", upper="155")
+        assert "Cough" in page.partition("A colleague has changed")[2].partition("Which is")[0]
+        assert 'value="36.6"' not in page  # it is saved, and would be saved again
         saved = await desk.visits.record(patient, diagnoses=["Cough"])
         *_, page = await site.post(form, **hidden(page), height="160")
         assert ("saved already" in page, 'value="160"' in page) == (True, True)
     assert (await desk.visits.today()).waiting == ()
-    visit = (await desk.visits.read(saved.receipt.id)).visit
-    assert [each.result for each in visit.tests] == ["positive"]
-    assert visit.measurements == Measurements(
-        systolic=155, diastolic=95, temperature=36.6, pulse=71, weight=57
-    )
+    stored = await desk.visits.read(saved.receipt.id)
+    assert [each.result for each in stored.visit.tests] == ["positive", "negative"]
+    assert stored.visit.measurements == Measurements(temperature=36.6, weight=57)
+    assert ["38.4" in each.text for each in stored.others] == [True]
     with pytest.raises(ConfigError, match="stands"):
         await desk.visits.leave(patient)
 

@@ -1,0 +1,62 @@
+"""What a check-in or a visit stores about its writer, and the results that its form showed. Pure.
+
+An Encounter without this extension is an earlier release's, or a program's without a check-in, and
+keeps the rules of that release. Implements ``spec/clinical.md``, "One attendance".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.values import Discreet
+from p2pmed.wire.hashing import digest
+
+ATTENDANCE: Final = "urn:p2pmed:attendance"
+RESULTS_MAX: Final = 64
+"""So many results does a visit name; any further one stays new."""
+
+
+class Attendance(Discreet, kw_only=True):
+    """Who saved an Encounter, and what she had before her eyes. A correction keeps it."""
+
+    writer: str
+    """From ``writer_name``."""
+    results: tuple[str, ...] = ()
+    """The ids of the results' records, in hex."""
+
+
+def writer_name(device: bytes, actor: bytes) -> str:
+    """Name a member of staff at one computer."""
+    return digest("visit writer", device + actor)[:16].hex()
+
+
+def with_attendance(raw: bytes, attendance: Attendance | None) -> bytes:
+    """The Encounter ``raw``, which has no extension yet, with that of ``attendance``."""
+    if attendance is None:
+        return raw
+    parts = [{"url": "writer", "valueId": attendance.writer}]
+    parts += ({"url": "shown", "valueId": each} for each in attendance.results[-RESULTS_MAX:])
+    return spelled(parse(raw, "record") | {"extension": [{"url": ATTENDANCE, "extension": parts}]})
+
+
+def attendance_in(members: Mapping[str, Any]) -> Attendance | None:
+    """Read what an Encounter stores; ``None`` if it has no such extension."""
+    ours = (each for each in objects(members.get("extension")) if each.get("url") == ATTENDANCE)
+    parts = [part for each in ours for part in objects(each.get("extension"))]
+    writers, results = (
+        tuple(plain(each.get("valueId")) for each in parts if each.get("url") == name)
+        for name in ("writer", "shown")
+    )
+    return Attendance(writer=writers[0], results=results) if writers else None
+
+
+def came_before(start_ms: int, written_ms: int, finished_ms: int) -> bool:
+    """Whether a check-in is earlier than a visit of its day, and so belongs to that visit.
+
+    It may have been added to afterwards, by a desk that lacked the visit. Its start has whole
+    seconds.
+    """
+    return written_ms < finished_ms or 0 < start_ms <= finished_ms - 1_000

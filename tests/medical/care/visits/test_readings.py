@@ -1,0 +1,148 @@
+"""A reading is a value, a time and its circumstances; only a correction replaces one."""
+
+import re
+from datetime import datetime, timedelta
+
+import pytest
+from served_pages import pages_of
+
+from p2pmed.aio.clock import SystemClock
+from p2pmed.medical import ClinicVisit, Measurements, replace
+from p2pmed.medical.care.visits.field_pages import visit_fields
+from p2pmed.medical.clinic_time import today
+
+
+@pytest.fixture
+async def lone(opened_at, monkeypatch):
+    """A clinic, its patient, and a function that lets minutes pass from 08:00 tomorrow on."""
+    node, real = await opened_at("Desk", "clinic", "shan/mu"), SystemClock.wall_ms
+    morning = (datetime.now() + timedelta(1)).replace(hour=8, minute=0, second=0)
+    ahead = [int((morning - datetime.now()).total_seconds() * 1_000)]
+    monkeypatch.setattr(SystemClock, "wall_ms", lambda clock: real(clock) + sum(ahead))
+    made = await node.registration.receive(family="Gao", birth_date="1955-04-05", gender="male")
+    return node, made.patient, lambda minutes: ahead.append(minutes * 60_000)
+
+
+def words(page):
+    return " ".join(re.sub(r"<[^>]+>|[\u2066-\u2069]", " ", page).split())
+
+
+async def standing(node, patient):
+    opened = await node.charts.open(patient)
+    found = (at for at, each in opened.records if each["resourceType"] == "Observation")
+    return [opened.said[each][0].sentence() for each in found]
+
+
+async def test_a_second_reading_stands_beside_the_first(lone):
+    node, patient, wait = lone
+    first = {
+        "sugar": "3.4",
+        "meal": "fasting",
+        "upper": "170",
+        "lower": "95",
+        "temperature": "38.5",
+    }
+    await node.visits.arrive(patient, tests=["Malaria test: positive"], **first)
+    wait(30)
+    second = {"sugar": "6.8", "upper": "150", "lower": "90", "temperature": "37.8"}
+    saved = await node.visits.record(
+        patient, diagnoses=["Diabetes"], tests=["Malaria test: negative"], **second
+    )
+    [line] = (await node.reports.register(str(today(node))[:7])).lines
+    assert line.pressure == "170/95 (08:00); 150/90 (08:30)"
+    assert line.temperature == "38.5 (08:00); 37.8 (08:30)"
+    assert "3.4 mmol/L (fasting, 08:00)" in line.tests
+    assert "6.8 mmol/L (08:30)" in line.tests
+    kinds = [each.kind for each in (await node.cashier.bill_of(patient)).lines]
+    assert (kinds.count("test"), kinds.count("fee")) == (2, 1)
+    stored = await node.visits.read(saved.receipt.id)
+    assert (stored.visit.measurements.glucose.value, len(stored.others)) == (pytest.approx(6.8), 3)
+    async with pages_of(node) as site:
+        path = await site.find("Gao")
+        form = {"corrects": stored.record.hex(), **visit_fields(stored.visit), "note": "Rest"}
+        *_, sheet = await site.post(f"{path}/visit/saved", **form)
+        assert "It is not changed" not in sheet
+        assert len(await standing(node, patient)) == 8
+        assert "3.4 mmol/L (fasting, 08:00)" in words(sheet)
+        assert "positive; negative" in words(sheet)
+        assert re.search(r"3.4 mmol/L\W+fasting 08:00", words(await site.get(path)))
+        asked = {"name": "County", "question": "Why?", "with": ["needed", "results"]}
+        *_, letter = await site.post(f"/refer?for={path[3:]}", **asked)
+        assert re.search(r"08:00 ?: Sugar: 3.4 mmol/L\W+fasting", words(letter))
+
+
+async def test_a_report_counts_a_repeated_test_once(lone):
+    node, patient, _ = lone
+    await node.visits.arrive(patient, tests=["Malaria test: positive"])
+    await node.visits.record(patient, tests=["Malaria test: negative"], diagnoses=["Malaria"])
+    rows = (await node.reports.show(str(today(node))[:7])).rows
+    assert {each.total for each in rows if re.search("(?i)malaria.*test", each.label)} == {1}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "count"),
+    [
+        ({"weight": "575"}, {"weight": "57.5"}, 1),
+        ({"tests": ["Malaria test"]}, {"tests": ["Malaria test: negative"]}, 1),
+        ({"sugar": "2.2"}, {"sugar": "2.2", "sure": True}, 1),
+        ({"sugar": "2.2"}, {"sugar": "6.8"}, 2),
+        ({"sugar": "Lo"}, {"sugar": "6.8"}, 2),
+        ({"pulse": "70"}, {"pulse": "70"}, 2),
+    ],
+)
+async def test_only_a_slip_or_a_pending_test_is_replaced_unasked(lone, first, second, count):
+    node, patient, _ = lone
+    for each in (first, second):
+        await node.visits.arrive(patient, **each)
+    assert len(await standing(node, patient)) == count
+
+
+async def test_a_check_in_is_corrected_before_the_visit(lone):
+    node, patient, _ = lone
+    await node.visits.arrive(patient, sugar="3.4", upper="150", lower="95", pulse="70")
+    async with pages_of(node) as site:
+        page = await site.get(form := f"{await site.find('Gao')}/arrive")
+        shown = re.search(r'name="replaces" value="([^"]*)">', page)[1]
+        await site.post(form, replaces=shown, sugar="3.5", upper="155")
+    found = " ".join(await standing(node, patient))
+    assert re.findall(r"\d[\d.]+", found) == ["70", "155", "95", "3.5"]
+    assert [each.level for each in (await node.visits.today()).waiting] == [""]
+
+
+@pytest.mark.parametrize(
+    ("visit", "verdict", "days"),
+    [
+        ({"sugar": "6.4", "meal": "fasting"}, "met", 84),
+        ({"sugar": "空腹6.4"}, "met", 84),
+        ({"sugar": "8.4", "meal": "fasting"}, "high", 28),
+        ({"tests": ["FBS: 8.4 mmol/L"]}, "high", 28),
+        ({"sugar": "8.4", "meal": "after-meal"}, "unjudged", 28),
+        ({"sugar": "6.4"}, "unjudged", 28),
+        ({"sugar": "Lo", "meal": "fasting"}, "unjudged", 28),
+        ({"sugar": "3.4", "meal": "fasting"}, "low", 28),
+    ],
+)
+async def test_a_goal_judges_only_its_own_kind(lone, visit, verdict, days):
+    node, patient, _ = lone
+    before = node.desk.now_ms() - 20 * 86_400_000
+    await node.visits.record(patient, diagnoses=["Diabetes"], sugar="6", meal="fasting", at=before)
+    assert not (await node.visits.record(patient, **visit)).questions
+    assert (await node.visits.before(patient)).days == days
+    async with pages_of(node) as site:
+        form = await site.get(f"{await site.find('Gao')}/visit")
+    trend = form.partition('class="trend"')[2].partition("</ol>")[0]
+    assert "fasting goal: under 7" in trend
+    assert re.findall(r'<li class="(\w+)"', trend) == [verdict, "met"]
+
+
+async def test_a_correction_keeps_or_changes_the_meal(lone):
+    node, patient, _ = lone
+    saved = await node.visits.record(patient, sugar="8.4", meal="after-meal")
+    await node.visits.correct(saved.measured[0].record, sugar="8.6")
+    stored = await node.visits.read(saved.receipt.id)
+    assert stored.visit.measurements == Measurements(glucose=8.6, meal="after-meal")
+    fasting = replace(stored.visit.measurements, meal="fasting")
+    done = await node.visits.amend(stored.record, ClinicVisit(measurements=fasting))
+    assert (await node.visits.read(done.receipt.id)).visit.measurements == fasting
+    high = await node.visits.record(patient, sugar="31", meal="after-meal", sure=True)
+    assert high.danger.level == "first"
