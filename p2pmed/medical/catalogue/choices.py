@@ -180,10 +180,25 @@ def chosen(
     return found
 
 
+def chosen_test(
+    catalogue: Catalogue, name: str, said: str, picks: Sequence[str]
+) -> tuple[str, str]:
+    """As ``chosen``, for a test whose name and result were typed apart, and stay so."""
+    meant = [picked(catalogue, "test", each) for each in picks]
+    if len(meant) > 1:
+        raise Invalid(say("a test counts as one row"))
+    own = result_of(catalogue, name, said)
+    return next((_parts(own, each) for each in meant if isinstance(each, Result)), (name, said))
+
+
 def _test(own: Result, meant: Result) -> str:
+    return ": ".join(filter(None, _parts(own, meant)))
+
+
+def _parts(own: Result, meant: Result) -> tuple[str, str]:
     assert meant.row  # or it would wait
     said = f"{own.said} (#{meant.answer.id})" if meant.answer else meant.said or own.said
-    return f"{_completed(own.words, meant.row)} (#{meant.row.id}): {said.strip()}".rstrip(": ")
+    return f"{_completed(own.words, meant.row)} (#{meant.row.id})", said.strip()
 
 
 def _completed(words: str, row: Row | None) -> str:

@@ -51,12 +51,3 @@ def attendance_in(members: Mapping[str, Any]) -> Attendance | None:
         for name in ("writer", "shown")
     )
     return Attendance(writer=writers[0], results=results) if writers else None
-
-
-def came_before(start_ms: int, written_ms: int, finished_ms: int) -> bool:
-    """Whether a check-in is earlier than a visit of its day, and so belongs to that visit.
-
-    It may have been added to afterwards, by a desk that lacked the visit. Its start has whole
-    seconds.
-    """
-    return written_ms < finished_ms or 0 < start_ms <= finished_ms - 1_000

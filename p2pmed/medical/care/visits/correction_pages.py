@@ -18,6 +18,7 @@ from p2pmed.medical.care.visits.answers import StoredVisit
 from p2pmed.medical.care.visits.asked import Numbers
 from p2pmed.medical.care.visits.field_pages import one_of, typed_form, visit_fields
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
+from p2pmed.medical.care.visits.lab_fields import with_results_apart
 from p2pmed.medical.care.visits.medicine_fields import Typed, fields_of, must_be_complete
 from p2pmed.medical.care.visits.merge_pages import Clashes, merged_visit
 from p2pmed.medical.care.visits.pages import (
@@ -118,6 +119,8 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
         raise web.HTTPSeeOther(request.path)
     record = node.desk.record(one_of(typed, "corrects"))
     stored = visits.stored(person.opened, record)
+    if parted := with_results_apart(node.codes.catalogue(), typed, stored.visit.tests):
+        return await _form(site, request, person, stored, parted, is_refused=True, status=400)
     try:
         must_be_complete(typed)
         visit, clashes = await _merged(site, typed, stored, person.opened)

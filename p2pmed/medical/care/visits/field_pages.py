@@ -16,11 +16,11 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.follow_up import next_contact
+from p2pmed.medical.care.visits.lab_fields import entered_tests, fields_of_tests
 from p2pmed.medical.care.visits.medicine_fields import Typed, texts_of
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import (
     ClinicVisit,
-    LabTest,
     Measurements,
     MedicationOrder,
     VisitDiagnosis,
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 NEW: Final = ClinicVisit()
 _LISTS: Final = frozenset(
     {"reason", "diagnosis", "test", "closed", "procedure", "sign", "pregnant", "take", "stop"}
-    | {"allergies"}
+    | {"allergies", "result"}
 )
 """A browser sends nothing for these if they are empty. Any other missing field is unchanged."""
 _PREGNANCY: Final = {"yes": True, "no": False}
@@ -68,13 +68,6 @@ def stored_texts(visit: ClinicVisit) -> dict[tuple[str, str], str]:
 
 def visit_fields(visit: ClinicVisit) -> dict[str, list[str]]:
     """Convert a visit to the values of its form fields, leaving out the medication orders."""
-    tests = [without_choice(each.text).partition(": ") for each in visit.tests]
-    ticked, others = dict[str, str](), list[LabTest]()
-    for test, (name, _, said) in zip(visit.tests, tests, strict=True):
-        if name not in ticked and said in usual().tests.get(name, ()):
-            ticked[name] = said
-        else:  # also the second result of a test that has ticks
-            others.append(test)
     renewed = {each.medicine for each in _products(visit.orders)}
     at = visit.at.astimezone() if isinstance(visit.at, datetime) else None
     single = visit.measurements.as_typed() | {
@@ -85,13 +78,11 @@ def visit_fields(visit: ClinicVisit) -> dict[str, list[str]]:
         "done": str(visit.danger_handled or ""),
         "allergies": "none" * visit.no_known_allergy,
         "pregnancy": {True: "yes", False: "no", None: ""}[visit.pregnancy_status],
-        **{f"test {name}": said for name, said in ticked.items()},
     }
     return {name: [text] for name, text in single.items()} | {
         "reason": [*map(without_choice, visit.complaints)],
         "diagnosis": [without_choice(e.text) for e in visit.diagnoses],
-        "test": [without_choice(each.text) for each in others],
-        "closed": ["1"] * any(each.restricted for each in others),
+        **fields_of_tests(visit.tests),
         "procedure": [*visit.procedures],
         "sign": [*visit.danger_signs],
         "pregnant": ["1"] * visit.pregnant,
@@ -126,20 +117,13 @@ def visit_in(
         return [each for text in whole for each in with_choice(catalogue, typed, kind, text)]
 
     diagnoses = {each.text: each for each in before.diagnoses}
-    tests = {each.text: each for each in before.tests}
-    is_closed, was_closed = bool(typed.get("closed")), bool(shown["closed"])
-    ticks = (f"{e}: {said}" for e in usual().tests if (said := one_of(typed, f"test {e}")))
-    results = [tests.get(e) or LabTest(e) for e in (stored.get(("test", e), e) for e in ticks)]
-    for text in coded("test"):
-        kept = tests.get(text) if is_closed == was_closed else None
-        results.append(kept or LabTest(text, restricted=is_closed))
     ordered, period = {e.medicine for e in _products(orders)}, _date(one_of(typed, "last_period"))
     is_same_time = one_of(typed, "at") in (one_of(shown, "at"), "")
     return ClinicVisit(
         complaints=tuple(coded("reason")),
         measurements=_measurements(typed, before.measurements),
         diagnoses=tuple(diagnoses.get(e) or VisitDiagnosis(e) for e in coded("diagnosis")),
-        tests=tuple(results),
+        tests=tuple(entered_tests(catalogue, typed, before.tests)),
         procedures=texts_of(typed, "procedure"),
         orders=orders,
         stopped=(*texts_of(typed, "stop"), *(e for e in before.stopped if e in ordered)),

@@ -5,8 +5,10 @@ Rule: a name is split only if it stands alone. A code, a certainty or a number i
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
+from typing import Final
 
 from p2pmed.errors import InvalidArgument
 from p2pmed.medical.care.visits import resources as fhir
@@ -24,10 +26,16 @@ from p2pmed.medical.catalogue import (
     typed_result,
 )
 from p2pmed.medical.catalogue.diagnoses import diagnosis_with
+from p2pmed.medical.catalogue.proposals import proposed_test
 from p2pmed.medical.catalogue.results import GivenNumber
 from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Discreet, replace
+
+_VALUE: Final = re.compile(
+    r"(?<![A-Za-z\d.,/-])[<>]?\d+(?P<decimals>[.,]\d+)? ?(?:(?P<unit>%|[^\s/]*[^\s\d/]/|×10)|$)"
+)
+"""A number that stands apart, before a concentration's unit or at the end. B12 and 19-9 do not."""
 
 
 class Findings(Discreet):
@@ -120,14 +128,34 @@ def _limits_as_measurement(test: Result) -> tuple[Decimal, Decimal] | None:
     return None
 
 
+def result_in_name(catalogue: Catalogue, test: LabTest) -> LabTest | None:
+    """What may have been meant by a pending test whose name seems to hold a value."""
+    read = read_test(catalogue, test)
+    if test.literal or read.said or read.row:
+        return None
+    for value in _VALUE.finditer(read.words):
+        name, said = read.words[: value.start()].strip(" :："), read.words[value.start() :]
+        row = proposed_test(catalogue, result_of(catalogue, name)).row
+        # A whole number alone may end a name, as in CA 125, unless that names a measured test.
+        if name and (value["unit"] or value["decimals"] or (row and row.units)):
+            return replace(test, name=name, result=said)
+    return None
+
+
 def doubtful_lines(catalogue: Catalogue, visit: ClinicVisit) -> list[str]:
-    """A warning for each test's name that was split before words that are no known result.
+    """A warning for each test's name that was split before words that are no known result, and
+    for each that was not split and seems to hold a value.
 
     Nothing tells ``Urine:cloudy`` from a pending ``Kappa:lambda``, so the caller must look.
     """
     alone = [(e.name, read_test(catalogue, e)) for e in visit.tests if e.result == ""]
-    return [
+    split = [
         say("“{0}” was saved with the result “{1}”. If it is pending, set `literal`.", name, e.said)
         for name, e in alone
         if e.said and e.answer is None and e.value is None
+    ]
+    return split + [
+        say("“{0}” was saved without a result. If “{1}” is its result, correct it.", e.name, said)
+        for e in visit.tests
+        if (meant := result_in_name(catalogue, e)) and (said := meant.result)
     ]

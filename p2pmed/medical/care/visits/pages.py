@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from aiohttp import web
 
@@ -25,11 +25,12 @@ from p2pmed.medical.care.visits.check_in import (
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, visit_in
 from p2pmed.medical.care.visits.form_pages import OpenForms
+from p2pmed.medical.care.visits.lab_fields import entered_tests, typed_tests, with_results_apart
 from p2pmed.medical.care.visits.medicine_fields import (
     Typed,
     must_be_complete,
     orders_in,
-    skin_tests_in,
+    skin_entered_tests,
     texts_of,
 )
 from p2pmed.medical.care.visits.pregnancy_questions import (
@@ -40,7 +41,7 @@ from p2pmed.medical.care.visits.sheet import visit_of_day
 from p2pmed.medical.care.visits.standing import Standing, read_typed, standing_of
 from p2pmed.medical.care.visits.stocked_names import with_stocked_names
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.care.visits.value import ClinicVisit, MedicationOrder
+from p2pmed.medical.care.visits.value import ClinicVisit, LabTest, MedicationOrder
 from p2pmed.medical.care.visits.visit_form_pages import (
     FormCheck,
     before_visit,
@@ -50,6 +51,7 @@ from p2pmed.medical.care.visits.visit_form_pages import (
     show_visit_form,
     shown_amounts,
     tests_for,
+    word_boxes,
 )
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.pages.form_page import Fields
@@ -64,6 +66,8 @@ from p2pmed.medical.supply.medicines.orders import SkinTest
 from p2pmed.medical.supply.medicines.skin_tests import assigned
 from p2pmed.values import replace
 from p2pmed.web.pages.edits import SHOWN, as_shown, merged, shown_in
+
+_TEST_ROWS: Final = ("test", "result", "parted")
 
 
 def add_visit(site: Site) -> None:
@@ -108,6 +112,7 @@ async def _check_in_form(
         "taken_by": (await standing_of(site.node, person.patient, None)).taken_by,
         "other_tests": tests_for(person, {}),
         "last": {},
+        "boxes": await word_boxes(site, request, person, typed, None),
         "doubts": (),
     }
     return site.show(request, "arrive.html", 200, **variables | more)
@@ -149,6 +154,10 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
     last = await _last_saved(site, patient)
     if last and typed.get("after", [last]) != [last]:  # saved since the form was shown
         return await again()
+    if asked := with_results_apart(site.node.codes.catalogue(), typed):
+        typed = asked
+        await _seen_first_meanwhile(site, patient, typed)
+        return await again()
     try:
         must_be_complete(typed)
         visit = await entered_visit(site, patient, typed)
@@ -159,12 +168,17 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
                 return await again(opens_treatment=True)
             saved = await visits.save(patient, visit, follows=follows, **said)
     except (ConfigError, Denied, InvalidTransaction) as error:
-        if texts_of(typed, "sign"):  # the patient is seen first meanwhile
-            with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
-                await _arrive(site, patient, typed)
+        await _seen_first_meanwhile(site, patient, typed)
         return await again(fault=error)
     await visits.unfinished.drop(patient)
     raise web.HTTPSeeOther(onward(site, handle, typed, visit, saved))
+
+
+async def _seen_first_meanwhile(site: Site, patient: bytes, typed: Typed) -> None:
+    """A danger sign does not wait for a form that comes back."""
+    if texts_of(typed, "sign"):
+        with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
+            await _arrive(site, patient, typed)
 
 
 async def _followed(site: Site, request: web.Request, typed: Typed) -> bytes | None:
@@ -285,10 +299,10 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
         return await _check_in_form(site, request, await site.person(request), typed, is_over=True)
     reasons, clashes = _merged_reason(site, typed, now)
     numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
-    tests, meal = _results_in(typed), one_of(typed, "meal")
+    (tests, unsaved), meal = _tests_at_door(site, typed), one_of(typed, "meal")
     doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
     wrong = [*map(site.node.desk.record, one_of(typed, "replaces").split())]
-    found = {"tests": tests, "sure": "sure" in typed, "meal": meal or None, "wrong": wrong}
+    found = {"results": tests, "sure": "sure" in typed, "meal": meal or None, "wrong": wrong}
     is_taken = goes_on and site.may("visits.record")
     ticks = texts_of(typed, "sign", "pregnant")
     is_news = adds_to_check_in(now, reasons, is_taken, numbers, tests, ticks)
@@ -296,9 +310,9 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
         await _arrive(
             site, patient, {**typed, "reason": reasons}, taken=is_taken, **found, **numbers
         )
-    if clashes or any(doubts):
+    if clashes or any(doubts) or unsaved:
         asked: Any = {"clashes": clashes, "doubts": [*filter(None, doubts)]}
-        again = _still_asked(typed, {each.name for each in asked["doubts"]})
+        again = {**_still_asked(typed, {each.name for each in asked["doubts"]}), **unsaved}
         return await _check_in_form(site, request, await site.person(request), again, **asked)
     raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
 
@@ -339,9 +353,16 @@ def _found(person: Person) -> list[Source]:
     return found_at_check_in(person.opened, str(person.chart.day))
 
 
-def _results_in(typed: Typed) -> tuple[str, ...]:
-    ticks = (f"{e}: {said}" for e in usual().tests if (said := one_of(typed, f"test {e}")))
-    return (*ticks, *texts_of(typed, "test"))
+def _tests_at_door(site: Site, typed: Typed) -> tuple[list[LabTest], Typed]:
+    """The tests to save, and the fields of those about which the form must ask first."""
+    catalogue = site.node.codes.catalogue()
+    asked = with_results_apart(catalogue, typed)
+    if asked or not all(each.name for each in typed_tests(typed)):
+        rows = {
+            e: each for e, each in (asked or typed).items() if e in _TEST_ROWS or "as test" in e
+        }
+        return entered_tests(catalogue, {**typed, "test": (), "result": ()}), rows
+    return entered_tests(catalogue, typed), {}
 
 
 def _merged_reason(
@@ -412,7 +433,7 @@ async def entered_visit(
     names_chart = texts_of(typed, "give", "anew", "instead")
     chart = await node.charts.read(patient) if names_chart else None
     shown = (*before.orders, *held_orders(site, stored))
-    tested, left_out = skin_tests_in(typed, partial(assigned, node))
+    tested, left_out = skin_entered_tests(typed, partial(assigned, node))
     tested = with_totals_in_units(node.desk, node.medicines.row_of, tested)
     orders = orders_in(tested, node.medicines.row_of, chart, shown)
     return replace(visit_in(node, typed, orders, before), left_out=left_out)

@@ -47,7 +47,12 @@ from p2pmed.medical.care.visits.asked import (
     Then,
     numbers_given,
 )
-from p2pmed.medical.care.visits.check_in import add_findings, adds_to_check_in, caller_name
+from p2pmed.medical.care.visits.check_in import (
+    add_findings,
+    adds_to_check_in,
+    caller_name,
+    warn_of_values,
+)
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.danger import (
     Danger,
@@ -395,6 +400,7 @@ class Visits:
         sure: Sure = False,
         taken: Annotated[bool, Says(help="you are calling the patient in")] = False,
         meal: SugarMeal = None,
+        results: Annotated[Sequence[LabTest], Says(hidden=True)] = (),
         wrong: Annotated[Container[bytes], Says(hidden=True)] = (),
         **numbers: Unpack[Numbers],
     ) -> Receipt:
@@ -404,9 +410,10 @@ class Visits:
         second reading stands beside the first, and `visits correct` replaces a mistyped one.
         A call that adds nothing puts a patient who was called in back in the queue.
         """
-        must_be_few(reasons, signs, tests)
+        must_be_few(reasons, signs, tests, [each.text for each in results])
+        warn_of_values(self._node, tests)
         measured = Measurements.typed({**numbers_given(numbers), "meal": meal})
-        found = ClinicVisit(measurements=measured, tests=(*map(LabTest, tests),))
+        found = ClinicVisit(measurements=measured, tests=(*map(LabTest, tests), *results))
         if (taken or found != ClinicVisit()) and not self._node.desk.reads_records():
             raise Denied(say("this needs one of these roles: {0}", ", ".join(sorted(CARE))))
         now = await standing_of(self._node, patient, undoubted(self._node, at))

@@ -35,6 +35,7 @@ from p2pmed.medical.care.visits.field_pages import NEW, one_of, stored_texts
 from p2pmed.medical.care.visits.follow_up import is_other_matter, next_contact, systolic_goal
 from p2pmed.medical.care.visits.handing import stoppable
 from p2pmed.medical.care.visits.known import known_of
+from p2pmed.medical.care.visits.lab_fields import typed_tests
 from p2pmed.medical.care.visits.medicine_fields import (
     ROW,
     Proposal,
@@ -150,6 +151,7 @@ def door_variables(person: Person, before: BeforeVisit, typed: Typed) -> dict[st
         "is_child": age.is_known and age.may_be(0, CHILD_MONTHS),
         "bears": bears or bool(typed.get("pregnant")),
         "signs_for": signs_for,
+        "test_rows": typed_tests(typed),
         "checked_in": _checked_in(person) if before.waiting else (),
     }
 
@@ -165,12 +167,14 @@ async def word_boxes(
     """Build the boxes that show a clinical code beside each complaint, diagnosis and test."""
     texts = stored_texts(stored.visit if stored else NEW)
     language = site.language(request)
+    entered = {kind: texts_of(typed, kind) for kind in ("reason", "diagnosis")}
+    entered["test"] = tuple(each.text for each in typed_tests(typed))
     return {
         (kind, words): await box(
             site, language, typed, kind, texts.get((kind, words), words), person.who
         )
-        for kind in ("reason", "diagnosis", "test")
-        for words in texts_of(typed, kind)[:TEXTS_MAX]
+        for kind, some in entered.items()
+        for words in some[:TEXTS_MAX]
     }
 
 

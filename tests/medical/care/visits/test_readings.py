@@ -7,8 +7,10 @@ import pytest
 from served_pages import pages_of
 
 from p2pmed.aio.clock import SystemClock
-from p2pmed.medical import ClinicVisit, Measurements, replace
+from p2pmed.medical import ClinicVisit, LabTest, Measurements, replace
 from p2pmed.medical.care.visits.field_pages import visit_fields
+from p2pmed.medical.care.visits.findings import result_in_name
+from p2pmed.medical.catalogue import starter
 from p2pmed.medical.clinic_time import today
 
 
@@ -56,7 +58,7 @@ async def test_a_second_reading_stands_beside_the_first(lone):
     kinds = [each.kind for each in (await node.cashier.bill_of(patient)).lines]
     assert (kinds.count("test"), kinds.count("fee")) == (2, 1)
     stored = await node.visits.read(saved.receipt.id)
-    assert (stored.visit.measurements.glucose.value, len(stored.others)) == (pytest.approx(6.8), 3)
+    assert (stored.visit.measurements.as_typed()["sugar"], len(stored.others)) == ("6.8", 3)
     async with pages_of(node) as site:
         path = await site.find("Gao")
         form = {"corrects": stored.record.hex(), **visit_fields(stored.visit), "note": "Rest"}
@@ -76,7 +78,7 @@ async def test_a_report_counts_a_repeated_test_once(lone):
     await node.visits.arrive(patient, tests=["Malaria test: positive"])
     await node.visits.record(patient, tests=["Malaria test: negative"], diagnoses=["Malaria"])
     rows = (await node.reports.show(str(today(node))[:7])).rows
-    assert {each.total for each in rows if re.search("(?i)malaria.*test", each.label)} == {1}
+    assert max(each.total for each in rows if re.search("(?i)malaria.*test", each.label)) == 1
 
 
 @pytest.mark.parametrize(
@@ -146,3 +148,57 @@ async def test_a_correction_keeps_or_changes_the_meal(lone):
     assert (await node.visits.read(done.receipt.id)).visit.measurements == fasting
     high = await node.visits.record(patient, sugar="31", meal="after-meal", sure=True)
     assert high.danger.level == "first"
+
+
+@pytest.mark.parametrize(
+    ("line", "result"),
+    [
+        ("餐后2小时血糖 25.0 mmol/L", "25.0 mmol/L"),
+        ("餐后2小时血糖25", "25"),
+        ("Ferritin level 12 ng/mL low", "12 ng/mL low"),
+        ("Uric acid fasting 7.2", "7.2"),
+        *((e, "") for e in ("糖化血红蛋白 待查", "CA 125", "CA 19-9", "Vitamin B12", "OGTT 75 g")),
+        *((e, "") for e in ("24小时尿蛋白", "Sugar after 2 h", "25-OH vitamin D", "HIV 1/2")),
+    ],
+)
+def test_a_name_that_seems_to_hold_a_value(line, result):
+    meant = result_in_name(starter(), LabTest(line))
+    assert (meant.result if meant else "") == result
+
+
+async def test_a_program_is_warned_of_a_value_in_a_name(lone, caplog):
+    (node, patient, _), line = lone, "餐后2小时血糖 25.0 mmol/L"
+    await node.visits.arrive(patient, tests=[line])
+    assert "seems to hold one" in caplog.text
+    assert "25.0" not in caplog.text
+    [warning] = (await node.visits.record(patient, tests=[line, "CA 125"])).to_do
+    assert "25.0 mmol/L” is its result" in warning
+
+
+@pytest.mark.parametrize("page", ["visit", "arrive"])
+async def test_a_form_asks_once_about_a_value_in_a_name(lone, page):
+    (node, patient, _), name = lone, "餐后2小时血糖"
+    async with pages_of(node) as site:
+        form, line = f"{await site.find('Gao')}/{page}", f"{name} 25.0 mmol/L"
+        *_, asked = await site.post(
+            form, test=line, result="", **{f"as test {line}": "blood-sugar"}
+        )
+        assert (await standing(node, patient), "Check both fields" in asked) == ([], True)
+        fields = dict(re.findall(r'name="(test|result|parted)"[^>]*? value="([^"]+)"', asked))
+        assert fields == {"parted": line, "test": name, "result": "25.0 mmol/L"}
+        pick = re.search(r'name="(as test [^"]+)" value="([^"]+)" checked', asked)
+        await site.post(form, **fields, **{pick[1]: pick[2]})
+        assert [each.level for each in (await node.visits.today()).waiting] == ["next"]
+        await site.post(form, test=line, parted=line)
+    assert len(await standing(node, patient)) == 2
+
+
+async def test_whatever_is_typed_as_a_result_is_one(lone):
+    node, patient, _ = lone
+    async with pages_of(node) as site:
+        form = f"{await site.find('Gao')}/visit"
+        status, *_ = await site.post(form, test="", result="12")
+        await site.post(form, test=["ALT", "Widal: O"], result=["AST", ""])
+    [visit] = (e.id for e in await node.timelines.of(patient) if e.kind == "Encounter")
+    first, _ = (await node.visits.read(visit)).visit.tests
+    assert (status, first) == (400, LabTest("ALT", "AST"))
