@@ -52,6 +52,10 @@ class OpenedRecord(Discreet, kw_only=True):
     """Of the ``Patient``: what it said before each of its last corrections, and since when."""
     source: bytes = b""
     """Internal, of the ``Patient``: what audits a later reading of it from the view."""
+    original: bytes = b""
+    """Internal: the version that first said this, before it was only refiled or coded."""
+    writer: bytes = b""
+    """Internal: the key of that version's device, followed by that of the person at it."""
 
 
 class View(Value, kw_only=True, eq=False):

@@ -28,9 +28,9 @@ class Attendance(Discreet, kw_only=True):
     """The ids of the results' records, in hex."""
 
 
-def writer_name(device: bytes, actor: bytes) -> str:
-    """Name a member of staff at one computer."""
-    return digest("visit writer", device + actor)[:16].hex()
+def writer_name(writer: bytes) -> str:
+    """Name a member of staff at one computer, by the computer's key followed by hers."""
+    return digest("visit writer", writer)[:16].hex()
 
 
 def with_attendance(raw: bytes, attendance: Attendance | None) -> bytes:

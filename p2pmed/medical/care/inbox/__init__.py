@@ -4,6 +4,7 @@ An item is derived from the patient's timeline, so it does not matter which key 
 how it entered the other facility's node. Only *Seen* is stored, as a Task in the patient's record.
 ``changes.py`` turns a timeline into items, ``gravity.py`` ranks them, ``resources.py`` reads and
 writes the inbox's own FHIR, and ``views.py`` finds the patients who have something unseen.
+``unshown.py`` adds this clinic's own results that a visit's form did not show.
 """
 
 from __future__ import annotations
@@ -15,10 +16,19 @@ from p2pmed.functions.function import CLINICS, Function
 
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.inbox.resources import as_colleagues, paper_answer, seen_record
+    from p2pmed.medical.care.inbox.unshown import is_result
     from p2pmed.medical.care.inbox.views import INBOX
     from p2pmed.medical.fhir.display.findings import TASKS
 
-__all__ = ["FUNCTION", "INBOX", "TASKS", "as_colleagues", "paper_answer", "seen_record"]
+__all__ = [
+    "FUNCTION",
+    "INBOX",
+    "TASKS",
+    "as_colleagues",
+    "is_result",
+    "paper_answer",
+    "seen_record",
+]
 if not TYPE_CHECKING:
     __getattr__ = on_demand(globals())
 

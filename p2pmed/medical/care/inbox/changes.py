@@ -64,6 +64,8 @@ class Versions(Discreet, kw_only=True):
     refiled: Container[bytes]
     """Corrections that only move a record into another privacy category."""
     written_ms: Callable[[bytes], int]
+    own_news: Container[bytes] = ()
+    """This clinic's own results that are items, since no form showed them."""
 
 
 def is_news(members: Members, written_ms: int, *, since_ms: int) -> bool:
@@ -93,11 +95,16 @@ def changes_in(
             continue
         if item.superseded and item.kind != "Patient":  # by a version that is closed here
             continue
-        if is_own(item.author) and (item.retracted or not is_own_item(members)):
+        if is_own(item.author) and not _is_own_news(versions, item):
             continue
         found = _found(versions, item, seen)
         if is_own(item.author) or is_news(members, found.written_ms, since_ms=since_ms):
             yield found
+
+
+def _is_own_news(versions: Versions, item: TimelineItem) -> bool:
+    is_item = item.id in versions.own_news or is_own_item(versions.members[item.id])
+    return is_item and not item.retracted
 
 
 def _found(versions: Versions, item: TimelineItem, seen: Container[str]) -> Found:

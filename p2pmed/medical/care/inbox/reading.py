@@ -98,7 +98,12 @@ class Received:
             self._grave = {e for e in named if is_grave(named[e], rules, catalogue, born)}
 
     def found(
-        self, *, is_own: Callable[[bytes], bool], seen: Container[str], since_ms: int
+        self,
+        *,
+        is_own: Callable[[bytes], bool],
+        seen: Container[str],
+        since_ms: int,
+        own_news: Container[bytes] = (),
     ) -> list[Found]:
         """The items, the gravest first, and of equally grave ones the oldest."""
         versions = Versions(
@@ -107,6 +112,7 @@ class Received:
             replaces=self._corrections(),
             refiled={name for name, each in self.items.items() if each.reason == REFILED},
             written_ms=self._written_ms,
+            own_news=own_news,
         )
         found = [
             *changes_in(versions, is_own=is_own, seen=seen, since_ms=since_ms),

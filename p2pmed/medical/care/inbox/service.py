@@ -15,7 +15,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.inbox import words
+from p2pmed.medical.care.inbox import unshown, words
 from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem, PatientInbox
 from p2pmed.medical.care.inbox.changes import NEVER, Found
 from p2pmed.medical.care.inbox.gravity import is_grave
@@ -131,12 +131,20 @@ class Inbox:
         left_by = closed if is_taken_over(node.state(), node.opener, patient, closed) else ()
         is_own = cache(lambda key: self._is_own(key) or is_at(node.state(), key, left_by))
         listed = {bytes.fromhex(name) for (name,) in self._rows(patient, "name", "inbox_record")}
+        listed |= (own_news := self._unshown(patient))
         listed |= {first_version(node.state(), name) for name in listed}
         received = await Received.open(
             node, patient, lambda entry: entry.id in listed or not is_own(entry.author), purpose
         )
         seen, since = self._seen(patient), self._since_ms(patient)
-        return received, received.found(is_own=is_own, seen=seen, since_ms=since)
+        return received, received.found(is_own=is_own, seen=seen, since_ms=since, own_news=own_news)
+
+    def _unshown(self, patient: bytes) -> set[bytes]:
+        """This clinic's results about a person that the form of their day's visit did not show."""
+        results = self._rows(patient, ", ".join(unshown.OwnResult._fields), "inbox_result")
+        visits = self._rows(patient, ", ".join(unshown.OwnVisit._fields), "inbox_visit")
+        found = unshown.unshown(results, visits, self._seen(patient))
+        return {bytes.fromhex(each.name) for each in found}
 
     def _since_ms(self, patient: bytes) -> int:
         """When this facility first registered, saw or referred a person."""
@@ -255,6 +263,7 @@ class Inbox:
         node = self._node
         await node.views.refresh(NOTICES)
         sources = await self._unranked(referred)
+        await self._across_links(sources)
         sql = "SELECT patient, version FROM inbox_unseen ORDER BY rank, written_ms"
         ranked: dict[bytes, bytes] = dict(node.views.query(INBOX, sql))
         rows, people, left = list[Unseen](), set[bytes](), limit
@@ -318,6 +327,13 @@ class Inbox:
             if new := [each for each in self._names[patient][1] if each.hex() not in seen]:
                 found.setdefault(patient, []).extend(new)
         return found
+
+    async def _across_links(self, found: dict[bytes, list[bytes]]) -> None:
+        """Add own results whose visit may be under another registration: the view has only one."""
+        node, seen = self._node, self.seen()
+        async for (person,) in node.desk.paced(node.views.query(INBOX, _LINKED), 8):
+            if new := sorted(each for each in self._unshown(person) if each.hex() not in seen):
+                found.setdefault(person, []).extend(new)
 
     def _received(self, patient: bytes, *, whole: bool) -> tuple[bytes, ...]:
         """Other facilities' entries: in the ``whole`` timeline, or among the personal details."""

@@ -10,6 +10,7 @@ from hashlib import blake2b
 from typing import Final
 
 from p2pmed.functions.views import OpenedRecord, Row, View
+from p2pmed.medical.care.inbox import unshown
 from p2pmed.medical.care.inbox.changes import NEVER, is_news
 from p2pmed.medical.care.inbox.gravity import gravity_of
 from p2pmed.medical.care.inbox.resources import (
@@ -27,6 +28,8 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     is_own, written = record.ours or record.taken_over, record.written_ms
     if is_own and record.type in ("Patient", "Encounter"):
         yield "inbox_care", written
+    if record.ours:
+        yield from unshown.view_rows(record)
     if record.type == "Patient":
         if record.earlier or record.corrected_ms > written:
             yield "inbox_corrected", record.corrected_ms
@@ -67,6 +70,8 @@ def _unseen(rows: Mapping[str, Sequence[Row]]) -> Iterator[Row]:
         for name, _, written, rank, always in rows["inbox_record"]
         if name not in seen and (always or written >= since)
     ]
+    own = unshown.unshown(rows["inbox_result"], rows["inbox_visit"], seen)
+    new += ((each.rank, each.written_ms, each.name) for each in own if each.name not in seen)
     if new:
         version = blake2b("".join(name for *_, name in new).encode(), digest_size=8).digest()
         yield "inbox_unseen", *min(new)[:2], version
@@ -74,7 +79,7 @@ def _unseen(rows: Mapping[str, Sequence[Row]]) -> Iterator[Row]:
 
 INBOX: Final = View(
     name="inbox",
-    version=3,
+    version=4,
     tables={
         "inbox_record": "name TEXT, author BLOB, written_ms INT, rank INT, always INT",
         "inbox_value": "name TEXT, observation BLOB",
@@ -83,6 +88,7 @@ INBOX: Final = View(
         "inbox_care": "written_ms INT",
         "inbox_corrected": "corrected_ms INT",
         "inbox_unseen": "rank INT, written_ms INT, version BLOB",
+        **unshown.TABLES,
     },
     record=_rows,
     summary=_unseen,

@@ -20,7 +20,7 @@ from p2pmed.medical.catalogue.lookup import words_of
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Source
+from p2pmed.medical.patient.chart import Source, origins_of
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.origins import event_in
 from p2pmed.values import replace
@@ -35,10 +35,12 @@ log = logging.getLogger("p2pmed.node")
 def found_at_check_in(opened: Opened, day: str) -> list[Source]:
     """The measurements and tests of a day's check-in whose visit is not saved yet."""
     records = opened.records
-    visits = (each for _, each in records if each.get("resourceType") == "Encounter")
-    begun = (each for each in visits if status_of(each) in ("arrived", "in-progress"))
-    if not (names := {event_in(each) for each in begun if occurred_day(each) == day} - {""}):
+    visits = (each for each in records if each[1].get("resourceType") == "Encounter")
+    begun = [each for each in visits if status_of(each[1]) in ("arrived", "in-progress")]
+    if not (begun := [each for each in begun if occurred_day(each[1]) == day]):
         return []
+    visit_of = origins_of(opened).visit
+    names = {event_in(each) for at, each in begun if visit_of.get(at, at) in dict(begun)} - {""}
     return [each for each in records if event_in(each[1]) in names and _subject(each[1])]
 
 

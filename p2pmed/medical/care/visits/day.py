@@ -21,6 +21,7 @@ from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.agenda import DAYS, Agenda
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Person
 from p2pmed.medical.care.visits.barred_refills import with_warnings
+from p2pmed.medical.care.visits.facts import kept
 from p2pmed.medical.care.visits.lists import DayList, Row, order, rows_of
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD, is_private
 from p2pmed.medical.care.visits.unfinished import Unfinished
@@ -85,9 +86,10 @@ class DayLists:
         lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
         for patient, rows in (await self.agenda.rows(today)).items():
             for row in rows:
-                lists[row.on].append((patient, row))
+                if not self._came_as(patient, row, today):
+                    lists[row.on].append((patient, row))
         lists["came"], lists["sent"] = self._referred(today)
-        missed = {who: row for who, row in lists["missed"] if not self._came_as(who, today)}
+        missed = dict(lists["missed"])
         lists["missed"] = [*(missed | await self.agenda.overdue_births(today)).items()]
         lists["apart"] = self.agenda.changed_apart(today)
         lists["clashes"] = await self.agenda.clashes.unsettled()
@@ -184,13 +186,15 @@ class DayLists:
             )
         )
 
-    def _came_as(self, patient: bytes, today: int) -> bool:
-        """Whether somebody who is missed came under another registration of the same person."""
-        names = self._node.linking.person(patient)
-        if len(names) < 2:
+    def _came_as(self, patient: bytes, row: Row, today: int) -> bool:
+        """Whether somebody who is missed or waits was seen under another of her registrations."""
+        if row.on not in (DayList.MISSED, DayList.WAITING, DayList.OPEN):
+            return False
+        if len(names := self._node.linking.person(patient)) < 2:
             return False
         together = [fact for facts in self.agenda.facts(names).values() for fact in facts]
-        return all(row.on is not DayList.MISSED for row in rows_of(together, today))
+        facts = together if row.on is DayList.MISSED else kept(together, today)
+        return all(each.on is not row.on for each in rows_of(facts, today))
 
     @reads_to("list")
     async def people(self, patients: Iterable[bytes]) -> Mapping[bytes, Person]:

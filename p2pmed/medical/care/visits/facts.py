@@ -136,6 +136,8 @@ class Fact(Discreet, kw_only=True):
     """Of a check-in, who has called the patient in."""
     meal: Meal | None = None
     """Of a sugar."""
+    begun: int = 0
+    """Of a check-in, when its first version was written."""
 
     @property
     def said(self) -> str:
@@ -175,6 +177,7 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool, finished: int 
             what=what,
             record=record,
             told=times.get(what, told),
+            begun=(finished or told) if what is What.ARRIVED else 0,
             mine=ours,
             **{"day": day, **_packed(more)},
         )
@@ -217,9 +220,17 @@ def kept(facts: Sequence[Fact], today: int | None = None) -> tuple[Fact, ...]:
 
 
 def _not_overtaken(facts: Sequence[Fact]) -> list[Fact]:
-    """Without a check-in that a desk has changed, not knowing that its visit was saved."""
-    done = {each.visit for each in facts if each.what is What.VISIT and each.mine} - {""}
-    return [each for each in facts if not (each.what is What.ARRIVED and each.code in done)]
+    """Without a check-in whose visit is saved, though one of the two computers did not know it."""
+    visits = [each for each in facts if each.what is What.VISIT and each.mine]
+    done, last = (
+        {each.visit for each in visits} - {""},
+        dict(sorted((e.day, e.told) for e in visits)),
+    )
+
+    def is_over(came: Fact) -> bool:
+        return came.code in done or (came.mine and came.begun < last.get(came.day, 0))
+
+    return [each for each in facts if not (each.what is What.ARRIVED and is_over(each))]
 
 
 def _shelf(fact: Fact) -> str:

@@ -158,16 +158,10 @@ def _to_call(facts: Sequence[Fact]) -> Iterator[Row]:
 
 
 def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
-    visits = [each for each in _of(facts, What.VISIT) if each.mine]
     dangers = [each for each in _of(facts, What.DANGER) if each.mine]
     level = "first" if any(each.code == "first" for each in dangers) else "next" if dangers else ""
     danger = tuple(dict.fromkeys(shown_danger(each.said) for each in dangers))
-    came = [
-        each
-        for each in _of(facts, What.ARRIVED)
-        if each.mine
-        and not any(visit.day == each.day and visit.told > each.told for visit in visits)
-    ]
+    came = [each for each in _of(facts, What.ARRIVED) if each.mine]
     now = [each for each in came if each.day >= today]
     for fact in now[:1] or dangers[:1]:
         yield Row(

@@ -30,7 +30,7 @@ from p2pmed.medical.care.visits.medicine_fields import (
     Typed,
     must_be_complete,
     orders_in,
-    skin_entered_tests,
+    skin_tests_in,
     texts_of,
 )
 from p2pmed.medical.care.visits.pregnancy_questions import (
@@ -162,11 +162,12 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
         must_be_complete(typed)
         visit = await entered_visit(site, patient, typed)
         follows = await _followed(site, request, typed)
+        shown = _records_in(site, typed, "results_shown") if "results_shown" in typed else None
         async with overrides(site, typed) as said:
             is_released = "proposed" not in typed  # its sender answers at /visit/give
             if not is_released and await _would_be_empty(site, patient, visit, said):
                 return await again(opens_treatment=True)
-            saved = await visits.save(patient, visit, follows=follows, **said)
+            saved = await visits.save(patient, visit, follows=follows, shown=shown, **said)
     except (ConfigError, Denied, InvalidTransaction) as error:
         await _seen_first_meanwhile(site, patient, typed)
         return await again(fault=error)
@@ -179,6 +180,10 @@ async def _seen_first_meanwhile(site: Site, patient: bytes, typed: Typed) -> Non
     if texts_of(typed, "sign"):
         with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
             await _arrive(site, patient, typed)
+
+
+def _records_in(site: Site, typed: Typed, name: str) -> list[bytes]:
+    return [*map(site.node.desk.record, one_of(typed, name).split())]
 
 
 async def _followed(site: Site, request: web.Request, typed: Typed) -> bytes | None:
@@ -301,7 +306,7 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
     (tests, unsaved), meal = _tests_at_door(site, typed), one_of(typed, "meal")
     doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
-    wrong = [*map(site.node.desk.record, one_of(typed, "replaces").split())]
+    wrong = _records_in(site, typed, "replaces")
     found = {"results": tests, "sure": "sure" in typed, "meal": meal or None, "wrong": wrong}
     is_taken = goes_on and site.may("visits.record")
     ticks = texts_of(typed, "sign", "pregnant")
@@ -433,7 +438,7 @@ async def entered_visit(
     names_chart = texts_of(typed, "give", "anew", "instead")
     chart = await node.charts.read(patient) if names_chart else None
     shown = (*before.orders, *held_orders(site, stored))
-    tested, left_out = skin_entered_tests(typed, partial(assigned, node))
+    tested, left_out = skin_tests_in(typed, partial(assigned, node))
     tested = with_totals_in_units(node.desk, node.medicines.row_of, tested)
     orders = orders_in(tested, node.medicines.row_of, chart, shown)
     return replace(visit_in(node, typed, orders, before), left_out=left_out)

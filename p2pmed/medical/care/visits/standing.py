@@ -97,7 +97,7 @@ class Standing(Discreet, kw_only=True):
 
 def own_attendance(node: Records, shown: Sequence[bytes] = ()) -> Attendance:
     """What the current user's check-in or visit stores, if its form has ``shown`` these results."""
-    writer = writer_name(node.key, node.sessions.actor)
+    writer = writer_name(node.key + node.sessions.actor)
     return Attendance(writer=writer, results=tuple(each.hex() for each in shown))
 
 

@@ -17,6 +17,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.roles import PRESCRIBER
 from p2pmed.kinds.roles import Role
+from p2pmed.medical.care.inbox import is_result
 from p2pmed.medical.care.prescriptions import PaperLine
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.answers import BeforeVisit, StoredVisit
@@ -59,6 +60,7 @@ from p2pmed.medical.catalogue import starter, typed_diagnosis, typed_result
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.standing import is_empty
+from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.counts_as import box
 from p2pmed.medical.pages.person import Person
@@ -152,13 +154,27 @@ def door_variables(person: Person, before: BeforeVisit, typed: Typed) -> dict[st
         "bears": bears or bool(typed.get("pregnant")),
         "signs_for": signs_for,
         "test_rows": typed_tests(typed),
-        "checked_in": _checked_in(person) if before.waiting else (),
+        "checked_in": _checked_in(person),
     }
 
 
 def _checked_in(person: Person) -> list[str]:
     found = found_at_check_in(person.opened, str(person.chart.day))
     return [person.opened.said[record][0].sentence() for record, _ in found]
+
+
+def _results_shown(person: Person) -> dict[str, Any]:
+    """The clinic's results of today: the ids of all, and the words of those beside the check-in."""
+    opened, day = person.opened, str(person.chart.day)
+    own = {each.id for each in opened.items if each.author in opened.own_devices}
+    found = [
+        at for at, e in opened.records if at in own and is_result(e) and occurred_day(e) == day
+    ]
+    at_door = dict(found_at_check_in(opened, day))
+    return {
+        "results_shown": " ".join(each.hex() for each in found),
+        "results_today": [opened.said[each][0].sentence() for each in found if each not in at_door],
+    }
 
 
 async def word_boxes(
@@ -206,6 +222,7 @@ async def show_visit_form(
         **door_variables(person, before, typed),
         **medicine_variables(site, request, person, typed, more.pop("at_pharmacy", False)),
         **dict.fromkeys(FLAGS, False),
+        **_results_shown(person),
         "is_visit": True,
         "is_first": await node.visits.agenda.is_first(person.patient, before.danger),
         "is_contact_due": is_contact_due(person.opened, person.chart, before.planned),

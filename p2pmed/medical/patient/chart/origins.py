@@ -5,6 +5,7 @@ writers stored (``record/origins.py``), and asks ``guessed_origins.py`` only whe
 
 An *event* is what was saved at once, and is corrected or withdrawn at once: an Encounter with its
 entries. A *visit* is an event with the later treatments that follow it; it has one sheet and bill.
+A check-in that its visit's computer lacked joins them too.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.assembling import GONE
 from p2pmed.medical.patient.chart.guessed_origins import next_dates
 from p2pmed.medical.patient.chart.medicines import ORDERED, fills_order, orders_of
+from p2pmed.medical.record.attendance import attendance_in
 from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, event_in, origin_in
 from p2pmed.medical.record.referrals import ResultReturn
 
@@ -70,10 +72,28 @@ class Origins:
         standing = self._standing
         later = ((each.id, origin_in(self._members[each.id]).follows) for each in events)
         joined = {at: self.event[standing[name]] for at, name in later if name and name in standing}
+        joined |= {at: joined.get(visit, visit) for at, visit in self.check_ins.items()}
         found = {record: joined.get(event, event) for record, event in self.event.items()}
         # An operation, or a medicine at the counter, has no Encounter of its own.
         alone = ((at, name) for at, name in self._stored("follows").items() if at not in found)
         return found | {at: found[standing[name]] for at, name in alone if name in standing}
+
+    @cached_property
+    def check_ins(self) -> dict[bytes, bytes]:
+        """By check-in that was written apart from its visit: the first later visit of its day."""
+        own = {e.id: e for e in self._items if e.author in self._opened.own_devices}
+        events = {self.event[e] for e in self._standing.values() if e in own}
+        came = [e for e in events if e not in self.first_saved and attendance_in(self._members[e])]
+        if not came:
+            return {}
+        begun = dict[bytes, int]()
+        for each in (e for e in self._items if e.kind == "Encounter"):
+            is_saving = self.first_saved.get(each.id) == each.id
+            begun[each.id] = (not is_saving and begun.get(each.replaces)) or each.recorded_ms
+        visits = sorted(events & self.first_saved.keys(), key=lambda each: (begun[each], each))
+        day = {each: occurred_day(self._members[each]) for each in events}
+        pairs = ((at, e) for e in visits[::-1] for at in came if day[at] == day[e])
+        return {at: visit for at, visit in pairs if begun[at] < begun[visit]}
 
     @cached_property
     def first_saved(self) -> dict[bytes, bytes]:

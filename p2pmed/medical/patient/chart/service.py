@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import date
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from p2pmed.aio.receipts import Receipt
@@ -47,6 +48,7 @@ from p2pmed.medical.patient.search.uncompared import earlier_namesakes
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, said_of
 from p2pmed.medical.record.access.asking_again import note_asked
+from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.people import People
 from p2pmed.medical.record.asked_again import GapQuestion
@@ -84,6 +86,8 @@ class Opened(Discreet, kw_only=True):
     """Whether the registration that was asked for was erased."""
     earlier_namesakes: tuple[bytes, ...] = ()
     """Registrations that may be hers, and had not come when this one was made."""
+    own_devices: frozenset[bytes] = frozenset()
+    """Those of the items' authors that belong to this facility."""
 
     @property
     def is_partial(self) -> bool:
@@ -216,6 +220,7 @@ class Charts:
         node = self._node
         await node.codes.current()  # ``of`` cannot wait for it
         earlier = await earlier_namesakes(node, patient)
+        is_own = partial(is_of_this_place, node.desk)
         with node.reader.once():
             if items is None:
                 items = await node.timelines.of(patient, person=True, bundles=True)
@@ -231,6 +236,7 @@ class Charts:
                 erased=is_erased(node.state(), patient),
                 earlier_namesakes=earlier,
                 said=said,
+                own_devices=frozenset(filter(is_own, {each.author for each in items})),
             )
 
     def of(

@@ -102,7 +102,17 @@ def finished_ms(node: Ledger, encounter: bytes) -> int:
     return _before_amendments(node, encounter, lambda reason: reason != FINISHED)
 
 
+def original_of(node: Ledger, entry: Entry) -> Entry:
+    """The version that first said what a record says: refiling and coding it say nothing new."""
+    return _skipping(node, entry.id, lambda reason: reason in (REFILED, "coded")) or entry
+
+
 def _before_amendments(node: Ledger, record: bytes, skips: Callable[[str], bool]) -> int:
+    entry = _skipping(node, record, skips)
+    return entry.envelope.hlc >> 16 if entry else 0
+
+
+def _skipping(node: Ledger, record: bytes, skips: Callable[[str], bool]) -> Entry | None:
     entry = node.find(record)
     while entry is not None and entry.kind == "record.amend":
         body = node.body(entry)
@@ -111,7 +121,7 @@ def _before_amendments(node: Ledger, record: bytes, skips: Callable[[str], bool]
         if (before := node.find(body.supersedes)) is None:
             break
         entry = before
-    return entry.envelope.hlc >> 16 if entry else 0
+    return entry
 
 
 def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> list[bool]:

@@ -31,7 +31,7 @@ from p2pmed.medical.record.access.closed_places import is_at, is_taken_over
 from p2pmed.medical.record.access.copies import source_of
 from p2pmed.medical.record.access.people import Life
 from p2pmed.medical.record.access.pieces import is_erased
-from p2pmed.medical.record.access.refiled import finished_ms, written_ms
+from p2pmed.medical.record.access.refiled import finished_ms, original_of, written_ms
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.person import put_together, versions_of
@@ -342,6 +342,7 @@ class Batch:
     ) -> OpenedRecord:
         is_amendment = entry.kind == "record.amend"
         life = plan.life if entry is plan.registration else ()
+        original = original_of(self._node, entry) if is_amendment else entry
         return OpenedRecord(
             id=entry.id,
             first=first_version(self._node.state(), entry.id) if is_amendment else entry.id,
@@ -360,6 +361,8 @@ class Batch:
             corrected_ms=max((each.envelope.hlc >> 16 for _, each in life), default=0),
             earlier=tuple(earlier) if life else (),
             source=plan.source if life else b"",
+            original=original.id,
+            writer=original.author + original.envelope.actor,
         )
 
     async def _map(self, plan: _Plan, view: View, records: Mapping[bytes, OpenedRecord]) -> Mapped:
