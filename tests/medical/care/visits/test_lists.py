@@ -124,7 +124,7 @@ def test_waiting_is_worked_out_from_visits():
     """Who came, and of whom no visit was written since; who came yesterday is asked about."""
     came = fact(What.ARRIVED, TODAY, text="Fever")
     assert lists(came)[DayList.WAITING].text == "Fever"
-    assert not lists(came, fact(What.VISIT, TODAY, told=TODAY + 1))
+    assert not lists(*kept([came, fact(What.VISIT, TODAY, told=TODAY + 1)]))
     yesterday = fact(What.ARRIVED, TODAY - 1)
     assert lists(yesterday)[DayList.OPEN].day == TODAY - 1
 
@@ -162,9 +162,9 @@ def test_a_patient_is_looked_at_from_the_day_on_which_a_list_may_have_them():
 
 
 def test_of_many_facts_the_newest_are_kept():
-    """Two of each measurement: one may be taken back."""
+    """Eight of each measurement: a visit may have several."""
     many = [fact(What.MEASURED, TODAY - at, code="upper") for at in range(50)]
-    assert [each.day for each in kept(many)] == [TODAY, TODAY - 1]
+    assert [each.day for each in kept(many)] == [TODAY - at for at in range(8)]
 
 
 def test_what_is_dated_ahead_ousts_nothing_and_is_no_visit():

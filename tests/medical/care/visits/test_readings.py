@@ -8,6 +8,7 @@ from served_pages import pages_of
 
 from p2pmed.aio.clock import SystemClock
 from p2pmed.medical import ClinicVisit, LabTest, Measurements, replace
+from p2pmed.medical.care.referrals.pages import ON_PAPER
 from p2pmed.medical.care.visits.field_pages import visit_fields
 from p2pmed.medical.care.visits.findings import result_in_name
 from p2pmed.medical.catalogue import starter
@@ -68,7 +69,12 @@ async def test_a_second_reading_stands_beside_the_first(lone):
         assert "3.4 mmol/L (fasting, 08:00)" in words(sheet)
         assert "positive; negative" in words(sheet)
         assert re.search(r"3.4 mmol/L\W+fasting 08:00", words(await site.get(path)))
-        asked = {"name": "County", "question": "Why?", "with": ["needed", "results"]}
+        asked = {
+            "to": ON_PAPER,
+            "name": "County",
+            "question": "Why?",
+            "with": ["needed", "results"],
+        }
         *_, letter = await site.post(f"/refer?for={path[3:]}", **asked)
         assert re.search(r"08:00 ?: Sugar: 3.4 mmol/L\W+fasting", words(letter))
 

@@ -229,7 +229,7 @@ async def test_the_card_keeps_changes_and_stops_medicines(desk: Desk) -> None:
     await desk.visit(DAILY | {"medicine": zinc, "elsewhere": "yes"})
     await desk.press('value="sign"', act="sign")
     form = await desk.clinic.get(f"{desk.at}/visit")
-    readings = re.findall(r'<li( class="high")?><b><bdi dir="ltr">([^<]*)', form)
+    readings = re.findall(r'<li class="(?:met|(high))"><b><bdi dir="ltr">([^<]*)', form)
     assert [(bool(high), text) for high, text in readings] == [
         (False, "139/85"),
         (True, "150/85"),

@@ -123,7 +123,7 @@ async def try_visit(node, dice):
 def test_the_model_and_the_table_have_every_field():
     rows = usual().measurements
     assert {*choices(date(2027, 1, 1)), "measurements", "shown"} == {*ClinicVisit.__struct_fields__}
-    assert [*MEASURED] == [each.field for each in rows] == [*Measurements.__struct_fields__][:-1]
+    assert [*MEASURED] == [each.field for each in rows] == [*Measurements.__struct_fields__][:-2]
     assert [each.name for each in rows] == [*Numbers.__annotations__]
 
 
