@@ -244,9 +244,10 @@ class Days:
         else:
             links = re.findall(r'href="([^"]*/e/\w+)"', await self.pages.get(desk.at))
             for link in links:
-                form = await desk.open(f"/visit/saved?of={link.rpartition('/')[2]}")
-                if form["corrects"] == [event.record.hex()]:
-                    await desk.save(form | as_rows(orders))
+                at = f"{desk.at}/visit/saved?of={link.rpartition('/')[2]}"
+                desk.page = await self.pages.get(at)  # a withdrawn visit has no form
+                if f'name="corrects" value="{event.record.hex()}"' in desk.page:
+                    await desk.save(desk.fields() | as_rows(orders))
                     break
             else:
                 return  # it is no longer on the first page of the history
