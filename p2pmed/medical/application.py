@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from p2pmed.identity.staff import StaffFile
     from p2pmed.kinds.registry import Kind
     from p2pmed.ledger.drafts import Draft, LocalRows
+    from p2pmed.medical.care.referrals.watching import CorrectionWatch
     from p2pmed.medical.node_types import Node
     from p2pmed.medical.pages.site_types import Site
     from p2pmed.medical.record.vault.face import Vault
@@ -84,6 +85,7 @@ FILES: Final = (
 
 class Medicine(Application["Node"]):
     _node: Node | None = None
+    _corrections: CorrectionWatch
 
     def functions(self) -> Iterable[Function]:
         return (*functions(), *FILES)
@@ -113,6 +115,7 @@ class Medicine(Application["Node"]):
         )
 
     def attach(self, node: Node) -> None:
+        from p2pmed.medical.care.referrals.watching import CorrectionWatch
         from p2pmed.medical.runtime.arrivals import Arrivals
         from p2pmed.medical.runtime.owed_audits import OwedAudits
         from p2pmed.medical.runtime.views.service import Views
@@ -126,6 +129,7 @@ class Medicine(Application["Node"]):
         node.views = Views(node)
         node.desk.asking.must_be_asked = partial(_must_be_asked, node)
         node.arrivals = Arrivals(node)
+        self._corrections = CorrectionWatch(node)
         node.lazy["resources"] = lambda: load("p2pmed.medical.exchange.resources.index:Index")(node)
         node.inner.news.file_grown = lambda: node.attachments.on_grown()  # noqa: PLW0108
         node.tokens.around = node.reader.operation
@@ -144,6 +148,7 @@ class Medicine(Application["Node"]):
             node.desk.asking.keep,
             partial(_keep_wanting, node),
             partial(_keep_answers_ahead, node),
+            self._corrections.keep,
             partial(keep_index, node),
             partial(keep_reporting, node),
             partial(keep_gaps_written, node),
@@ -158,6 +163,7 @@ class Medicine(Application["Node"]):
             await node.views.finish_erasures()
             async with node.owed_audits.running():
                 yield
+                await self._corrections.after_writing()
 
     def closed(self, node: Node) -> None:
         node.views.close()
@@ -186,11 +192,13 @@ class Medicine(Application["Node"]):
 
         node.tokens.note_written(each.id for each in receipts)
         log_changes(node, (each.entry for each in receipts))
+        self._corrections.note_written(each.entry for each in receipts)
 
     @asynccontextmanager
     async def operation(self, node: Node, act: Act, notes: dict[str, Any]) -> AsyncIterator[None]:
         """Wrap an API call so that its reads of patient records are logged before it returns."""
         yield
+        await self._corrections.after_writing()
         await node.reader.settled()
 
     def routes(self, app: web.Application, node: Node) -> None:

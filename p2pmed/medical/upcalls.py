@@ -144,6 +144,9 @@ class Hooks(Protocol):
     def referral_restriction(self, patient: bytes, referral: bytes) -> Category | None:
         """The category of a restricted referral; ``None`` also if this device is no party to it."""
 
+    async def referral_text(self, referral: bytes) -> str:
+        """The text of a referral's letter as it was signed. Raises ``Denied`` if it is closed."""
+
     def collecting(self) -> AbstractContextManager[list[StillRead]]:
         """Collect what ``close_pregnancies`` could not restrict within the block."""
 

@@ -40,9 +40,18 @@ async def test_referrals_and_answers_pass_before_and_after_the_last_update(
             await refer_and_answer(mu, county, "Fever"),
             await refer_and_answer(county, mu, "Wound"),
         ]
+        new = county if old is mu else mu
+        *_, to_old = await refer_and_answer(new, old, "Gout")
+        *_, to_new = await refer_and_answer(old, new, "Rash")
+        assert await new.do("correct", to_old, "Finding") is True
+        assert await old.do("correct", to_new, "Finding") is True
+        await old.wait_for(1, "notes", to_old)
+        await new.wait_for([False], "changes", to_new)
         assert [await each.do("warnings") for each in both] == [[], []]
         await old.start(environment(), both)
         await old.wait_for(True, "has_newest_rules")
+        await new.wait_for([True], "changes", to_new)
+        await old.wait_for([True], "changes", to_old)
         cases.append(await refer_and_answer(mu, county, "Cough"))
         cases.append(await refer_and_answer(county, mu, "Burn"))
         for sender, receiver, reason, referral in cases:

@@ -45,14 +45,26 @@ def _as_key(own: bytes, key_id: bytes) -> CategoryKey:
 
 def seal_note(resource: Resource, key: CategoryKey, place: Place, entropy: Entropy) -> RecordNote:
     """``resource`` for whoever has ``key``; ``place.patient`` is the name."""
+    return seal_text_note(resource.raw, resource.type, key, place, entropy, resource.occurred_ms)
+
+
+def seal_text_note(
+    raw: bytes,
+    kind: str,
+    key: CategoryKey,
+    place: Place,
+    entropy: Entropy,
+    occurred_ms: int | None = None,
+) -> RecordNote:
+    """As ``seal_note``, for contents of any type."""
     key_id = entropy.token(16)
     sealed = seal_body(
-        resource.raw,
-        kind=resource.type,
+        raw,
+        kind=kind,
         key=_as_key(key_of_note(key, place.patient, key_id), key_id),
         place=place,
         entropy=entropy,
-        occurred_ms=resource.occurred_ms,
+        occurred_ms=occurred_ms,
     )
     return RecordNote(sealed.named())
 

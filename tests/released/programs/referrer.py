@@ -36,6 +36,23 @@ class Steps:
         reason, lent = (await referrals.letter(name)).reason, await referrals.records(name)
         return reason, any(f"Note: {reason}".encode() in each.resource for each in lent)
 
+    async def correct(self, referral, words):
+        """Correct the note that went along."""
+        [note] = await self.node.referrals.records(bytes.fromhex(referral))
+        raw = note.resource.replace(b"Note: ", f"{words}: ".encode())
+        await self.node.patients.amend(note.id, raw, reason="typing-error")
+        return True
+
+    async def changes(self, referral):
+        """Whether each change has brought its new version; this step needs version 0.9."""
+        case = await self.node.referrals.show(bytes.fromhex(referral))
+        return [bool(each.type) for each in case.changes]
+
+    async def notes(self, referral):
+        """How many addenda about a referral's patient are here."""
+        patient = self.node.referrals.by_id(bytes.fromhex(referral)).patient
+        return sum(each.kind == "record.note" for each in self.node.desk.about(patient))
+
     async def answer(self, referral, text):
         referrals, name = self.node.referrals, bytes.fromhex(referral)
         await referrals.accept(name)

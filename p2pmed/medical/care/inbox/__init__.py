@@ -40,6 +40,10 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("codes", "erasure", "medicines", "timelines"),
-    views=("p2pmed.medical.care.inbox.views:INBOX", "p2pmed.medical.care.inbox.views:NOTICES"),
+    views=(
+        "p2pmed.medical.care.inbox.views:INBOX",
+        "p2pmed.medical.care.inbox.views:NOTICES",
+        "p2pmed.medical.care.inbox.views:CHANGES",
+    ),
     pages=("p2pmed.medical.care.inbox.pages:add_inbox",),
 )

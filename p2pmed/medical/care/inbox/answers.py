@@ -46,6 +46,8 @@ class Change(StrEnum):
     WITHDRAWN = "withdrawn"
     CLOSED = "closed"
     """It answered a referral, and this device may not read the answer."""
+    WITHHELD = "withheld"
+    """It erased or restricted an entry that it had sent with a referral."""
 
 
 class InboxItem(Discreet, kw_only=True):

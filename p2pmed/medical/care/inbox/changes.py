@@ -15,6 +15,7 @@ from p2pmed.medical.care.inbox.resources import is_own_item, seen_record
 from p2pmed.medical.catalogue import is_test
 from p2pmed.medical.fhir.reading import is_void, status_of
 from p2pmed.medical.fhir.whole_reports import differ_only_in_being_repeated
+from p2pmed.medical.record.access.addenda import Fate
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
@@ -45,6 +46,10 @@ class Found(Discreet, kw_only=True):
     seen: bool
     parts: tuple[Found, ...] = ()
     """The items of a whole report's lines; empty for any other item."""
+    was_sent: bool = False
+    """Whether it is a change to an entry that went along with a referral."""
+    fate: Fate | None = None
+    """Of an entry that went along with a referral, if no record here has the item's words."""
 
     @property
     def records(self) -> list[bytes]:
@@ -136,12 +141,17 @@ def _found(versions: Versions, item: TimelineItem, seen: Container[str]) -> Foun
         change=change,
         gravity=gravity,
         record=record,
-        before=earlier[0] if earlier and change is Change.CORRECTED else b"",
+        before=_last_seen(earlier, seen) if change is Change.CORRECTED else b"",
         reason=reason.replace("-", " "),
         written_ms=versions.written_ms(names[-1]),
         covers=tuple(e for e in (*chain, *(end.id for end in ends if end)) if e != name),
         seen=any(each.hex() in seen for each in names),
     )
+
+
+def _last_seen(earlier: Sequence[bytes], seen: Container[str]) -> bytes:
+    """The earlier version that somebody may have acted on: the newest seen, else the newest."""
+    return next(iter([each for each in earlier if each.hex() in seen] or earlier), b"")
 
 
 def _says_the_same(versions: Versions, new: bytes, old: bytes) -> bool:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in, warning_marks
 from p2pmed.medical.care.inbox.gravity import depends_on_age, gravest, is_grave
+from p2pmed.medical.care.inbox.referred import SentChanges, notice_in_full
 from p2pmed.medical.care.inbox.reports import former_lines, report_line, report_rows, with_reports
 from p2pmed.medical.care.inbox.resources import (
     is_on_paper,
@@ -104,8 +105,12 @@ class Received:
         seen: Container[str],
         since_ms: int,
         own_news: Container[bytes] = (),
+        referrals: Sequence[SentChanges] = (),
     ) -> list[Found]:
-        """The items, the gravest first, and of equally grave ones the oldest."""
+        """The items, the gravest first, and of equally grave ones the oldest.
+
+        What has changed among the entries of ``referrals`` is an item whenever it happened.
+        """
         versions = Versions(
             items=self.items,
             members=self.members,
@@ -114,8 +119,12 @@ class Received:
             written_ms=self._written_ms,
             own_news=own_news,
         )
+        changed = {(e.id, e.covers): e for one in referrals for e in one.found(versions, seen)}
+        told = {name for one in referrals for name in one.versions}
+        others = changes_in(versions, is_own=is_own, seen=seen, since_ms=since_ms)
         found = [
-            *changes_in(versions, is_own=is_own, seen=seen, since_ms=since_ms),
+            *changed.values(),
+            *(each for each in others if each.record not in told),
             *(
                 Found(
                     id=name,
@@ -212,6 +221,8 @@ class Received:
 
     async def in_full(self, found: Found) -> InboxItem:
         """An item with everything that its record says."""
+        if found.fate:
+            return await notice_in_full(self._node, found, self._line(found.before))
         item, members = self.items[found.record], self.members.get(found.record, {})
 
         def words() -> dict[str, Any]:

@@ -14,22 +14,25 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import CARE
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
+from p2pmed.ledger.partly import partly
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.inbox import unshown, words
 from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem, PatientInbox
 from p2pmed.medical.care.inbox.changes import NEVER, Found
 from p2pmed.medical.care.inbox.gravity import is_grave
 from p2pmed.medical.care.inbox.reading import Received
-from p2pmed.medical.care.inbox.views import INBOX, NOTICES
+from p2pmed.medical.care.inbox.referred import SentChanges, changing_entries, notice_headline
+from p2pmed.medical.care.inbox.views import CHANGES, INBOX, NOTICES
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.observations import OBSERVATION
 from p2pmed.medical.fhir.reading import own_codes
+from p2pmed.medical.record.access.addenda import standing_versions
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
-from p2pmed.medical.record.records import first_version
+from p2pmed.medical.record.records import all_versions, first_version
 from p2pmed.medical.record.referrals import REFERRALS, ResultReturn
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
@@ -133,11 +136,15 @@ class Inbox:
         listed = {bytes.fromhex(name) for (name,) in self._rows(patient, "name", "inbox_record")}
         listed |= (own_news := self._unshown(patient))
         listed |= {first_version(node.state(), name) for name in listed}
+        sent = [SentChanges(node, *each) for each in node.opener.lent_records.of_person(patient)]
+        listed.update(name for each in sent for name in each.versions)
         received = await Received.open(
             node, patient, lambda entry: entry.id in listed or not is_own(entry.author), purpose
         )
         seen, since = self._seen(patient), self._since_ms(patient)
-        return received, received.found(is_own=is_own, seen=seen, since_ms=since, own_news=own_news)
+        return received, received.found(
+            is_own=is_own, seen=seen, since_ms=since, own_news=own_news, referrals=sent
+        )
 
     def _unshown(self, patient: bytes) -> set[bytes]:
         """This clinic's results about a person that the form of their day's visit did not show."""
@@ -160,7 +167,8 @@ class Inbox:
         return min(moments, default=NEVER)
 
     def _seen(self, patient: bytes) -> set[str]:
-        return {name for (name,) in self._rows(patient, "name", "inbox_seen")}
+        noted = (each.hex() for each in self._node.opener.lent_records.seen(patient))
+        return {*noted, *(name for (name,) in self._rows(patient, "name", "inbox_seen"))}
 
     def _rows(self, patient: bytes, columns: str, table: str) -> list[tuple[Any, ...]]:
         """Rows of the view, under all registrations of a person."""
@@ -175,7 +183,20 @@ class Inbox:
     def _paced(self, found: Sequence[Found]) -> AsyncIterator[Found]:
         return self._node.desk.paced(found, 8)
 
-    # --- a referral's answer ------------------------------------------------------------------
+    # --- a referral's changes and answer ------------------------------------------------------
+
+    async def changes(self, patient: bytes, referral: bytes) -> list[InboxItem]:
+        """List what has changed among the entries that went along with a referral, seen or not."""
+        node = self._node
+        if not (sent := SentChanges(node, patient, referral)):
+            return []
+        await node.views.refresh(INBOX, patients=person_of(node.state(), patient))
+        received = await Received.open(
+            node, patient, lambda entry: entry.id in sent.versions, Purpose.TREATMENT
+        )
+        seen = self._seen(patient)
+        found = received.found(is_own=lambda _: True, seen=seen, since_ms=NEVER, referrals=[sent])
+        return [await received.in_full(each) async for each in self._paced(found)]
 
     async def answer(
         self, patient: bytes, referral: bytes, orders: Collection[str] = ()
@@ -221,6 +242,16 @@ class Inbox:
         rows = self._rows(patient, "author, written_ms", "inbox_record")
         return sum(is_answer(*each) for each in rows) + len(self._papers(patient, referral))
 
+    def own_answers(self, patient: bytes, referral: bytes) -> int:
+        """As ``answers_in_record`` at the receiver, whose own records the view leaves out."""
+        node, is_answer = self._node, self._answering(patient, referral)
+        marks = {record for (record,) in self._rows(patient, "record", "inbox_seen")}
+        with partly():
+            added = [e for e in node.desk.about(patient) if e.kind == "record.add"]
+        own = (e.id for e in added if is_answer(e.author, e.envelope.hlc >> 16))
+        versions = (all_versions(node.state(), each) for each in own if each not in marks)
+        return sum(bool(standing_versions(node, each)) for each in versions)
+
     def has_paper_answer(self, patient: bytes, since_ms: int) -> bool:
         """Whether an answer on paper was entered from ``since_ms`` on. Refresh ``INBOX`` first."""
         return any(each >= since_ms for (each,) in self._rows(patient, "written_ms", "inbox_paper"))
@@ -254,18 +285,24 @@ class Inbox:
         """The ids, in hex, of all that was seen at this facility. Refresh ``INBOX`` first."""
         return {name for (name,) in self._node.views.query(INBOX, "SELECT name FROM inbox_seen")}
 
-    async def unseen(self, referred: Iterable[bytes], limit: int) -> tuple[list[Unseen], int]:
+    async def unseen(
+        self, referred: Iterable[bytes], limit: int, came: Iterable[bytes] = ()
+    ) -> tuple[list[Unseen], int]:
         """The first patients with unseen items, the gravest first, and how many there are.
 
         ``referred`` are patients whose whole timeline is watched, since the answer to a referral
-        can be in it under any key. Refresh ``INBOX`` first. The caller audits what it shows.
+        can be in it under any key; those who ``came`` are watched for changes to what was sent.
+        Refresh ``INBOX`` first. The caller audits what it shows.
         """
         node = self._node
-        await node.views.refresh(NOTICES)
+        await node.views.refresh(NOTICES, CHANGES)
         sources = await self._unranked(referred)
         await self._across_links(sources)
+        changed = await self._changed(came)
         sql = "SELECT patient, version FROM inbox_unseen ORDER BY rank, written_ms"
         ranked: dict[bytes, bytes] = dict(node.views.query(INBOX, sql))
+        guests = changed.keys() - ranked.keys() - sources.keys()
+        sources |= {each: [*sources.get(each, ()), *names] for each, names in changed.items()}
         rows, people, left = list[Unseen](), set[bytes](), limit
         limits = node.medicines.tables.rules, node.codes.catalogue()
         may_be_grave = await self._may_be_grave(ranked) if len(ranked) > limit else set()
@@ -277,7 +314,7 @@ class Inbox:
             if left <= 0 and sources.keys().isdisjoint(names) and may_be_grave.isdisjoint(names):
                 continue  # the view knows that the others are no graver
             stamp = [(ranked.get(each), sources.get(each)) for each in names], limits
-            if row := await self._row(patient, stamp):
+            if row := await self._row(patient, stamp, is_guest=patient in guests):
                 rows.append(row)
                 left -= 1
             else:
@@ -285,6 +322,11 @@ class Inbox:
         self._unseen = {e: row for e, row in self._unseen.items() if e in ranked or e in sources}
         rows.sort(key=lambda row: (row.headlines[0].gravity.rank, row.written_ms))
         return rows[:limit], len(people)
+
+    async def _changed(self, came: Iterable[bytes]) -> dict[bytes, list[bytes]]:
+        """By patient whose referral here has changed since, what her items depend on."""
+        some = self._node.desk.paced(dict.fromkeys(came), 8)
+        return {each: names async for each in some if (names := changing_entries(self._node, each))}
 
     async def _may_be_grave(self, versions: Mapping[bytes, bytes]) -> set[bytes]:
         """The patients with an unseen result that reaches a grave limit at some age."""
@@ -344,7 +386,8 @@ class Inbox:
             entries = [entry for _, entry in node.people.versions(patient)[1:]]
         return tuple(each.id for each in entries if not self._is_own(each.author))
 
-    async def _row(self, patient: bytes, sources: object) -> Unseen | None:
+    async def _row(self, patient: bytes, sources: object, *, is_guest: bool) -> Unseen | None:
+        """Of a guest, who was only referred here, what came with the letter is no news."""
         node = self._node
         stamp = sources, node.views.deletions()
         if (held := self._unseen.get(patient)) and held[0] == stamp:
@@ -352,12 +395,12 @@ class Inbox:
         # What only a card opens stays off the list.
         with node.sessions.unattended(), node.opener.lasting():
             received, found = await self._open(patient, Purpose.UPKEEP)
-            new, row = [each for each in found if not each.seen], None
+            new, row = [e for e in found if not e.seen and (e.was_sent or not is_guest)], None
             first = new[:HEADLINES_MAX]
             if new:
                 row = Unseen(
                     patient=patient,
-                    headlines=tuple([await received.headline(each) for each in first]),
+                    headlines=tuple([await _headline(received, each) for each in first]),
                     records=tuple(name for e in first for name in e.records),
                     items=tuple(each.id for each in new),
                     written_ms=new[0].written_ms,
@@ -365,3 +408,7 @@ class Inbox:
                 )
         self._unseen[patient] = stamp, row
         return row
+
+
+async def _headline(received: Received, found: Found) -> Headline:
+    return notice_headline(found) if found.fate else await received.headline(found)

@@ -103,3 +103,12 @@ NOTICES: Final = View(
     kept_only=True,
 )
 """Transactions that may be an item, and that no view of records is given."""
+CHANGES: Final = View(
+    name="inbox changes",
+    tables={"inbox_change": "subject BLOB"},
+    indexes=("inbox_change (subject)",),
+    kinds=("record.amend", "record.note", "record.retract", "record.shred"),
+    transaction=lambda desk, entry: [("inbox_change", entry.envelope.subject)],
+    kept_only=True,
+)
+"""Transactions that may change what went along with a referral."""

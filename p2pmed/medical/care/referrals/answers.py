@@ -98,18 +98,20 @@ class ReferralCase(ReferralOverview, NotedAnswer, kw_only=True):
     reason: str | None
     """Why the patient is referred; ``None`` if the letter does not open here."""
     text: str | None
-    """The letter's text."""
+    """The letter's text as signed, but for lines that quote an entry which is now withheld."""
     categories: tuple[Category, ...]
     """The categories of the record that it shares."""
     orders: tuple[str, ...]
     """What is ordered."""
     records: tuple[str, ...]
-    """The records that came along."""
+    """The records that came along and still stand, each in its newest version."""
     returned: tuple[str, ...]
     """The results that came back."""
     described: Skimmed
     answer: tuple[InboxItem, ...] = ()
     """The inbox's items that answer it, in full; unlike ``returned``, withdrawn ones too."""
+    changes: tuple[InboxItem, ...] = ()
+    """What was corrected, withdrawn or withheld since, among the entries that came along."""
 
 
 class AgreedWindows(Value, kw_only=True):

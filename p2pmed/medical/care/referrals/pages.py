@@ -47,6 +47,7 @@ from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.chart.measurements import repeat_times
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_together
+from p2pmed.medical.record.access.addenda import with_fates
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed_fields import fhir_json
@@ -472,7 +473,8 @@ async def _one(
     case = await node.referrals.show(found.id)
     raws = (each.encode() for each in case.records)
     along = await node.desk.by_size(sum(map(len, case.records)), lambda: describe_together([*raws]))
-    words_typed, in_words = letter_parts(case.text or "", SECTION_TITLES)
+    fates = node.opener.lent_records.quote_fates(found.patient, found.id) if case.changes else []
+    words_typed, in_words = letter_parts(with_fates(case.text or "", fates), SECTION_TITLES)
     return site.show(
         request,
         "referral.html",
@@ -487,6 +489,7 @@ async def _one(
         omitted=await _omitted(node, found, case),
         complaints=(),
         answer=case.answer,
+        changes=case.changes,
         text=words_typed,
         in_words=in_words,
         **_contents(node, along),

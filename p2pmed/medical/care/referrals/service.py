@@ -50,6 +50,7 @@ from p2pmed.medical.asked import (
     Resource,
 )
 from p2pmed.medical.care.inbox import INBOX, paper_answer
+from p2pmed.medical.care.inbox.answers import InboxItem
 from p2pmed.medical.care.referrals.answers import (
     AgreedWindows,
     AllReferrals,
@@ -86,7 +87,15 @@ from p2pmed.medical.patient.chart import BarReason
 from p2pmed.medical.patient.chart.assembling import grounds_in
 from p2pmed.medical.patient.chart.origins import origins_of
 from p2pmed.medical.patient.importing.subjects import Sure, check_record
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_items, describe_together
+from p2pmed.medical.record.access.addenda import (
+    Outcome,
+    Quote,
+    SentRecords,
+    line_digest,
+    with_fates,
+)
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,
@@ -129,7 +138,7 @@ from p2pmed.medical.record.referrals import (
 )
 from p2pmed.medical.record.sealed import body_key
 from p2pmed.sentences import say
-from p2pmed.values import Discreet, Moment
+from p2pmed.values import Discreet, Moment, replace
 from p2pmed.wire import codec
 from p2pmed.wire.typed_codes import read_hex
 
@@ -214,7 +223,7 @@ class Referrals:
     async def answer_counts(self, several: Sequence[Referral]) -> dict[bytes, int]:
         """By referral, how many entries answer it, under whichever key they came."""
         node = self._node
-        ours = [each for each in several if is_of_this_place(node.desk, each.row.author)]
+        ours = [e for e in several if self._came(e) or is_of_this_place(node.desk, e.row.author)]
         if not ours or not node.sessions.unlocked:
             return {each.id: len(each.results) for each in several}
         await node.views.refresh(INBOX, patients={each.patient for each in ours})
@@ -222,8 +231,12 @@ class Referrals:
 
     def count_answers(self, referral: Referral) -> int:
         """As ``answer_counts``, of one referral, and as far as the inbox has read."""
-        in_record = self._node.inbox.answers_in_record(referral.patient, referral.id)
-        return len(referral.results) + in_record
+        inbox = self._node.inbox
+        count = inbox.own_answers if self._came(referral) else inbox.answers_in_record
+        return len(referral.results) + count(referral.patient, referral.id)
+
+    def _came(self, referral: Referral) -> bool:
+        return is_own_place(self._node.desk, referral.row.to)
 
     def delivery(self, referral: Referral, *, is_answered: bool = False) -> Delivery:
         """Whether the receiver has a referral, as far as is known here."""
@@ -253,6 +266,16 @@ class Referrals:
                 raise Denied("this entry is closed to this device")
         return letter
 
+    async def referral_text(self, referral: bytes) -> str:
+        """Hook: the text of a letter, as it was signed."""
+        return (await self.letter(referral)).text
+
+    async def letter_now(self, referral: bytes) -> Letter:
+        """As ``letter``, with each entry that it quotes as that stands now. Nobody signed this."""
+        letter, patient = await self.letter(referral), self._known(referral).patient
+        fates = self._node.opener.lent_records.quote_fates(patient, referral)
+        return replace(letter, text=with_fates(letter.text, fates))
+
     def _is_colleagues(self, entry: Entry, body: ReferralSend) -> bool:
         return self._island.is_colleagues(entry) and body.to != own_place(self._node.desk)
 
@@ -272,6 +295,19 @@ class Referrals:
 
         At the sender it also counts if its reason or one of its records was restricted later.
         """
+        if (found := self._unshown(patient, referral)) is None:
+            return None
+        letter, kind = found
+        words = f"{letter.reason}; {letter.text}"
+        return sealed_category(kind, partial(hints_at, words)) or self._since(patient, letter)
+
+    def shared_categories(self, patient: bytes, referral: bytes) -> tuple[Category, ...]:
+        """Internal: the categories that a referral shares whole."""
+        found = self._unshown(patient, referral)
+        return found[0].categories if found else ()
+
+    def _unshown(self, patient: bytes, referral: bytes) -> tuple[Letter, str] | None:
+        """As ``_letter``, for a decision: no person reads it."""
         node, entry = self._node, self._node.find(referral) if referral else None
         body = node.body(entry) if entry and entry.envelope.subject == patient else None
         key = node.opener.lent_records.case_key(patient, referral) if body else None
@@ -279,11 +315,9 @@ class Referrals:
             return None
         try:
             with reads_to("select"):
-                letter, kind = self._letter(entry, body, CaseKeys(key=key, records=()))
+                return self._letter(entry, body, CaseKeys(key=key, records=()))
         except (Denied, DecodeError, LocalProtocolError):  # erased, or not whole yet
             return None
-        words = f"{letter.reason}; {letter.text}"
-        return sealed_category(kind, partial(hints_at, words)) or self._since(patient, letter)
 
     def _since(self, patient: bytes, letter: Letter) -> Category | None:
         """The category of an open letter's reason or record, if one was restricted by hand."""
@@ -295,22 +329,23 @@ class Referrals:
         return named or next((each for each in refiled if each in SENSITIVE), None)
 
     async def records(self, referral: bytes) -> list[Result]:
-        """Decrypt the records that were attached to a referral; those that have not arrived are
-        left out. The patient's details are in ``node.people``.
+        """Decrypt the records that were attached to a referral, each in its newest version.
+
+        Those that have not arrived, were withdrawn or erased, or are now restricted beyond the
+        referral are left out. The patient's details are in ``node.people``.
         """
         entry, body = self._sent(referral)
         patient = entry.envelope.subject
         self._island.refuse_withdrawn(entry)
         case = self._island.keys(patient, body.wraps)
-        here = [
-            (key, found)
-            for key in case.records
-            if (found := self._node.find(key.record)) is not None
-            and found.envelope.subject == patient
-        ]
-        await self._announce_open(patient, referral, [entry, *(found for _, found in here)])
-        along = frozenset(self._letter(entry, body, case)[0].records)
-        opened = [await self._lent(key, found) for key, found in here if key.record in along]
+        sent = self._node.opener.lent_records.sent(patient, referral) or SentRecords(
+            self._node, {each.record: each.key for each in case.records}, ()
+        )
+        keys = sent.keys
+        here = {e.id: e for e in map(self._node.find, keys) if e and e.envelope.subject == patient}
+        await self._announce_open(patient, referral, [entry, *here.values()])
+        now = sent.standing(self._letter(entry, body, case)[0].records)
+        opened = [await self._lent(keys[each], here[each]) for each in now if each in here]
         shown = list(filter(None, opened))
         if self._is_colleagues(entry, body):
             shown = [each for each in shown if not await self._is_closed_here(patient, each)]
@@ -338,12 +373,12 @@ class Referrals:
             raise not_found(Denied)("no such referral counts here")
         refuse_closed(row.closed, row.until, self._node.opener.now_ms())
 
-    async def _lent(self, key: RecordKey, entry: Entry) -> Result | None:
+    async def _lent(self, key: bytes, entry: Entry) -> Result | None:
         body = self._node.body(entry)
         if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
             return None
         try:
-            opened = await self._node.opener.open_by(body.sealed, entry, key.key)
+            opened = await self._node.opener.open_by(body.sealed, entry, key)
         except (DecodeError, LocalProtocolError):
             return None
         return Result(
@@ -471,12 +506,15 @@ class Referrals:
         chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
         found = await self.duplicates(patient, asked) if asked else []
         along, barred = await without_denials(node, patient, records, chosen)
-        lent, told, allergies = await lend(node, patient, along)
-        names, text = tuple(e.record for e in lent), "\n".join(filter(None, (text, *barred, *told)))
+        lent, lines, allergies, quotes = await lend(node, patient, along)
+        names, text = (
+            tuple(e.record for e in lent),
+            "\n".join(filter(None, (text, *barred, *lines))),
+        )
         letter = Letter(reason=reason, text=text, records=names, categories=chosen, orders=asked)
         check_body(letter)
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent))
-        case = self._new_case(patient, (*lent, *person, *allergies)[:RECORDS_MAX])
+        case = self._new_case(patient, (*lent, *person, *allergies)[:RECORDS_MAX], quotes)
         decided = await self._island.decide(patient, letter, f"{reason}; {text}", along)
         wraps = self._wrapped(case, parties, patient, secret=decided.category)
         refs, until = self._sources(patient, along, chosen, until_ms)
@@ -559,10 +597,12 @@ class Referrals:
             purpose=REFERRAL_PURPOSE,
         )
 
-    def _new_case(self, patient: bytes, lent: Sequence[RecordKey]) -> CaseKeys:
-        """Make a referral's keys: a new case key, ``lent``, and the insurance keys that fit."""
-        insurance = self._node.hooks.insurance_keys(patient)[: max(0, RECORDS_MAX - len(lent))]
-        records = {key.record: key for key in (*lent, *insurance)}  # each once
+    def _new_case(
+        self, patient: bytes, lent: Sequence[RecordKey], quotes: Sequence[Quote]
+    ) -> CaseKeys:
+        """Make a referral's keys: a case key, ``lent``, and what fits of insurance and quotes."""
+        more = [*self._node.hooks.insurance_keys(patient), *(each.as_key() for each in quotes)]
+        records = {key.record: key for key in (*lent, *more)[:RECORDS_MAX]}  # each once
         key = new_case_key(self._node.desk.entropy)
         return CaseKeys(key=key, records=tuple(records.values()))
 
@@ -803,24 +843,23 @@ class Referrals:
 
     @act(CARE, example="77c0", words=shown, reads_to="show")
     async def show(self, referral: ReferralId) -> ReferralCase:
-        """Show a referral: the letter, the records that came along, results."""
-        found = self._known(referral)
-        letter, records, refusal = None, list[Result](), ""
+        """Show a referral: the letter, the records that came along and their changes, results."""
+        found, node = self._known(referral), self._node
+        letter, records, changes, refusal = None, list[Result](), list[InboxItem](), ""
         try:
             letter = await self.letter(referral)
             records = await self.records(referral)
+            changes = await node.inbox.changes(found.patient, referral)
         except Denied as denied:
             refusal = str(denied)
-        answer = await self._node.inbox.answer(
-            found.patient, referral, letter.orders if letter else ()
-        )
+        answer = await node.inbox.answer(found.patient, referral, letter.orders if letter else ())
         results = [raw for _, some in answer for raw in some]
         (row,) = await self._described([found])
         return ReferralCase(
             **row,
             refusal=refusal,
             reason=letter.reason if letter else None,
-            text=letter.text if letter else None,
+            text=self._without_withheld(found, letter) if letter else None,
             categories=letter.categories if letter else (),
             orders=letter.orders if letter else (),
             records=tuple(each.resource.decode("utf-8", "replace") for each in records),
@@ -830,7 +869,13 @@ class Referrals:
                 returned=await _skimmed(results),
             ),
             answer=tuple(item for item, _ in answer),
+            changes=tuple(changes),
         )
+
+    def _without_withheld(self, referral: Referral, letter: Letter) -> str:
+        """A letter's text without the lines of entries that were erased or restricted since."""
+        fates = self._node.opener.lent_records.quote_fates(referral.patient, referral.id)
+        return with_fates(letter.text, (e for e in fates if e.outcome is Outcome.WITHHELD))
 
     async def _described(self, several: Sequence[Referral]) -> list[dict[str, Any]]:
         """Referrals, each with who comes as far as this device may read it."""
@@ -880,24 +925,29 @@ LINE_CHARS_MAX: Final = 400
 
 async def lend(
     node: ReferralsContext, patient: bytes, records: Iterable[bytes]
-) -> tuple[tuple[RecordKey, ...], tuple[str, ...], list[RecordKey]]:
+) -> tuple[tuple[RecordKey, ...], tuple[str, ...], list[RecordKey], list[Quote]]:
     """Keys of ``records`` (transaction ids), and a line for each that goes along in words.
 
-    Last come the keys of a linked registration's allergies: the receiver's safety check reads no
-    letter. Raises as ``record_keys``.
+    Then come the keys of a linked registration's allergies, since the receiver's safety check reads
+    no letter, and which entry each line quotes. Raises as ``record_keys``.
     """
     chosen = tuple(dict.fromkeys(records))
     apart = [name for name in chosen if _is_apart(node, patient, name)]
-    said = {}
+    said, items = {}, list[TimelineItem]()
     if apart:
         # The whole record: one entry may name the medicine of another.
         items = await node.timelines.of(patient, person=True, bundles=True)
         said = await describe_items(node, items, today(node).isoformat())
-    lines = [quoted(*said[name]) for name in apart if name in said]
+    lines = {name: quoted(*said[name]) for name in apart if name in said}
     in_words = said.keys() & set(apart)
     own = record_keys(node, patient, (n for n in chosen if n not in in_words))
     allergies = (e for e in sorted(in_words) if section_of(said[e][1]) == "allergies")
-    return own, tuple(lines), [key for each in allergies for key in _key_of(node, each)]
+    keys = [key for each in allergies for key in _key_of(node, each)]
+    return own, tuple(lines.values()), keys, _quotes(lines, items)
+
+
+def _quotes(lines: Mapping[bytes, str], items: Iterable[TimelineItem]) -> list[Quote]:
+    return [Quote(e.id, line_digest(lines[e.id]), e.is_restricted) for e in items if e.id in lines]
 
 
 def _key_of(node: ReferralsContext, record: bytes) -> tuple[RecordKey, ...]:

@@ -27,7 +27,7 @@ async def service_request(
     row = found.row
     has_run_out = not row.closed and 0 < row.until <= desk.now_ms()
     if not (row.closed or has_run_out):
-        letter = await referrals.letter(entry.id)
+        letter = await referrals.letter_now(entry.id)
         return found.patient, request_members(found.patient, row, entry, letter)
     # Its letter no longer opens, but both parties must learn that it has ended.
     if entry.is_blank or {row.place, row.to}.isdisjoint(places_of(desk.state(), own_place(desk))):

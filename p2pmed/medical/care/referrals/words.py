@@ -86,7 +86,12 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
     """The letter, with each record in words."""
     told = {**answer, **answer["described"]}
     del told["described"], told["answer"]
-    return [*field_lines(told), *(line for each in answer["answer"] for line in ("", *item(each)))]
+    changes = [line for each in told.pop("changes", ()) for line in (*item(each), "")]
+    return [
+        *([say("Changed since the letter was sent"), *changes] if changes else []),
+        *field_lines(told),
+        *(line for each in answer["answer"] for line in ("", *item(each))),
+    ]
 
 
 def examined(answer: Mapping[str, Any]) -> list[str]:

@@ -158,13 +158,11 @@ class DayLists:
     async def _unseen(self, limit: int) -> tuple[list[Unseen], int]:
         """The first patients with something unseen in their inbox, and how many there are."""
         node, place = self._node, own_place(self._node.desk)
-        sent = [
-            each
-            for each in node.referrals.not_closed()
-            if is_at(node.state(), place, each.row.place)
-        ]
+        open_ones = node.referrals.not_closed()
+        sent = [each for each in open_ones if is_at(node.state(), place, each.row.place)]
+        came = [each.patient for each in open_ones if each.row.to == place]
         sent += await node.referrals.answered(place, node.inbox.seen())
-        return await node.inbox.unseen((each.patient for each in sent), limit)
+        return await node.inbox.unseen((each.patient for each in sent), limit, came)
 
     async def reported_dead(self) -> set[bytes]:
         """The patients whose death another facility has reported, in an item that is unseen."""

@@ -128,8 +128,10 @@ from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.dates import check_dates
 from p2pmed.medical.record.access.opening import parsed
+from p2pmed.medical.record.access.sent_back import going_back
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.attendance import with_attendance
+from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.origins import Origin
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
@@ -367,7 +369,15 @@ class Visits:
         now, written = await standing_of(self._node, patient, None), Together(node, patient)
         if await node.inbox.unrecorded_death(items, patient):  # it then waits to be confirmed
             written.add(task(now.about, kind="call", result=CallResult.DIED.value))
-        for each in await node.inbox.to_mark(items, patient):
+        marked = await node.inbox.to_mark(items, patient)
+        # Without the patient's key a Task would go back, as if it answered her referral.
+        is_keyless = going_back(node, patient, Category.GENERAL)
+        if notes := node.opener.lent_records.seen_drafts(patient, marked) if is_keyless else []:
+            if then is not Then.NOTHING:
+                raise Invalid.of("then", "only the patient’s own clinic can plan that")
+            receipts = await node.submit_drafts(notes)
+            return (await written.write() if written else receipts)[-1]
+        for each in marked:
             written.add(task(now.about, kind="seen", result=then.value, record=each))
         return (await written.write())[-1]
 

@@ -92,7 +92,7 @@ def _age(count: int, unit: str) -> str:
 
 def _lines(listed: Mapping[str, Any], is_partial: bool = False) -> list[str]:
     texts = [
-        say("{0} (given despite an allergy)", each["text"])
+        say("{0} (an allergy speaks against it)", each["text"])
         if each["state"] == "conflict"
         else say("{0} (ran out: still taken?)", each["text"])
         if each.get("ran_out")

@@ -27,6 +27,7 @@ from p2pmed.medical.patient.timelines.service import RECORDS, TimelineItem
 from p2pmed.medical.record.access import lookups, visiting
 from p2pmed.medical.record.access.pieces import is_keyless
 from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.records import later_versions
 from p2pmed.medical.record.timeline import causal_order
 from p2pmed.values import Discreet
@@ -222,9 +223,11 @@ class Follower(Stream[Followed[T]]):
             return any(row.since > now and row.grantee in own for row in rows)
         if entry.kind not in RECORDS or not self._passed_access(patient).openers:
             return False
-        return is_keyless(node.desk, entry) or (
-            lookups.category_of(node, entry) is None
-            and bool(lookups.behind_passphrase(node, patient, [entry]))
+        if is_keyless(node.desk, entry):
+            return True
+        return lookups.category_of(node, entry) is None and (
+            bool(lookups.behind_passphrase(node, patient, [entry]))
+            or node.opener.lent_records.awaits_key(entry)
         )
 
     def _wait(self, name: bytes) -> None:
@@ -241,7 +244,8 @@ class Follower(Stream[Followed[T]]):
                 work = await self._opened_by(name, entry.envelope.subject)
             body = None if entry.kind == "record.add" else node.body(entry)  # it undoes nothing
             undone = filter(None, map(node.find, undone_by(entry, body)))
-            work.records.extend(each for each in (entry, *undone) if self._may_be_wanted(each.kind))
+            own = () if entry.kind == NOTE and not entry.envelope.refs else (entry,)  # no record
+            work.records.extend(each for each in (*own, *undone) if self._may_be_wanted(each.kind))
             if entry.kind in RECORDS:
                 self._owners.recent.append(entry.envelope.subject)
             if entry.kind not in ("record.add", "record.amend"):

@@ -165,7 +165,10 @@ class KeptTimelines:
         with suppress(Denied):
             ring = opener.ring(patient)
         days = [each.id for each in past_days(self._node, patient)]
-        return ring, opener.is_beyond_card(patient), opener.lent_records.of_person(patient), days
+        lent = opener.lent_records
+        sent = {each: lent.sent(*each) for each in lent.of_person(patient)}
+        referrals = {name: len(each.keys) if each else 0 for name, each in sent.items()}
+        return ring, opener.is_beyond_card(patient), referrals, days
 
     def _follow(self) -> None:
         logs = self._node.desk.logs

@@ -10,21 +10,35 @@ from __future__ import annotations
 
 import contextlib
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, NotFound
+from p2pmed.functions.finding import own_place
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import lookups
+from p2pmed.medical.record.access.addenda import (
+    Addendum,
+    Fate,
+    Quote,
+    SentRecords,
+    addenda_of,
+    addendum_draft,
+    fate_of_quote,
+    quotes_in,
+    seen_subject,
+)
 from p2pmed.medical.record.access.ended import last_no
 from p2pmed.medical.record.access.guests import kept_keys, past_days
-from p2pmed.medical.record.case_keys import RecordKey, open_case, record_key
+from p2pmed.medical.record.case_keys import RECORDS_MAX, RecordKey, open_case, record_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.patients import PatientRegister
-from p2pmed.medical.record.records import RecordAdd, RecordAmend
+from p2pmed.medical.record.records import RecordAdd, RecordAmend, all_versions
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS, ReferralRow, ReferralSend
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import is_distrusted, member
@@ -45,6 +59,8 @@ class LentRecords:
         self._node = node
         self._held: OrderedDict[bytes, tuple[CategoryKey, Mapping[bytes, bytes]]] = OrderedDict()
         self._kept: dict[bytes, tuple[object, Mapping[bytes, bytes]]] = {}
+        self._sent: dict[bytes, SentRecords] = {}
+        self._sent_at: object = None
 
     def __repr__(self) -> str:
         return f"<LentRecords of {len(self._held)} referrals>"
@@ -53,6 +69,7 @@ class LentRecords:
         """Drop all keys: the session is over."""
         self._held.clear()
         self._kept.clear()
+        self._sent.clear()
 
     def key(self, entry: Entry) -> bytes:
         """What opens the body of ``entry`` now (``body_key``), or nothing."""
@@ -124,9 +141,69 @@ class LentRecords:
 
     def _found(self, patient: bytes, record: bytes) -> Iterator[tuple[bytes, bytes]]:
         for registration, referral in self.of_person(patient):
-            key = self._keys(registration, referral).get(record)
-            if key is not None:
+            sent = self.sent(registration, referral)
+            if sent and (key := sent.key(record)):
                 yield referral, key
+
+    def sent(self, patient: bytes, referral: bytes) -> SentRecords | None:
+        """The keys that a referral has brought so far, if this device is one of its parties."""
+        node, held = self._node, self._case(patient, referral)
+        row = REFERRALS.get(node.state(), patient, referral) if held else None
+        if held is None or row is None:
+            return None
+        if (stamp := (node.desk.logs.grown, node.state())) != self._sent_at:
+            self._sent, self._sent_at = {}, stamp
+        if referral not in self._sent:
+            addenda = addenda_of(node, patient, held[0], row.place)
+            later = (key for _, each in addenda for key in each.keys)
+            self._sent[referral] = SentRecords(node, held[1], later)
+        return self._sent[referral]
+
+    def quotes(self, patient: bytes, referral: bytes) -> list[Quote]:
+        """The entries that a referral's letter quotes."""
+        return quotes_in(self._keys(patient, referral))
+
+    def quote_secrets(self, patient: bytes) -> Iterator[bytes]:
+        """What the names are made of under which a patient's quoted entries were updated."""
+        for referral, _ in REFERRALS.scan(self._node.state(), patient):
+            if key := self.case_key(patient, referral):
+                quotes = self.quotes(patient, referral)
+                yield from (
+                    e.secret(key) for e in quotes if any(self._node.desk.about(e.subject(key)))
+                )
+
+    def quote_fates(self, patient: bytes, referral: bytes) -> list[Fate]:
+        """What became of each entry that a referral's letter quotes."""
+        node, key = self._node, self.case_key(patient, referral)
+        row = REFERRALS.get(node.state(), patient, referral)
+        if key is None or row is None:
+            return []
+        return [fate_of_quote(node, e, key, row.place) for e in self.quotes(patient, referral)]
+
+    def seen(self, patient: bytes) -> Iterator[bytes]:
+        """The inbox's items that this place has read under a person's open referrals to it."""
+        node = self._node
+        for key in self._case_keys(patient):
+            for _, addendum in addenda_of(node, seen_subject(key), key, own_place(node.desk)):
+                yield from addendum.seen
+
+    def seen_drafts(self, patient: bytes, items: Sequence[bytes]) -> list[Draft]:
+        """The notes that ``seen`` reads; none unless a referral to this place is open."""
+        node, starts = self._node, range(0, len(items), RECORDS_MAX)
+        notes = [Addendum((), None, tuple(items[at : at + RECORDS_MAX])) for at in starts]
+        keys = self._case_keys(patient) if node.desk.knows(NOTE, 1) else []
+        return [addendum_draft(node, seen_subject(key), key, e) for key in keys for e in notes]
+
+    def _case_keys(self, patient: bytes) -> list[CategoryKey]:
+        return [key for each in self.of_person(patient) if (key := self.case_key(*each))]
+
+    def awaits_key(self, entry: Entry) -> bool:
+        """Whether it is a new version of a record that came along, and its key has not come."""
+        referrals = self.of_person(entry.envelope.subject) if entry.kind == "record.amend" else []
+        if not referrals or self.key(entry):
+            return False
+        versions = all_versions(self._node.state(), entry.id)
+        return any(each in self._keys(*referral) for referral in referrals for each in versions)
 
     def case_key(self, patient: bytes, referral: bytes) -> CategoryKey | None:
         """The key of what is written back with a referral, if this device is one of its parties."""

@@ -133,6 +133,7 @@ def secrets_used(node: Records, patient: bytes) -> Iterator[bytes]:
             if entries and use is Use.PRESCRIPTION:
                 secrets = (secret_aside(each, name) for each in medicine_keys(node, patient))
                 yield from (each for each in secrets if any(node.desk.about(name_of(each))))
+    yield from node.opener.lent_records.quote_secrets(patient)
 
 
 def secret_aside(key: CategoryKey, name: bytes) -> bytes:

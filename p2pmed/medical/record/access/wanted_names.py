@@ -59,6 +59,10 @@ def names_to_want(node: Records, patient: bytes) -> set[bytes]:
         prescribed = [name for name, entries in names if entries and use is Use.PRESCRIPTION]
         for key in medicine_keys(node, patient) if prescribed else ():
             found.update(name_of(secret_aside(key, name)) for name in prescribed)
+    lent = node.opener.lent_records
+    for referral in lent.received(patient):
+        if case := lent.case_key(patient, referral):
+            found.update(each.subject(case) for each in lent.quotes(patient, referral))
     return found
 
 

@@ -1,0 +1,193 @@
+"""Works out what the receiver of an open referral lacks after its entries have changed.
+
+It compares the record with what was sent so far, so any of the sender's computers can do it, at any
+time and again. Implements ``spec/care.md``, section 3c.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.purposes import reads_to
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.partly import partly
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.referrals.service import quoted
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.reading import is_void, status_of
+from p2pmed.medical.patient.chart import GONE
+from p2pmed.medical.patient.timelines.wording import Said, said_of
+from p2pmed.medical.record.access.addenda import (
+    LINES_CHARS_MAX,
+    Addendum,
+    NewVersion,
+    Outcome,
+    Quote,
+    QuoteUpdate,
+    SentRecords,
+    addendum_draft,
+    last_update,
+    line_digest,
+    quotes_in,
+    standing_versions,
+)
+from p2pmed.medical.record.access.lent_records import record_keys
+from p2pmed.medical.record.access.lookups import category_of
+from p2pmed.medical.record.access.pieces import is_erased
+from p2pmed.medical.record.access.refiled import kept_in
+from p2pmed.medical.record.case_keys import RECORDS_MAX
+from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.origins import first_record, origin_in
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import all_versions, amendments
+from p2pmed.medical.record.timeline import Mark
+
+if TYPE_CHECKING:
+    from p2pmed.medical.care.referrals.context import ReferralsContext
+    from p2pmed.medical.patient.timelines.service import TimelineItem
+
+PRESCRIBED: Final = "MedicationRequest"
+_WITHHELD: Final = QuoteUpdate(Outcome.WITHHELD, (), "")
+
+
+async def due_addenda(
+    node: ReferralsContext, patient: bytes, referral: bytes, sender: str
+) -> list[Draft]:
+    """The addenda that an open referral of the place ``sender`` lacks."""
+    lent = node.opener.lent_records
+    key, sent = lent.case_key(patient, referral), lent.sent(patient, referral)
+    if key is None or sent is None:
+        return []
+    quotes, records = quotes_in(sent.first), [*filter(node.find, sent.first)]
+    withdrawn = [e for e in records if not standing_versions(node, all_versions(node.state(), e))]
+    pairs, updates = [(each, each) for each in records], list[Draft]()
+    if quotes or withdrawn:
+        record = await _Record.read(node, patient)
+        pairs += ((old, each) for old in withdrawn for each in record.rewritings(old))
+        updates += _updates(node, record, quotes, key, sender)
+    closed = {*SENSITIVE} - {*node.referrals.shared_categories(patient, referral)}
+    new = [*_new_versions(node, sent, pairs, closed)]
+    parts = (tuple(new[at : at + RECORDS_MAX]) for at in range(0, len(new), RECORDS_MAX))
+    return [*(addendum_draft(node, patient, key, Addendum(e, None, ())) for e in parts), *updates]
+
+
+def _new_versions(
+    node: ReferralsContext,
+    sent: SentRecords,
+    pairs: Sequence[tuple[bytes, bytes]],
+    closed: Container[Category | None],
+) -> Iterator[NewVersion]:
+    """The keys that are due. A pair is a record that went along, and it or its rewriting."""
+    known = set(sent.keys)
+    for old, record in pairs:
+        entry = node.find(old)
+        assert entry is not None
+        for version in _due(node, entry, record, closed):
+            if version in known:
+                continue
+            known.add(version)
+            with suppress(Denied, DecodeError, LocalProtocolError):  # a colleague will send it
+                [key] = record_keys(node, entry.envelope.subject, [version])
+                yield NewVersion(key, b"" if record == old else old)
+
+
+def _due(
+    node: ReferralsContext, sent: Entry, record: bytes, closed: Container[Category | None]
+) -> list[bytes]:
+    """The versions that the receiver is to have; none of a record that is erased, or has moved
+    into one of the ``closed`` categories since it was ``sent``.
+    """
+    if node.people.is_about(sent):
+        return [e.id for e, _ in node.people.versions(sent.envelope.subject) if not e.retracted]
+    versions = all_versions(state := node.state(), record)
+    if any(is_erased(node.desk, each) for each in filter(None, map(node.find, versions))):
+        return []
+    # The receiver takes a newest version that it cannot open for a restriction.
+    due = [*standing_versions(node, versions), *(e for e in versions if not amendments(state, e))]
+    kept = [kept_in(node, record), *(category_of(node, node.find(each)) for each in due)]
+    return [] if any(e in closed and e != category_of(node, sent) for e in kept) else due
+
+
+def _updates(
+    node: ReferralsContext, record: _Record, quotes: Sequence[Quote], key: CategoryKey, sender: str
+) -> Iterator[Draft]:
+    for quote in quotes:
+        update = record.update_of(quote)
+        if update and update != last_update(node, quote, key, sender)[1]:
+            yield addendum_draft(node, quote.subject(key), key, Addendum((), update, ()))
+
+
+class _Record:
+    """A patient's record at the sender."""
+
+    def __init__(self, node: ReferralsContext, items: Sequence[TimelineItem], said: Said) -> None:
+        self._node, self._said = node, said
+        self._items: Mapping[bytes, TimelineItem] = {each.id: each for each in items}
+
+    @classmethod
+    async def read(cls, node: ReferralsContext, patient: bytes) -> _Record:
+        with reads_to("select"), partly():
+            items = await node.timelines.of(
+                patient, person=True, bundles=True, purpose=Purpose.UPKEEP
+            )
+        return cls(node, items, await said_of(node, items, today(node).isoformat()))
+
+    def rewritings(self, old: bytes) -> list[bytes]:
+        """The medicines that a visit's correction has written in place of a withdrawn one."""
+        members = self._said.members
+        if old not in members:
+            return []
+        first = first_record(old, members[old])
+        return [
+            name
+            for name, each in members.items()
+            if name != old and self._holds(name)
+            if origin_in(each).corrects == first or self._is_prescribed_again(old, name)
+        ]
+
+    def _is_prescribed_again(self, old: bytes, new: bytes) -> bool:
+        """A prescription has no versions: its visit gets a later one for the same medicine."""
+        one, other = self._items[old], self._items[new]
+        if not one.kind == other.kind == PRESCRIBED or other.recorded_ms < one.recorded_ms:
+            return False
+        visit, medicine = self._order(old)
+        return bool(visit) and (visit, medicine) == self._order(new)
+
+    def _order(self, record: bytes) -> tuple[str, Any]:
+        members = self._said.members[record]
+        return origin_in(members).event, members.get("medicationCodeableConcept")
+
+    def _holds(self, record: bytes) -> bool:
+        members = self._said.members[record]
+        is_taken_back = is_void(members) or status_of(members) == "cancelled"
+        return GONE.isdisjoint(self._items[record].marks) and not is_taken_back
+
+    def update_of(self, quote: Quote) -> QuoteUpdate | None:
+        """What is to be said of a quoted entry now; ``None`` if this device cannot tell."""
+        versions = all_versions(self._node.state(), quote.record)
+        if any(Mark.ERASED in self._items[e].marks for e in versions if e in self._items):
+            return _WITHHELD
+        if not all(each in self._said for each in versions):
+            return None
+        now = [*filter(self._holds, versions)] or self.rewritings(quote.record)
+        if not quote.was_restricted and any(self._items[e].is_restricted for e in now or versions):
+            return _WITHHELD
+        return self._compared(quote, now)
+
+    def _compared(self, quote: Quote, now: Sequence[bytes]) -> QuoteUpdate | None:
+        """How the entries that stand for a quoted one ``now`` differ from its line."""
+        lines = [quoted(*self._said[each]) for each in now or [quote.record]]
+        is_same = [*map(line_digest, lines)] == [quote.line]
+        if not now:
+            was_so = is_same and GONE.isdisjoint(self._items[quote.record].marks)
+            return None if was_so else QuoteUpdate(Outcome.WITHDRAWN, (), "")
+        # That a prescription was filled changes its line, and corrects nothing.
+        is_stopped = status_of(self._said.members[quote.record]) == "stopped"
+        if is_same or ([*now] == [quote.record] and not is_stopped):
+            return QuoteUpdate(Outcome.UNCHANGED, tuple(now), "")
+        text = "\n".join(lines)[:LINES_CHARS_MAX]
+        return QuoteUpdate(Outcome.CORRECTED, tuple(now[:RECORDS_MAX]), text)

@@ -1,0 +1,148 @@
+"""Watches the entries that went along with this facility's open referrals, and sends what changes.
+
+An operation that changes one sends its correction before it returns. A background task does so for
+what arrives from a colleague, and once for all open referrals when the node starts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import deque
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import P2pmedError
+from p2pmed.functions.finding import own_place
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.nameless_notes import NOTE
+from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
+from p2pmed.mesh.colleagues import is_at
+
+if TYPE_CHECKING:
+    from p2pmed.functions.desk import Unread
+    from p2pmed.medical.care.referrals.context import ReferralsContext
+
+SENT: Final = "referral.send"
+VOID: Final = "prescription.void"
+"""It names a prescription by a secret tag, so it may be about any of them."""
+CHANGING: Final = (
+    *("record.amend", "record.retract", "record.refile", "record.shred", "result.return"),
+    *("consult.withdraw", "drug.return", "prescription.", "slot.", "surgery.", "vaccine.", SENT),
+)
+"""Types after which an entry that went along may say something else."""
+AT_ONCE: Final = 256
+WRITTEN_MAX: Final = 1_024
+"""Entries remembered between two operations; earlier ones are left to the background task."""
+RETRY_S: Final = 60
+log = logging.getLogger("p2pmed.node")
+
+
+class CorrectionWatch:
+    """Sends the corrections that are due from one device."""
+
+    def __init__(self, node: ReferralsContext) -> None:
+        self._node = node
+        self._turn = asyncio.Lock()
+        self._watched: dict[bytes, set[bytes]] | None = None
+        """By subject, the keys in ``REFERRALS`` that it matters to. Empty stands for ``VOID``."""
+        self._written: deque[Entry] = deque(maxlen=WRITTEN_MAX)
+        self._due: dict[bytes, None] = {}
+        """What the background task is to look at."""
+
+    async def keep(self) -> None:
+        """Background task: send what is due whenever entries arrive and the node is unlocked."""
+        node, changes, is_swept = self._node, self._node.desk.changes, False
+        with node.desk.unread(None) as unread:
+            while True:
+                await changes.until(lambda: node.sessions.unlocked)
+                try:
+                    if not is_swept:
+                        self._due |= dict.fromkeys(await self._watch_all())
+                        is_swept = True
+                    await self._follow(unread)
+                except P2pmedError as error:  # locked meanwhile, say, or the disk is full
+                    log.info("a referral's corrections were not sent: %s", type(error).__name__)
+                    await changes.until(lambda: not node.sessions.unlocked, RETRY_S)
+                    continue
+                await changes.until(lambda: unread.has_more)
+
+    async def _follow(self, unread: Unread) -> None:
+        """Look at new entries, and send all that is due. What fails stays due."""
+        while entries := [*islice(unread, AT_ONCE)]:
+            self._due |= dict.fromkeys(self._concerned(entries))
+            await self._node.desk.give_way()
+        for key in [*self._due]:
+            await self._send(key)
+            del self._due[key]
+
+    def note_written(self, entries: Iterable[Entry]) -> None:
+        """Note what this device has written, for ``after_writing``."""
+        self._written.extend(each for each in entries if each.kind.startswith(CHANGING))
+
+    async def after_writing(self) -> None:
+        """Send what this device's own entries have made due: a command's node stops at once."""
+        written = [*self._written]
+        self._written.clear()
+        try:
+            if written and self._watched is None:
+                await self._watch_all()
+            for key in dict.fromkeys(self._concerned(written)):
+                await self._send(key)
+        except P2pmedError as error:  # the correction is saved, and ``keep`` will send it
+            log.info("a referral's corrections were not sent: %s", type(error).__name__)
+
+    async def _watch_all(self) -> list[bytes]:
+        """Begin to watch the open referrals of this facility; return their keys."""
+        node, desk, watched = self._node, self._node.desk, dict[bytes, set[bytes]]()
+        await desk.catch_up()
+        rows = [*REFERRALS.scan(node.state())] if desk.reads_records() else []
+        keys = [key async for key, row in desk.paced(rows) if self._is_open(row)]
+        async for key in desk.paced(keys, 8):
+            self._watch(key, watched)
+        self._watched = watched
+        return keys
+
+    def _watch(self, key: bytes, watched: dict[bytes, set[bytes]]) -> None:
+        node, patient = self._node, key[:16]
+        with node.sessions.unattended(), node.opener.lasting():
+            quotes = node.opener.lent_records.quotes(patient, key[16:])
+        quoted = filter(None, (node.find(each.record) for each in quotes))
+        subjects = [each for entry in quoted for each in (entry.envelope.subject, b"")]
+        for subject in (*person_of(node.state(), patient), *subjects):
+            watched.setdefault(subject, set()).add(key)
+
+    def _concerned(self, entries: Iterable[Entry]) -> Iterator[bytes]:
+        """The referrals for which these entries may have changed something."""
+        for entry in (each for each in entries if each.kind.startswith(CHANGING)):
+            subject = entry.envelope.subject
+            if entry.kind == SENT:
+                yield subject + entry.id
+            elif self._watched and (subject or entry.kind == VOID):
+                yield from sorted(self._watched.get(b"" if entry.kind == VOID else subject, ()))
+
+    def _is_open(self, row: ReferralRow) -> bool:
+        """Whether a referral is open, and this facility's."""
+        node = self._node
+        has_ended = row.closed or 0 < row.until <= node.desk.now_ms()
+        return not has_ended and is_at(node.state(), own_place(node.desk), row.place)
+
+    async def _send(self, key: bytes) -> None:
+        node = self._node
+        await node.desk.catch_up()
+        row = REFERRALS.get(node.state(), key)
+        if row is None or not self._is_open(as_it_stands(node.state(), key, row)):
+            return
+        if not (node.desk.reads_records() and node.desk.knows(NOTE, 1)):
+            return
+        from p2pmed.medical.care.referrals.corrections import due_addenda
+
+        node.sessions.must_be_open()
+        if self._watched is not None:
+            self._watch(key, self._watched)
+        async with self._turn:  # else two tasks would both send it
+            with node.sessions.unattended(), node.opener.lasting():
+                if drafts := await due_addenda(node, key[:16], key[16:], row.place):
+                    await node.desk.write_by_itself(drafts)

@@ -1,0 +1,418 @@
+"""A correction follows what went along with a referral (``spec/care.md``, section 3c)."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from contextlib import aclosing, asynccontextmanager
+from types import SimpleNamespace
+
+import pytest
+import skipping_time
+from one_clinic import laptops_of
+from served_pages import pages_of
+
+from p2pmed.errors import Invalid
+from p2pmed.functions.json_values import to_json
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.medical import (
+    AllergyIntolerance,
+    CaughtUp,
+    ClinicVisit,
+    Correction,
+    LabTest,
+    MedicationOrder,
+    Observation,
+    VisitDiagnosis,
+)
+from p2pmed.medical.care.referrals import corrections
+from p2pmed.medical.care.visits.asked import Then
+from p2pmed.medical.patient.chart import words as chart_words
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.shredding import ShredReason, is_erased
+from p2pmed.testing import local_network
+from p2pmed.values import replace
+from tests.medical.care.inbox.test_inbox import seen_form, words_of
+from tests.medical.record.access.patients import observation, register
+from tests.node.test_by_need import VILLAGE, rest
+
+SHARED = tuple(each for each in Category if each not in SENSITIVE)
+ZINC = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, unit="tablet", times=1, days=10)
+WITHHELD = ("withheld", "An entry that came with the referral is no longer shared.", "")
+
+
+def ferritin(value):
+    return observation("Ferritin", valueQuantity={"value": value, "unit": "ug/L"})
+
+
+async def refer(sender, patient, to="shan/h", **more):
+    """With all of the patient's entries."""
+    items = await sender.timelines.of(patient)
+    records = [each.id for each in items if each.kind != "Patient"]
+    sent = await sender.referrals.send(patient, to, reason="Tired", records=records, **more)
+    return sent.receipt.id
+
+
+async def changes(node, referral):
+    found = (await node.referrals.show(referral)).changes
+    return sorted((each.change, each.text, each.before) for each in found)
+
+
+async def lines(node, referral):
+    return " ".join((await node.referrals.show(referral)).described.records)
+
+
+async def everything(node, patient, referral):
+    """All that a node's programs are told of a referred patient."""
+    answers = (
+        await node.referrals.show(referral),
+        await node.inbox.of(patient, seen=True),
+        await node.timelines.by_date(patient),
+        await node.visits.today(),
+        await node.hooks.referral_as_fhir(node.find(referral)),
+    )
+    return json.dumps([to_json(each) for each in answers[:-1]]) + str(answers[-1][1])
+
+
+async def erase(node, patient, *records):
+    staff = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+    await node.erasure.shred(patient, records, reason=ShredReason.UNLAWFUL, staff=staff)
+
+
+@pytest.fixture
+async def at(opened_at, meet):
+    """A village's patient with a ferritin of 5.125, and a hospital."""
+    mu, hospital = await opened_at("mu"), await opened_at("h", "hospital", "shan/h")
+    await meet(mu, hospital)
+    patient = await register(mu, birth_date="1970-01-05")
+    record = (await mu.patients.add(ferritin(5.125), patient=patient)).id
+
+    async def sync():
+        await meet(mu, hospital)
+
+    async def correct(old, value):
+        amended = await mu.registration.replace(
+            patient, old, ferritin(value), reason="typing-error"
+        )
+        return amended.receipt.id
+
+    return SimpleNamespace(**locals())
+
+
+@pytest.mark.parametrize("categories", [(), SHARED], ids=["single entries", "shared categories"])
+async def test_the_page_marks_the_earlier_value_and_today_tells_of_it_until_seen(at, categories):
+    mu, hospital, patient = at.mu, at.hospital, at.patient
+    visit = ClinicVisit(tests=(LabTest("Hb", "5.1 g/dL"),), diagnoses=(VisitDiagnosis("Gout"),))
+    saved = await mu.visits.save(patient, visit)
+    referral = await refer(mu, patient, categories=categories)
+    await at.sync()
+    letter = await hospital.referrals.letter(referral)
+    assert await changes(hospital, referral) == []
+    await mu.visits.amend(saved.receipt.id, ClinicVisit(tests=(LabTest("Hb", "11.5 g/dL"),)))
+    await at.sync()
+    found = await changes(hospital, referral)
+    assert ("corrected", "Hb: 11.5 g/dL", "Hb: 5.1 g/dL") in found
+    assert [text for change, text, _ in found if change == "withdrawn" and "Gout" in text]
+    assert await changes(mu, referral) == found
+    assert await hospital.referrals.letter(referral) == letter
+    async with pages_of(hospital) as pages:
+        assert "Hb: 11.5 g/dL (before: Hb: 5.1 g/dL)" in words_of(await pages.get("/today"))
+        listed = await pages.get("/refer")
+        path = listed.partition('class="name" href="')[2].partition('"')[0]
+        page = await pages.get(path)
+        changed, rest_of_it = words_of(page).split("Reason for referral")
+        assert '<del><bdi class="value">Hb: 5.1' in page.replace("\xa0", " ")
+        assert "Gout" in changed
+        assert [each in rest_of_it for each in ("11.5", "5.1 g", "Gout")] == [True, False, False]
+        form = seen_form(page)
+        await pages.post(f"/p/{form['who']}/inbox", **form)
+    assert not (await hospital.visits.today()).results
+    assert all(each.seen for each in (await hospital.referrals.show(referral)).changes)
+    await at.sync()
+    assert (await mu.referrals.show(referral)).results == 0  # reading it is no answer
+
+
+async def test_of_two_corrections_the_last_stands_and_nothing_else_opens(at):
+    referral = await refer(at.mu, at.patient)
+    other = (await at.mu.patients.add(ferritin(700.25), patient=at.patient)).id
+    await at.correct(other, 800.25)
+    await at.sync()
+    assert not (await at.hospital.visits.today()).results
+    second = await at.correct(at.record, 11.5)
+    await at.sync()
+    with pytest.raises(Invalid, match="own clinic"):
+        await at.hospital.visits.seen(second, then=Then.CALL)
+    await at.hospital.visits.seen(second)
+    await at.correct(second, 12.5)
+    await at.sync()
+    [item] = (await at.hospital.inbox.of(at.patient)).items
+    assert (item.text, item.before) == ("Ferritin: 12.5 ug/L", "Ferritin: 5.125 ug/L")
+    assert await lines(at.hospital, referral) == "Ferritin: 12.5 ug/L"
+    assert "00.25" not in await everything(at.hospital, at.patient, referral)
+
+
+async def test_a_correction_that_is_taken_back_is_told_too(at):
+    referral = await refer(at.mu, at.patient)
+    second = await at.correct(at.record, 11.5)
+    await at.mu.patients.retract(second, reason="typing-error")
+    await at.sync()
+    assert await lines(at.hospital, referral) == "Ferritin: 5.125 ug/L"
+    assert await changes(at.hospital, referral) == [("withdrawn", "Ferritin: 11.5 ug/L", "")]
+
+
+async def test_an_entry_that_was_corrected_before_it_went_is_no_change(at):
+    second = await at.correct(at.record, 11.5)
+    sent = await at.mu.referrals.send(at.patient, "shan/h", reason="Tired", records=[second])
+    await at.sync()
+    assert await changes(at.hospital, sent.receipt.id) == []
+    assert await changes(at.mu, sent.receipt.id) == []
+
+
+async def test_nothing_follows_a_closed_referral(at):
+    await at.mu.referrals.close(await refer(at.mu, at.patient))
+    await at.correct(at.record, 11.5)
+    assert "record.note" not in {each.kind for each in at.mu.desk.about(at.patient)}
+
+
+@pytest.mark.parametrize("how", ["restricted", "erased"])
+async def test_of_a_restricted_or_erased_entry_neither_value_shows(at, how):
+    referral = await refer(at.mu, at.patient)
+    second = await at.correct(at.record, 11.375)
+    await at.sync()
+    assert "11.375" in await everything(at.hospital, at.patient, referral)
+    if how == "erased":
+        await erase(at.mu, at.patient, second)
+    else:
+        await at.mu.closing.close(at.patient, second)
+    await at.sync()
+    assert await changes(at.hospital, referral) == [WITHHELD]
+    assert "Ferritin" not in await everything(at.hospital, at.patient, referral)
+    [item] = (await at.hospital.inbox.of(at.patient)).items
+    assert len((await at.hospital.visits.today()).results) == 1
+    await at.hospital.visits.seen(item.id)
+    assert not (await at.hospital.visits.today()).results
+
+
+async def test_an_entry_that_moves_into_a_category_that_was_shared_stays(at):
+    referral = await refer(at.mu, at.patient, categories=[Category.HIV_STI])
+    await at.mu.closing.close(at.patient, at.record, category=Category.HIV_STI)
+    await at.sync()
+    assert await lines(at.hospital, referral) == "Ferritin: 5.125 ug/L"
+    assert await changes(at.hospital, referral) == []
+
+
+async def test_without_the_new_version_the_old_value_is_marked_and_told_again_with_it(
+    at, monkeypatch
+):
+    """As when the sender runs 0.8.0, and is then updated."""
+    referral = await refer(at.mu, at.patient)
+    with monkeypatch.context() as older:
+        older.setattr(corrections, "_new_versions", lambda *_: ())
+        await at.correct(at.record, 11.5)
+    await at.sync()
+    [item] = (await at.hospital.inbox.of(at.patient)).items
+    assert ("has not arrived" in item.text, item.before) == (True, "Ferritin: 5.125 ug/L")
+    assert await lines(at.hospital, referral) == ""
+    await at.hospital.visits.seen(item.id)
+    assert not (await at.hospital.inbox.of(at.patient)).items
+    sent = await corrections.due_addenda(at.mu, at.patient, referral, "shan/mu")
+    await at.mu.desk.write_by_itself(sent)
+    await at.sync()
+    assert [e.text for e in (await at.hospital.inbox.of(at.patient)).items] == [
+        "Ferritin: 11.5 ug/L"
+    ]
+    assert await corrections.due_addenda(at.mu, at.patient, referral, "shan/mu") == []
+
+
+async def test_a_corrected_allergy_and_birth_date_reach_the_receivers_chart(at):
+    allergy = AllergyIntolerance(patient=at.patient, substance="penicillin")
+    record = (await at.mu.patients.add(allergy)).id
+    referral = await refer(at.mu, at.patient)
+    await at.sync()
+    assert "penicillin" in str(to_json(await at.hospital.charts.show(at.patient)))
+    await at.mu.patients.amend(record, replace(allergy, substance="aspirin"), reason="typing-error")
+    await at.mu.patients.correct(at.patient, Correction(birth_date="1980-01-05"))
+    await at.sync()
+    chart = str(to_json(await at.hospital.charts.show(at.patient)))
+    assert ("penicillin" in chart, "aspirin" in chart) == (False, True)
+    case = await at.hospital.referrals.show(referral)
+    assert case.birth_date == "1980-01-05"
+    assert sorted(each.type for each in case.changes) == ["AllergyIntolerance", "Patient"]
+
+
+async def test_an_undated_allergy_does_not_say_that_it_was_known_at_the_visit(at):
+    await at.mu.medicines.adopt()
+    order = replace(ZINC, medicine="Amoxicillin 500 mg tablet", times=3)
+    await at.mu.visits.save(at.patient, ClinicVisit(orders=(order,)), because="known")
+    await at.mu.patients.add(AllergyIntolerance(patient=at.patient, substance="penicillin"))
+    [line] = chart_words._lines(to_json(await at.mu.charts.show(at.patient))["medicines"])
+    assert line.endswith("(an allergy speaks against it)")
+
+
+async def test_a_dose_that_a_visits_correction_rewrites_follows(at):
+    await at.mu.medicines.adopt()
+    saved = await at.mu.visits.save(at.patient, ClinicVisit(orders=(ZINC,)), because="known")
+    referral = await refer(at.mu, at.patient)
+    visit = ClinicVisit(orders=(replace(ZINC, times=2),))
+    await at.mu.visits.amend(saved.receipt.id, visit, because="known")
+    await at.sync()
+    [(change, text, before)] = await changes(at.hospital, referral)
+    assert (change, "twice" in text, "once" in before) == ("corrected", True, True)
+
+
+@pytest.mark.parametrize("how", ["cancelled", "restricted"])
+async def test_a_prescription_that_the_letter_quotes_follows(at, how):
+    mu, hospital, patient = at.mu, at.hospital, at.patient
+    issued = await mu.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="known")
+    referral = await refer(mu, patient)
+    await at.sync()
+    assert await changes(hospital, referral) == []
+    if how == "cancelled":
+        await mu.prescriptions.cancel(issued.receipt.id, "typing-error")
+    else:
+        await mu.closing.close(patient, issued.receipt.id)
+    await at.sync()
+    [found] = await changes(hospital, referral)
+    assert "Amlodipine" in (await hospital.referrals.letter(referral)).text
+    assert "Amlodipine" not in (await hospital.referrals.letter_now(referral)).text
+    assert len((await hospital.visits.today()).results) == 1
+    if how == "cancelled":
+        assert (found[0], "Amlodipine" in found[1]) == ("withdrawn", True)
+    else:
+        assert found == WITHHELD
+        assert "Amlodipine" not in await everything(hospital, patient, referral)
+    async with pages_of(hospital) as pages:
+        listed = await pages.get("/refer")
+        page = await pages.get(listed.partition('class="name" href="')[2].partition('"')[0])
+        assert "Amlodipine" not in page.partition("Reason for referral")[2]
+        form = seen_form(page)
+        await pages.post(f"/p/{form['who']}/inbox", **form)
+    assert (await hospital.referrals.show(referral)).changes[0].seen
+
+
+async def test_the_clinics_other_laptop_sends_its_correction(
+    opened_at, meet, care_authority, tmp_path
+):
+    hospital = await opened_at("h", "hospital", "shan/h")
+    async with laptops_of("invited", opened_at, meet, care_authority, tmp_path) as laptops:
+        first, second = await laptops.open("A"), await laptops.open("B")
+        await laptops.admit(first, second, hospital)
+        patient = await register(first)
+        record = (await first.patients.add(ferritin(5.125), patient=patient)).id
+        referral = await refer(first, patient)
+        await laptops.sync(first, second, hospital)
+        await second.registration.replace(patient, record, ferritin(11.5), reason="typing-error")
+        await laptops.sync(second, hospital)
+    assert await lines(hospital, referral) == "Ferritin: 11.5 ug/L"
+
+
+@pytest.mark.parametrize("categories", [(), SHARED], ids=["single entries", "shared categories"])
+async def test_an_answer_that_is_corrected_twice_is_told_with_the_value_that_was_seen(
+    at, categories
+):
+    mu, hospital, patient = at.mu, at.hospital, at.patient
+    sent = await mu.referrals.send(patient, "shan/h", reason="Tired", categories=categories)
+    await at.sync()
+    answer = (await hospital.patients.add(ferritin(30), patient=patient)).id
+    await at.sync()
+    await mu.visits.seen(answer)
+    for value in (40, 50):
+        answer = (await hospital.patients.amend(answer, ferritin(value), reason="typing-error")).id
+    await at.sync()
+    case = await mu.referrals.show(sent.receipt.id)
+    [item] = case.answer
+    assert (item.text, item.before, item.seen) == ("Ferritin: 50 ug/L", "Ferritin: 30 ug/L", False)
+    assert case.described.returned == ("Ferritin: 50 ug/L",)
+    assert len((await mu.visits.today()).results) == 1
+
+
+async def test_both_sides_count_an_answer_alike_and_an_erased_one_does_not_show(at):
+    mu, hospital, patient = at.mu, at.hospital, at.patient
+    referral = await refer(mu, patient, categories=SHARED)
+    await at.sync()
+    await hospital.visits.seen(at.record)
+    answers = [(await hospital.patients.add(ferritin(e), patient=patient)).id for e in (30.125, 40)]
+    await hospital.patients.retract(answers[1], reason="typing-error")
+    await at.sync()
+    assert [(await e.referrals.overview()).referrals[0].results for e in (mu, hospital)] == [1, 1]
+    await erase(mu, patient, answers[0])
+    assert "30.125" not in await everything(mu, patient, referral)
+
+
+async def test_the_patients_erasure_takes_what_was_said_of_a_quoted_entry(at):
+    mu, patient = at.mu, at.patient
+    issued = await mu.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="known")
+    referral, lent = await refer(mu, patient), mu.opener.lent_records
+    await mu.prescriptions.cancel(issued.receipt.id, "typing-error")
+    [quote] = lent.quotes(patient, referral)
+    name = quote.subject(lent.case_key(patient, referral))
+    await erase(mu, patient)
+    assert is_erased(mu.state(), name)
+
+
+async def test_the_receivers_feed_gets_a_new_version_whose_key_comes_late(at, monkeypatch):
+    referral = await refer(at.mu, at.patient)
+    with monkeypatch.context() as older:
+        older.setattr(corrections, "_new_versions", lambda *_: ())
+        second = await at.correct(at.record, 11.5)
+    await at.sync()
+    async with aclosing(at.hospital.patients.changes(Observation)) as feed, asyncio.timeout(30):
+        while not isinstance(await anext(feed), CaughtUp):
+            pass
+        due = await corrections.due_addenda(at.mu, at.patient, referral, "shan/mu")
+        await at.mu.desk.write_by_itself(due)
+        await at.sync()
+        async for event in feed:
+            if getattr(event, "records", ()):
+                break
+    assert [each.id for each in event.records] == [second]
+
+
+@asynccontextmanager
+async def county():
+    async with local_network() as network:
+        town = await network.open(network.home("hospital", place="shan/town"))
+        mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+        for node in (town, mu):
+            await node.found_mesh()
+        await rest()
+        yield town, mu
+
+
+def test_a_letter_that_names_an_outdated_version_is_followed_by_the_new_one():
+    async def story(move_wall):
+        async with county() as (town, mu):
+            patient = await register(mu)
+            record = (await mu.patients.add(ferritin(5.125), patient=patient)).id
+            second = await mu.patients.amend(record, ferritin(11.5), reason="typing-error")
+            sent = await mu.referrals.send(patient, "shan/town", reason="Tired", records=[record])
+            await rest()
+            [item] = (await town.referrals.show(sent.receipt.id)).changes
+            assert (item.record, item.before) == (second.id, "Ferritin: 5.125 ug/L")
+
+    skipping_time.run(story, 1)
+
+
+@pytest.mark.parametrize("to", ["shan/town", "shan/mu"])
+def test_corrections_cross_a_county_that_syncs_by_need(to):
+    async def story(move_wall):
+        async with county() as (town, mu):
+            sender, receiver = (mu, town) if to == "shan/town" else (town, mu)
+            patient = await register(sender)
+            record = (await sender.patients.add(ferritin(5.125), patient=patient)).id
+            issued = await sender.prescriptions.issue(
+                patient, "Amlodipine 5 mg", "1", days=30, because="known"
+            )
+            referral = await refer(sender, patient, to)
+            await rest()
+            await sender.patients.amend(record, ferritin(11.5), reason="typing-error")
+            await sender.prescriptions.cancel(issued.receipt.id, "typing-error")
+            await rest()
+            assert mu.desk.syncs_by_need
+            found = await changes(receiver, referral)
+            assert [change for change, *_ in found] == ["corrected", "withdrawn"]
+            assert found[0][1] == "Ferritin: 11.5 ug/L"
+            assert receiver.timelines.missing(patient) == 0
+
+    skipping_time.run(story, 1)
