@@ -169,7 +169,7 @@ class RecordDraft(Discreet, kw_only=True):
 
 
 def seal_record(
-    resource: Resource, *, ring: KeyRing, place: Place, entropy: Entropy
+    resource: Resource, *, ring: KeyRing, place: Place, entropy: Entropy, least_bytes: int = 0
 ) -> RecordDraft:
     """Seal ``resource`` under the current key of its category.
 
@@ -182,6 +182,7 @@ def seal_record(
         place=place,
         entropy=entropy,
         occurred_ms=resource.occurred_ms,
+        least_bytes=least_bytes,
     )
     return RecordDraft(sealed=draft)
 

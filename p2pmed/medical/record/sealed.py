@@ -148,10 +148,12 @@ def seal_body(
     entropy: Entropy,
     occurred_ms: int | None = None,
     salt: bytes = b"",
+    least_bytes: int = 0,
 ) -> SealedDraft:
     """Seal the original bytes of a resource of type ``kind`` under ``key`` for ``place``.
 
     ``salt`` (32 bytes) is given where the commitment of an earlier sealing must come again.
+    A shorter content is padded to ``least_bytes``.
     Raises ``InvalidTransaction`` if it is longer than ``RECORD_BYTES_MAX``.
     """
     if len(resource) > RECORD_BYTES_MAX:
@@ -177,7 +179,7 @@ def seal_body(
     sealed = sealing.seal(
         derived[:32],
         derived[32:56],
-        sealing.pad(content, PAD_BYTES),
+        sealing.pad(content, PAD_BYTES).ljust(least_bytes, b"\0"),
         _associated(place, key.key_id, nonce),
     )
     pieces = _cut(sealed)

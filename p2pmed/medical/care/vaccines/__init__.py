@@ -5,8 +5,8 @@
 ``doubts.py`` asks before one is written, ``showing.py`` makes cards and lists. Doses are a part of
 the patient's record, so ``medical/care/vaccines/service.py`` writes them.
 
-``vials.py`` are open vials as transactions, ``counting.py`` what a count means for the stock, and
-``outreach.py`` adds up a day.
+``vials.py`` are open vials as transactions, ``counting.py`` what a count means for the stock.
+``dose_stock.py`` takes each dose off the shelf, and ``outreach.py`` adds up a day.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.vaccines.vial_view:OPENED_VIALS",
     ),
     has_state_views=True,
+    local=("p2pmed.medical.care.vaccines.dose_stock",),
     places=MEDICINES,
     context="records",
     needs=("certificates", "charts", "erasure", "medicines", "visits"),

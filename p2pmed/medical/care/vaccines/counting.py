@@ -1,19 +1,86 @@
-"""What a count of a vial says, and which movements of stock follow from it."""
+"""What a count of a vial says, and which movements of stock follow from it.
+
+From edition 12 on, doses leave the shelf one by one (``dose_stock.py``), and a count moves only the
+vial's rest. Before that, a count carries the doses since the last one.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import Day
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.vaccines.outreach import LEFT_OPEN, SINGLE
 from p2pmed.medical.care.vaccines.vials import VialCount, VialRow
-from p2pmed.medical.supply.stockbook import End, Kept, Move, Why, history, moves_of, shelves
+from p2pmed.medical.supply.stockbook import (
+    EXTRA_DOSE,
+    NO_VIAL,
+    End,
+    Kept,
+    Move,
+    Rest,
+    StockMove,
+    Why,
+    doses_from,
+    goods_key,
+    history,
+    last_arrival,
+    moves_of,
+    new_rest,
+    shelves_now,
+    unbooked_moves,
+    wasted_rest,
+)
 
-__all__ = ["SINGLE", "booked_singles", "count_of", "moves_back", "moves_of_singles"]
 
-EXTRA_DOSE = "extra-dose"
+def deducts_each_dose(desk: Desk) -> bool:
+    """Whether the mesh has edition 12, so that no computer books doses as sums any more."""
+    return desk.knows("cashier.settle", 1)
+
+
+def rests_of(desk: Desk, row: VialRow, count: VialCount) -> list[StockMove]:
+    """The entry by which a counted vial's rest is thrown away, or comes back from a team."""
+    goods, name = (row.holder, row.vial.item, row.vial.lot), count.vial[: len(NO_VIAL)]
+    left, waiting = row.vial.doses - count.given, [*unbooked_moves(desk, row.vial.item)]
+    if count.ended:
+        return new_rest(desk, wasted_rest(goods, name), left, waiting)
+    if count.holder == row.holder:
+        return []
+    return new_rest(desk, Rest(goods, name, count.holder, LEFT_OPEN), max(0, left), waiting)
+
+
+def doses_of(desk: Desk, vial: bytes, row: VialRow) -> int:
+    """How many doses of a vial have left the shelves one by one."""
+    item, lot, name = row.vial.item, row.vial.lot, vial[: len(NO_VIAL)]
+    waiting = [*unbooked_moves(desk, item)]
+    holders = {row.vial.holder, row.holder}
+    return sum(doses_from(desk, (each, item, lot), name, waiting) for each in holders)
+
+
+def unrecorded(state: Readable, row: VialRow, doses: int) -> tuple[Move, ...]:
+    """The moves of the doses that somebody states beyond the records; negative if fewer."""
+    ends = row.holder, End(place=row.holder.place, kind=Kept.PATIENT)
+    source, target = ends if doses > 0 else reversed(ends)
+    return moves_of(
+        state,
+        item=row.vial.item,
+        lot=row.vial.lot,
+        quantity=abs(doses),
+        source=source,
+        target=target,
+        reason=Why.USED if doses > 0 else Why.COUNT,
+        evidence="no record",
+    )
+
+
+def rest_back(desk: Desk, lot: tuple[Move, ...]) -> list[StockMove]:
+    """The entry by which a team's sealed vials come back, once for each issue to that team."""
+    first, quantity = lot[0], sum(each.quantity for each in lot)
+    goods = first.source, first.item, first.lot
+    name = last_arrival(desk, goods_key(*goods))[: len(NO_VIAL)] or NO_VIAL
+    return new_rest(desk, Rest(goods, name, first.target, first.reason), quantity, ())
 
 
 def count_of(
@@ -67,12 +134,12 @@ def _moved(state: Readable, row: VialRow, given: int, wasted: int, holder: End) 
             )
 
 
-def moves_back(state: Readable, team: End, store: End) -> Iterator[tuple[Move, ...]]:
-    """Everything that the book still has with a team, lot by lot."""
-    for each in shelves(state, team.place):
+def moves_back(desk: Desk, team: End, store: End) -> Iterator[tuple[Move, ...]]:
+    """Everything that a team still has, lot by lot."""
+    for each in shelves_now(desk, team.place):
         if each.end == team and each.quantity > 0:
             yield moves_of(
-                state,
+                desk.state(),
                 item=each.item,
                 lot=each.lot,
                 quantity=each.quantity,

@@ -21,6 +21,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.reading import is_void, status_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.typed_fields import CVX, VIAL
+from p2pmed.medical.supply.medicines.fhir import booking_of
 from p2pmed.values import Discreet, replace
 
 TD: Final = frozenset({"09", "113", "138", "139", "td"})
@@ -78,6 +79,8 @@ class Dose(Discreet, kw_only=True):
     """It was given, and does not count: too little of it, or it had been warm."""
     is_ahead: bool = False
     """Its day has not come: it does not count until somebody puts the day right."""
+    booking: bytes = b""
+    """The number under which its first version left the shelf, if it was written with one."""
 
 
 class Child(Discreet, kw_only=True):
@@ -179,6 +182,7 @@ def dose_of(raw: bytes, *, record: bytes, by_device: bytes, told: int) -> Dose |
         not_given=(_text(members.get("statusReason")) or "no reason") if not_done else "",
         note=" ".join(plain(each.get("text")) for each in objects(members.get("note"))),
         is_weak=members.get("isSubpotent") is True,
+        booking=booking_of(members),
     )
 
 

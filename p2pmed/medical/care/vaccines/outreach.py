@@ -6,7 +6,7 @@ that a child got twice is used, and is counted once among the children who are p
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import Final
 
@@ -14,7 +14,22 @@ from p2pmed.functions.desk import Desk
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.vaccines.vial_view import items_opened, vials_opened
 from p2pmed.medical.care.vaccines.vials import vial_number
-from p2pmed.medical.supply.stockbook import End, Kept, Why, history, item_of
+from p2pmed.medical.supply.stockbook import (
+    NO_VIAL,
+    End,
+    Kept,
+    Move,
+    WaitingMove,
+    Why,
+    doses_from,
+    history,
+    is_dose,
+    item_of,
+    number_of,
+    own_place,
+    rest_changes,
+    unbooked_moves,
+)
 from p2pmed.values import Value, replace
 
 LEFT_OPEN: Final = "open-vial"
@@ -87,40 +102,64 @@ def team_days(
         row[what] = row.get(what, 0) + count
 
     state, items = desk.state(), items_opened(desk, place)
+    waiting = [*unbooked_moves(desk)] if place == own_place(desk) else []
     for number, row in vials_opened(desk, place, day, last):
         vial, item = row.vial, row.vial.item
         add(vial.holder, item, "opened", vial.doses)
         if row.holder == vial.holder and not row.ended:  # else a movement says what was left
-            more = max(0, drawn.get(vial_number(number), 0) - row.given)
-            add(vial.holder, item, "given", more)
-            add(vial.holder, item, "left", max(0, row.left - more))
-    for _, entry in history(state, place, day):
-        for move in entry.moves if entry.day <= last and not entry.undone else ():
-            team, to = move.source, move.target.kind
-            if move.target.kind is Kept.TEAM and team.kind is Kept.STORE:
-                add(move.target, move.item, "out", move.quantity)
-            elif team.kind in (Kept.PATIENT, Kept.WASTE):  # a dose was put right
-                back = "given" if team.kind is Kept.PATIENT else "wasted"
-                add(move.target, move.item, back, -move.quantity)
-                if move.reason == SINGLE:
-                    add(move.target, move.item, "opened", -move.quantity)
-            elif move.reason == SINGLE:
-                items.add(move.item)
-                add(team, move.item, "given", move.quantity)
-                add(team, move.item, "opened", move.quantity)
-            elif to is Kept.PATIENT and move.item in items:
-                add(team, move.item, "given", move.quantity)
-            elif to is Kept.WASTE and move.item in items:
-                broken = move.reason != Why.OPENED
-                add(team, move.item, "broken" if broken else "wasted", move.quantity)
-            elif to is Kept.STORE and team.kind is Kept.TEAM:
-                kept = move.reason == LEFT_OPEN
-                add(team, move.item, "left" if kept else "back", move.quantity)
+            goods, name = (vial.holder, item, vial.lot), number[: len(NO_VIAL)]
+            moved = max(row.given, doses_from(desk, goods, name, waiting))
+            given = max(moved, drawn.get(vial_number(number), 0))
+            add(vial.holder, item, "given", given - moved)
+            add(vial.holder, item, "left", max(0, vial.doses - given - row.wasted))
+    moves = [move for when, move in _moves(desk, place, day, waiting) if day <= when <= last]
+    items.update(move.item for move in moves if _is_single(move))
+    for move in moves:
+        for end, what, sign in _figures(move, is_vaccine=move.item in items):
+            add(end, move.item, what, sign * move.quantity)
     return [
         _row(state, team, item, found)
         for (team, item), found in sorted(doses.items())
         if (item in items or "out" in found) and any(found.values())
     ]
+
+
+def _moves(
+    desk: Desk, place: str, since: int, waiting: Sequence[WaitingMove]
+) -> Iterator[tuple[int, Move]]:
+    """The book's movements by day, and those that it lacks yet, whose quantity may be negative."""
+    for _, entry in history(desk.state(), place, since):
+        yield from ((entry.day, move) for move in (() if entry.undone else entry.moves))
+    patients = End(place=place, kind=Kept.PATIENT)
+    for day, (shelf, item, lot), many, number in waiting:
+        if is_dose(number):
+            yield day, Move(item, lot, many, shelf, patients, Why.USED, b"", 0, number.hex())
+    for day, rest, many in rest_changes(desk, waiting) if place == own_place(desk) else ():
+        shelf, item, lot = rest.goods
+        yield day, Move(item, lot, many, shelf, rest.target, rest.reason, b"", 0, "")
+
+
+def _is_single(move: Move) -> bool:
+    """Whether it moves doses that came out of no open vial."""
+    number = number_of(move)
+    return move.reason == SINGLE or (is_dose(number) and number.startswith(NO_VIAL))
+
+
+def _figures(move: Move, *, is_vaccine: bool) -> Iterator[tuple[End, str, int]]:
+    """Whose figures a movement adds to, or takes from."""
+    team, to, is_single = move.source, move.target.kind, _is_single(move)
+    if to is Kept.TEAM and team.kind is Kept.STORE:
+        yield move.target, "out", 1
+    elif team.kind in (Kept.PATIENT, Kept.WASTE):  # a dose was put right
+        yield move.target, "given" if team.kind is Kept.PATIENT else "wasted", -1
+        yield move.target, "opened", -is_single
+    elif to is Kept.PATIENT and is_vaccine:
+        yield team, "given", 1
+        yield team, "opened", is_single
+    elif to is Kept.WASTE and is_vaccine:
+        yield team, "wasted" if move.reason == Why.OPENED else "broken", 1
+    elif to is Kept.STORE and team.kind is Kept.TEAM:
+        yield team, "left" if move.reason == LEFT_OPEN else "back", 1
 
 
 def _row(state: Readable, team: str, item: str, doses: dict[str, int]) -> TeamDay:

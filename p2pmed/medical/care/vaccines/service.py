@@ -36,6 +36,8 @@ from p2pmed.medical.care.vaccines.answers import (
     VaccineDay,
 )
 from p2pmed.medical.care.vaccines.book import DOSES, VaccineBook, born_within
+from p2pmed.medical.care.vaccines.counting import deducts_each_dose
+from p2pmed.medical.care.vaccines.dose_stock import DoseStock
 from p2pmed.medical.care.vaccines.doses import (
     Child,
     Dose,
@@ -70,6 +72,7 @@ from p2pmed.medical.care.vaccines.showing import (
 )
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
+from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.parts import listed, stripped
@@ -120,7 +123,8 @@ class Vaccines:
         self._store = VaccineStore(node.desk)
         self._events = EventDesk(node.desk, self._store)
         self._readers = EventReaders(node, self._events)
-        self._vials = VialDesk(node.desk, self._store, self.drawn, self.singles)
+        self._vials = VialDesk(node.desk, self._store, self.drawn, self.singles, self._book_doses)
+        self._stock = DoseStock(node, self._vials)
         self._sums = VaccineSums(node.desk, self._vials)
         self.book = VaccineBook(node)
         self._today = Judged((), today(node))
@@ -245,6 +249,19 @@ class Vaccines:
             if agenda.is_ours(dose.by_device)
             if (vaccine := line_for(self.schedule, dose.products))
         )
+
+    async def _book_doses(self) -> None:
+        """Enter this computer's doses in the stock book, together and in no order."""
+        if not deducts_each_dose(self._desk):
+            return
+        now, days, agenda = today(self._node), self._desk.days, self._node.visits.agenda
+        vials = {vial_number(vial): row.vial.at for vial, row in self._vials.still_open()}
+        children = await self.book.vaccinated_since(
+            min((days.begins_ms(days.this_day()), *vials.values()))
+        )
+        doses = (e for child in children for e in child.doses if e.day == now or e.vial in vials)
+        await self._stock.follow([e for e in doses if e.vial or agenda.is_ours(e.by_device)])
+        await self._stock.book()
 
     async def _vaccinated_today(self) -> Sequence[Child]:
         days = self._desk.days
@@ -594,7 +611,7 @@ class Vaccines:
         if dose is not None:
             made = replace(made, dose=dose.dose or None, series=found.code)
         left = max(0, source.left - 1) if source else None
-        receipt = await self._node.patients.add(made)
+        receipt = await self._stock.give(made)
         if doubts and (happened or (gate.grave and not second)):
             await self._node.medicines.report(patient, gate, because)
         told = self._told(receipt, made, product, child, doubts=doubts, left=left)
@@ -692,15 +709,8 @@ class Vaccines:
             note=before.note,
         )
         receipt = await self._node.patients.amend(record, made, reason="dose-corrected")
-        drawn = bool(vial and not not_so) - bool(before.vial and not before.not_given)
-        if drawn:
-            reached(say("the change of the dose"), say("count the vaccine's stock"))
-            await self.recount(before.vial, drawn)
-        after = dose_of(made.to_fhir(), record=record, by_device=before.by_device, told=0)
-        if after is not None and _single(after) != _single(before):
-            reached(say("the change of the dose"), say("count the vaccine's stock"))
-            await self._rebook(before, -1)
-            await self._rebook(after, 1)
+        after = dose_of(made.to_fhir(), record=receipt.id, by_device=before.by_device, told=0)
+        await self._restock(before, after)
         told = self._told(receipt, made, found, others)
         is_other = vaccine or made.lot != before.lot
         if not_given:
@@ -750,11 +760,26 @@ class Vaccines:
         """Retract a dose that was recorded by mistake, such as for the wrong child."""
         _, before = await self._dose(dose)
         receipt = await self._node.patients.retract(dose, reason="typing-error")
-        reached(say("the change of the dose"), say("count the vaccine's stock"))
-        if before.vial and not before.not_given:
-            await self.recount(before.vial, -1)
-        await self._rebook(before, -1)
+        await self._restock(before, None)
         return receipt
+
+    async def _restock(self, before: Dose, after: Dose | None) -> None:
+        """Let the stock follow a dose that was corrected, or retracted."""
+        reached(say("the change of the dose"), say("count the vaccine's stock"))
+        drawn = _is_drawn(after) - _is_drawn(before)
+        if deducts_each_dose(self._desk) and not self._stock.is_in_a_sum(before):
+            await self._stock.take_back(before)
+            if after and (after.vial or self._node.visits.agenda.is_ours(before.by_device)):
+                await self._stock.deduct(after)
+            if drawn:
+                await self._vials.count_again(before.vial, drawn)
+            return
+        if drawn:
+            await self.recount(before.vial, drawn)
+        if after is None or _single(after) != _single(before):
+            await self._rebook(before, -1)
+            if after is not None:
+                await self._rebook(after, 1)
 
     async def _rebook(self, dose: Dose, change: int) -> None:
         single = _single(dose)
@@ -852,6 +877,10 @@ class Vaccines:
 def _drawn(children: Sequence[Child]) -> Mapping[str, int]:
     """Doses out of each vial, by its number."""
     return Counter(dose.vial for each in children for dose in given_in(each.doses) if dose.vial)
+
+
+def _is_drawn(dose: Dose | None) -> bool:
+    return bool(dose and dose.vial and not dose.not_given)
 
 
 def _worn(vial: OpenVial | None) -> Iterator[str]:

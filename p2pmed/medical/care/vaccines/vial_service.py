@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Final, TypeAlias
 
+from msgspec import structs
+
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.asked import When
 from p2pmed.functions.columns import when
@@ -23,8 +25,13 @@ from p2pmed.medical.care.vaccines.answers import (
 from p2pmed.medical.care.vaccines.counting import (
     booked_singles,
     count_of,
+    deducts_each_dose,
+    doses_of,
     moves_back,
     moves_of_singles,
+    rest_back,
+    rests_of,
+    unrecorded,
 )
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.events import held_by_event
@@ -33,7 +40,7 @@ from p2pmed.medical.care.vaccines.outside import leaving, until_of
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.vaccines.vial_view import vials_numbered, vials_open, vials_opened
-from p2pmed.medical.care.vaccines.vials import VialOpen, VialRow, vial_number
+from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, VialRow, vial_number
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
@@ -77,11 +84,13 @@ class VialDesk:
         store: VaccineStore,
         drawn: Callable[[], Awaitable[Mapping[str, int]]],
         singles: Callable[[], Awaitable[Mapping[tuple[str, str], int]]],
+        book_doses: Callable[[], Awaitable[None]],
     ) -> None:
         self._desk = desk
         self._store = store
         self._drawn = drawn
         self._singles = singles
+        self._book_doses = book_doses
 
     def vaccine_in(self, item: str) -> Vaccine | None:
         """The vaccine that a stock item contains: ``mr`` and ``mr-5`` are measles-rubella."""
@@ -211,9 +220,13 @@ class VialDesk:
         """The vials of this place that have not ended."""
         return vials_open(self._desk, own_place(self._desk))
 
+    def _given(self, vial: bytes, row: VialRow, drawn: Mapping[str, int]) -> int:
+        """By its last count, the records or the shelf, whichever knows of most."""
+        return max(row.given, drawn.get(vial_number(vial), 0), doses_of(self._desk, vial, row))
+
     def _shown(self, vial: bytes, row: VialRow, drawn: Mapping[str, int], now: int) -> OpenVial:
         item, body = item_of(self._desk.state(), row.vial.item), row.vial
-        given = max(row.given, drawn.get(vial_number(vial), 0))
+        given = self._given(vial, row, drawn)
         return OpenVial(
             vial=vial_number(vial),
             item=body.item,
@@ -240,9 +253,11 @@ class VialDesk:
         """Throw an open vial away, or say that it is empty."""
         known = dict(self.still_open())
         found = find_one(known, vial, "vial", "see `p2pmed vaccines vials`")
+        await self._book_doses()
         row, drawn = known[found], await self._drawn()
-        count = max(row.given, drawn.get(vial_number(found), 0)) if given is None else given
-        await self._count(found, row, count, ended=True, holder=row.holder)
+        recorded = self._given(found, row, drawn)
+        count = recorded if given is None else given
+        await self._count(found, row, count, ended=True, holder=row.holder, more=count - recorded)
         return Evening(thrown=(self._rest(row, row.vial.doses - count),), kept=(), sealed=())
 
     @act(CARE, example="--team A", words=words.closed, does="Save")
@@ -252,6 +267,7 @@ class VialDesk:
         Unopened vials are returned in the number that the stock book has, so count them. ``team``
         names the outreach team whose session ends; without it, only the clinic's own session ends.
         """
+        await self._book_doses()
         place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")
         thrown, kept = list[str](), list[str]()
@@ -260,7 +276,7 @@ class VialDesk:
                 continue
             vaccine = self.vaccine_in(row.vial.item)
             hours = vaccine.open_hours if vaccine else OPEN_HOURS
-            given = max(row.given, drawn.get(vial_number(vial), 0))
+            given = self._given(vial, row, drawn)
             left = row.vial.doses - given - row.wasted
             outside = until_of(self._desk, row.vial.item, row.vial.lot, holder)
             ended = left <= 0 or hours <= SESSION_HOURS or now > row.vial.until or bool(outside)
@@ -269,10 +285,10 @@ class VialDesk:
             (thrown if ended else kept).append(self._rest(row, left))
         if not team:
             await self._book_singles(place)
-        lots = list(moves_back(self._desk.state(), holder, store)) if team else []
+        lots = list(moves_back(self._desk, holder, store)) if team else []
         ends = {lot: until_of(self._desk, lot[0].item, lot[0].lot, holder) for lot in lots}
         back = [lot for lot, until in ends.items() if not until]
-        await self._move(back)
+        await self._bring_back(back)
         return Evening(
             thrown=tuple(thrown),
             kept=tuple(kept),
@@ -292,20 +308,40 @@ class VialDesk:
         return say("{0}: {1} of {2} doses left", name + lot, left, row.vial.doses)
 
     async def _count(
-        self, vial: bytes, row: VialRow, given: int, *, ended: bool, holder: End
+        self, vial: bytes, row: VialRow, given: int, *, ended: bool, holder: End, more: int = 0
     ) -> None:
-        """Write what became of a vial, and move the stock accordingly."""
+        """Write what became of a vial, and move its rest. ``more`` doses have no record."""
         state, day = self._desk.state(), self._desk.days.this_day()
         body = count_of(state, (vial, row), given, ended=ended, holder=holder, day=day)
-        receipt = await self._desk.submit(built(lambda: body))
+        if not deducts_each_dose(self._desk):
+            return await self._write(body)
+        count = structs.replace(body, moves=unrecorded(state, row, more))
+        return await self._write(count, *rests_of(self._desk, row, count))
+
+    async def _write(self, count: VialCount, *rests: StockMove) -> None:
+        body = built(lambda: count)
+        if rests:
+            receipt, *_ = await self._desk.submit_all([body, *rests])
+        else:
+            receipt = await self._desk.submit(body)
         if not receipt.verdict.applied:
             raise Conflict(receipt.meaning, code="refused")
 
     async def recount(self, number: str, change: int) -> None:
-        """Adjust the vaccine stock after correcting a dose whose vial was already counted."""
+        """Adjust the vaccine stock after correcting a dose that its vial's count has booked."""
+        state, day = self._desk.state(), self._desk.days.this_day()
         for vial, row in self.numbered(number):
             if row.count:
-                given = max(0, row.given + change)
+                given, ended = max(0, row.given + change), row.ended
+                await self._write(
+                    count_of(state, (vial, row), given, ended=ended, holder=row.holder, day=day)
+                )
+
+    async def count_again(self, number: str, change: int) -> None:
+        """Correct a vial's count for a dose that left the shelf by itself, or came back to it."""
+        for vial, row in self.numbered(number):
+            if row.count:
+                given = max(row.given + change, doses_of(self._desk, vial, row))
                 await self._count(vial, row, given, ended=row.ended, holder=row.holder)
 
     async def rebook(self, vaccine: str, lot: str, day: int, change: int) -> None:
@@ -326,6 +362,8 @@ class VialDesk:
                 return
 
     async def _book_singles(self, place: str) -> None:
+        if deducts_each_dose(self._desk):
+            return
         state, day, given = self._desk.state(), self._desk.days.this_day(), await self._singles()
         lots = {
             (each.item, each.lot): given[known.code, each.lot]
@@ -333,6 +371,12 @@ class VialDesk:
             if (known := self.vaccine_in(each.item)) and (known.code, each.lot) in given
         }
         await self._move([*moves_of_singles(state, place, day, lots)])
+
+    async def _bring_back(self, lots: Sequence[tuple[Move, ...]]) -> None:
+        if not deducts_each_dose(self._desk):
+            await self._move(lots)
+        elif bodies := [body for lot in lots for body in rest_back(self._desk, lot)]:
+            await self._desk.submit_all(bodies)
 
     async def _move(self, lots: Sequence[tuple[Move, ...]], day: int | None = None) -> None:
         if lots:

@@ -76,7 +76,7 @@ from p2pmed.medical.patient.search.uncompared import note_if_uncompared
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.asking_again import note_answers
-from p2pmed.medical.record.access.colleague_notes import submit_noted
+from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
 from p2pmed.medical.record.access.open_details import open_secrets, without_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
@@ -294,6 +294,7 @@ class Registration:
         *,
         patient: bytes | None = None,
         category: Category | None = None,
+        rows: Sequence[tuple[bytes, bytes]] = (),
         **sure: Unpack[Sure],
     ) -> Receipt:
         """Add a record: a typed one (which names its patient), or FHIR bytes with ``patient``.
@@ -305,7 +306,7 @@ class Registration:
         that the machine's clock is wrong. A Bundle is added as by ``add_bundle``, and the last
         receipt is returned. For a referred patient whose keys this device lacks, the record is sent
         back as the referral's result (``node.referrals``). Raises ``InvalidTransaction`` (the field
-        is named) or ``Denied``.
+        is named) or ``Denied``. ``rows`` are p2pmed's own, and take the record's goods from stock.
         """
         subject: bytes = getattr(record, "patient", b"") if patient is None else patient
         check_patient(subject, "patient")
@@ -321,14 +322,15 @@ class Registration:
         referral = self._node.opener.lent_records.way_back(subject)
         [resource] = await decide(self._node, subject, [resource], goes_back=referral)
         try:
-            sealed = await by_size(len(resource.raw), record_sealer(self._node, subject), resource)
+            seal = record_sealer(self._node, subject, moves_stock=bool(rows))
+            sealed = await by_size(len(resource.raw), seal, resource)
             drafts = record_drafts(sealed, subject, self.refs(subject))
         except Denied:
             if category is not None or not referral:
                 raise
             receipt = await self._node.hooks.return_result(referral, resource.raw, **sure)
         else:
-            receipt = (await self._node.submit_drafts(drafts))[-1]
+            receipt = (await submit_if_noted(self._node, drafts, rows))[-1]
             await self._node.hooks.close_pregnancies(subject, [resource])
         await note_answers(self._node, subject, [(resource, receipt.id)])
         return receipt

@@ -128,6 +128,13 @@ async def submit_noted(
     return receipts[len(notes) :]
 
 
+async def submit_if_noted(
+    node: Records, drafts: Sequence[Draft], rows: Sequence[tuple[bytes, bytes | None]]
+) -> Sequence[Receipt]:
+    """As ``submit_noted`` if there are rows; else the drafts go without a note."""
+    return await (submit_noted(node, drafts, rows) if rows else node.submit_drafts(drafts))
+
+
 def _may_move_stock(draft: Draft) -> bool:
     """Whether a draft could be a dispensing or its withdrawal, by what every member sees of it."""
     if isinstance(draft.body, RecordAdd | RecordAmend):

@@ -30,6 +30,7 @@ from p2pmed.medical.fhir.labels import (
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.fhir.secrecy import RestrictedWords, choosing, secret_in
 from p2pmed.medical.practice import as_registered
+from p2pmed.medical.record.access.colleague_notes import DISPENSING_BYTES_MIN
 from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.decided_entries import ContentsT, DecidedEntry
@@ -283,22 +284,23 @@ def must_be_decided(resource: Resource, *, always: bool = False) -> None:
 
 
 def record_sealer(
-    node: Records, patient: bytes, ring: KeyRing | None = None
+    node: Records, patient: bytes, ring: KeyRing | None = None, *, moves_stock: bool = False
 ) -> Callable[[Resource], RecordDraft]:
     """Return a function that encrypts categorised resources for a patient's record.
 
     That function may run in a thread. It labels or refuses a practice network's Patient.
     ``ring`` has the keys of a patient who is not registered yet. Both raise ``Denied``.
+    A record that ``moves_stock`` is padded, so that its length does not tell what was given.
     """
     keys = node.opener.ring(patient) if ring is None else ring
     place, entropy = node.opener.place(patient), node.desk.entropy
-    is_practice = node.is_practice
+    is_practice, least = node.is_practice, DISPENSING_BYTES_MIN if moves_stock else 0
 
     def seal(resource: Resource) -> RecordDraft:
         must_be_decided(resource)
         if resource.type == "Patient":
             resource = as_registered(resource, practice=is_practice)
-        return seal_record(resource, ring=keys, place=place, entropy=entropy)
+        return seal_record(resource, ring=keys, place=place, entropy=entropy, least_bytes=least)
 
     return seal
 

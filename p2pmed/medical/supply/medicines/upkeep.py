@@ -18,6 +18,7 @@ from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
 from p2pmed.medical.supply.stockbook.counts import counted_items, has_timed_counts, settlements
+from p2pmed.medical.supply.stockbook.rests import rest_entries
 from p2pmed.medical.supply.stockbook.rules import StockUndo
 from p2pmed.medical.supply.stockbook.shelf_notes import read_notes, tell_new_readers
 from p2pmed.medical.supply.stockbook.views import first_days
@@ -60,7 +61,7 @@ async def follow_notes(node: MedicinesContext) -> None:
 
 
 async def settle(node: MedicinesContext, only: str = "") -> None:
-    """Correct the public book: dispensings that it has twice, and the differences of counts.
+    """Correct the public book: dispensings that it has twice, vials' rests, and counts.
 
     ``only`` names one item.
     """
@@ -69,6 +70,8 @@ async def settle(node: MedicinesContext, only: str = "") -> None:
         return
     for entry in repeated_bookings(desk, desk.days.this_day() - REPEATED_DAYS, only):
         await desk.submit(StockUndo(moved=entry, reason="mistake"))
+    for entries in [*rest_entries(desk, [*unbooked_moves(desk, only)], only)]:
+        await desk.submit_all(entries)
     for item, lots in counted_items(desk, only).items():
         await desk.give_way()
         await node.catch_up()

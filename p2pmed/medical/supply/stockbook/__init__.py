@@ -34,6 +34,7 @@ from p2pmed.functions.function import GOODS, Function
 if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.answers import Moved
     from p2pmed.medical.supply.stockbook.box_counts import PackLoss
+    from p2pmed.medical.supply.stockbook.counts import WaitingMove, handed_at
     from p2pmed.medical.supply.stockbook.finding import (
         Goods,
         end_text,
@@ -75,6 +76,14 @@ if TYPE_CHECKING:  # what other functions may import
         shelves,
     )
     from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, REFUNDED, Why
+    from p2pmed.medical.supply.stockbook.rests import (
+        EXTRA_DOSE,
+        Rest,
+        doses_from,
+        new_rest,
+        rest_changes,
+        wasted_rest,
+    )
     from p2pmed.medical.supply.stockbook.rules import (
         KEEPERS,
         LOT_PACKS,
@@ -90,6 +99,7 @@ if TYPE_CHECKING:  # what other functions may import
         Unit,
         answers_for,
         book,
+        goods_key,
         held_in,
         is_party,
     )
@@ -105,17 +115,34 @@ if TYPE_CHECKING:  # what other functions may import
         usable_stock,
         without_opened,
     )
-    from p2pmed.medical.supply.stockbook.views import moves_of_gift
-    from p2pmed.medical.supply.stockbook.waiting import Unbooked, lots_at, shelves_now
+    from p2pmed.medical.supply.stockbook.views import (
+        DOSE_BYTES,
+        NO_VIAL,
+        is_dose,
+        last_arrival,
+        lots_after,
+        moves_of_gift,
+        moves_of_lot,
+        number_of,
+    )
+    from p2pmed.medical.supply.stockbook.waiting import (
+        Unbooked,
+        lots_at,
+        shelves_now,
+        unbooked_moves,
+    )
     from p2pmed.medical.supply.stockbook.words import moved as moved_lines
 
 __all__ = [
     "BROUGHT_ALONG",
     "CLASSES",
+    "DOSE_BYTES",
+    "EXTRA_DOSE",
     "FUNCTION",
     "KEEPERS",
     "LOT_PACKS",
     "NO_STOCK",
+    "NO_VIAL",
     "REFUNDED",
     "SHELVES",
     "Asked",
@@ -128,6 +155,7 @@ __all__ = [
     "Moved",
     "Orders",
     "PackLoss",
+    "Rest",
     "Second",
     "Shelf",
     "Signed",
@@ -138,6 +166,7 @@ __all__ = [
     "Unbooked",
     "UnfitLot",
     "Unit",
+    "WaitingMove",
     "Why",
     "answers_for",
     "ask_about_amount",
@@ -147,16 +176,20 @@ __all__ = [
     "coded",
     "copy_recorded",
     "counted",
+    "doses_from",
     "end_text",
     "expiring_here",
     "expiry_of",
     "find_end",
     "find_goods",
+    "goods_key",
+    "handed_at",
     "held_in",
     "history",
     "in_lot_packs",
     "in_store",
     "in_unit",
+    "is_dose",
     "is_held",
     "is_party",
     "is_published",
@@ -165,31 +198,39 @@ __all__ = [
     "item_of",
     "items",
     "kept_cold",
+    "last_arrival",
     "least_of",
     "lot_number",
+    "lots_after",
     "lots_at",
     "lots_to_give",
     "may_lack_dispensings",
     "moved_lines",
     "moves_of",
     "moves_of_gift",
+    "moves_of_lot",
     "name_item",
+    "new_rest",
     "norm",
     "norms_under",
+    "number_of",
     "own_place",
     "own_size",
     "patient_of",
     "read_quantity",
     "read_some_notes",
     "record",
+    "rest_changes",
     "second_signed",
     "shelves",
     "shelves_now",
     "shortened",
     "supplied_row",
+    "unbooked_moves",
     "unfit",
     "usable_stock",
     "warm_percent",
+    "wasted_rest",
     "ways_of",
     "which_lot",
     "who",

@@ -27,6 +27,7 @@ from p2pmed.medical.supply.stockbook.counts import book_excess
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of
 from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, JOINED, OPENING_STOCK, SCANNED
+from p2pmed.medical.supply.stockbook.rests import rest_changes
 from p2pmed.medical.supply.stockbook.rules import SHELVES, Kept, Move, held_in
 from p2pmed.medical.supply.stockbook.views import first_days, moves_since, passed
 from p2pmed.medical.supply.stockbook.waiting import unbooked_moves
@@ -305,10 +306,14 @@ def _booked(
 
 
 def _unsettled(desk: Desk, place: str) -> Iterator[tuple[int, str, str, int, str]]:
-    """What counts have corrected and the book lacks yet, on the day of each count."""
+    """What counts and vials' rests have corrected and the book lacks yet, each on its day."""
     if place != own_place(desk):
         return
-    for goods, excess in book_excess(desk, unbooked_moves(desk)).items():
+    waiting = [*unbooked_moves(desk)]
+    for day, rest, quantity in rest_changes(desk, waiting):
+        if rest.target.kind is Kept.WASTE:
+            yield day, *rest.goods[1:], -quantity, "discarded"
+    for goods, excess in book_excess(desk, waiting).items():
         count = newest_count(desk.state(), *goods)
         yield count.day if count else desk.days.this_day(), *goods[1:], -excess, "adjusted"
 

@@ -26,9 +26,16 @@ from p2pmed.medical.supply.stockbook.box_history import stays_by_lot
 from p2pmed.medical.supply.stockbook.boxes import boxed_products
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.reasons import JOINED, REFUNDED, SCANNED
+from p2pmed.medical.supply.stockbook.rests import rest_changes
 from p2pmed.medical.supply.stockbook.rules import SHELVES, Kept, Move, held_in
-from p2pmed.medical.supply.stockbook.views import entries_of_lot, number_of, passed
-from p2pmed.medical.supply.stockbook.waiting import LotPart, dispensings, returns, shelves_now
+from p2pmed.medical.supply.stockbook.views import entries_of_lot, is_dose, number_of, passed
+from p2pmed.medical.supply.stockbook.waiting import (
+    LotPart,
+    dispensings,
+    returns,
+    shelves_now,
+    unbooked_moves,
+)
 
 PACK: Final = "pack"
 _LEFT_FOR: Final = {Kept.WASTE: "discarded", Kept.WAY: "sent", Kept.OUTSIDE: "sent"}
@@ -50,10 +57,10 @@ class LotAccounts:
         """``is_named`` says whether this place knows who got a pack."""
         self._desk, self._state, self._place = desk, desk.state(), own_place(desk)
         self._recalls, self._is_named = Recalls(desk), is_named
-        self._waiting = [row for _, row in dispensings(desk)]
+        self._waiting = dispensings(desk)
         self._back = {entry for _, row in returns(desk) for entry in row.entries}
         booked = ((each.item, each.lot) for each in held_in(self._state, self._place))
-        given = ((row.item, part.lot) for row in self._waiting for part in row.parts)
+        given = ((row.item, part.lot) for _, row in self._waiting for part in row.parts)
         self.lots = [*dict.fromkeys((*booked, *given))]
         """Code and name of each lot that the stock book has had here."""
 
@@ -89,20 +96,26 @@ class LotAccounts:
             is_prescribed = not is_told and named[day, whole] > 0
             named[day, whole] -= is_prescribed
             yield _Part(unit, "to_patients" if is_told or is_prescribed else "sold", quantity, day)
+        yield _Part(unit, "discarded", self._unbooked_waste(code, lot))
         for _, row in entries_of_lot(self._desk, self._place, lot, code):
             for move in (e for e in row.moves if (e.item, e.lot) == (code, lot)):
                 for figure, sign in self._figures(move, is_told=row.patient):
                     yield _Part(unit, figure, sign * move.quantity, row.day)
 
+    def _unbooked_waste(self, code: str, lot: str) -> int:
+        changes = rest_changes(self._desk, [*unbooked_moves(self._desk, code)], code)
+        wasted = (each for each in changes if each.rest.target.kind is Kept.WASTE)
+        return sum(each.quantity for each in wasted if each.rest.goods[2] == lot)
+
     def _given(self, code: str, lot: str) -> Iterator[tuple[int, bool, int, int]]:
         """Each dispensing: its day, whether it names a patient, its amount, and this lot's part."""
-        for each in (
-            e for e in self._waiting if (code, lot) in ((e.item, one.lot) for one in e.parts)
-        ):
-            yield each.day, bool(each.told), *_whole_and_part(each.parts, lot)
+        for number, each in self._waiting:
+            if (code, lot) in ((each.item, one.lot) for one in each.parts):
+                is_named = bool(each.told) or is_dose(number)
+                yield each.day, is_named, *_whole_and_part(each.parts, lot)
         for key, row in entries_of_lot(self._desk, self._place, lot, code):
-            if number_of(row.moves[0]) and key not in self._back:
-                yield row.day, row.patient, *_whole_and_part(row.moves, lot)
+            if (number := number_of(row.moves[0])) and key not in self._back:
+                yield row.day, row.patient or is_dose(number), *_whole_and_part(row.moves, lot)
 
     def _figures(self, move: Move, *, is_told: bool) -> Iterator[tuple[str, int]]:
         """What a movement adds to or takes from, unless it is a dispensing or a count."""

@@ -61,7 +61,17 @@ BOOK: Final = View(
 """``shelved``: the movement changed what the place has on its shelves."""
 
 
-_NUMBER: Final = re.compile("[0-9a-f]{24}")
+DOSE_BYTES: Final = 16
+"""The number of a vaccine's dose is longer than a medicine's, and begins with its vial's."""
+NO_VIAL: Final = bytes(4)
+REST: Final = re.compile("rest ([0-9a-f]{8}) of ([0-9]{1,10})")
+"""The evidence of a movement that ends a session: see ``rests.py``."""
+_NUMBER: Final = re.compile("[0-9a-f]{24}|[0-9a-f]{32}")
+
+
+def is_dose(number: bytes) -> bool:
+    """Whether a dispensing's number is that of a vaccine's dose."""
+    return len(number) == DOSE_BYTES
 
 
 def number_of(move: Move) -> bytes:
@@ -79,6 +89,8 @@ def _change_rows(desk: Desk, key: bytes, row: BookRow) -> Iterator[Row]:
     for move in row.moves[:1]:
         if number := number_of(move):
             yield "stock_booked", move.target.place, number, move.item, row.day
+        elif not row.undone and REST.fullmatch(move.evidence):
+            yield "stock_rest", move.source.place, move.item, row.day
 
 
 CHANGES: Final = View(
@@ -86,10 +98,12 @@ CHANGES: Final = View(
     tables={
         "stock_change": "goods BLOB, day INT, hlc INT, change INT, number BLOB",
         "stock_booked": "place TEXT, number BLOB, item TEXT, day INT",
+        "stock_rest": "place TEXT, item TEXT, day INT",
     },
     indexes=(
         "stock_change (goods, day)",
         "stock_booked (number)",
+        "stock_rest (place, day)",
         "stock_booked (place, day, number, item)",
     ),
     source=MOVED,
@@ -128,6 +142,12 @@ def booked_twice(desk: Desk, place: str, since: int, item: str) -> list[bytes]:
     sql = """SELECT number FROM stock_booked WHERE place = ? AND day >= ? AND ? IN ('', item)
         GROUP BY day, number HAVING count(*) > 1"""
     return [number for (number,) in desk.views.query(CHANGES, sql, (place, since, item))]
+
+
+def last_arrival(desk: Desk, goods: bytes) -> bytes:
+    """The id of the newest entry that added to a lot on a shelf; empty if there is none."""
+    sql = "SELECT key FROM stock_change WHERE goods = ? AND change > 0 ORDER BY hlc DESC, key"
+    return next((key for (key,) in desk.views.query(CHANGES, f"{sql} LIMIT 1", (goods,))), b"")
 
 
 def has_book(desk: Desk, place: str) -> bool:

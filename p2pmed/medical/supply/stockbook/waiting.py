@@ -34,6 +34,7 @@ from p2pmed.medical.supply.stockbook.counts import (
     has_timed_counts,
 )
 from p2pmed.medical.supply.stockbook.queries import Box, Shelf, balance, empty_shelf, shelves
+from p2pmed.medical.supply.stockbook.rests import rest_excess
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
     MOVED,
@@ -48,7 +49,7 @@ from p2pmed.medical.supply.stockbook.rules import (
     goods_key,
 )
 from p2pmed.medical.supply.stockbook.sharing import there
-from p2pmed.medical.supply.stockbook.views import booked_twice, bookings, number_of
+from p2pmed.medical.supply.stockbook.views import booked_twice, bookings, is_dose, number_of
 from p2pmed.mesh.membership import member
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
@@ -152,7 +153,12 @@ def _decoded(raw: bytes) -> Dispensing:
 def _booked(desk: Desk, numbers: Iterable[bytes]) -> list[bytes]:
     """Those that a colleague has booked, or whose rows a backup has brought back."""
     found = bookings(desk, own_place(desk), numbers).items()
-    return [e for e, entries in found if any(may_book(desk, row.by, e) for row in entries.values())]
+    return [e for e, entries in found if any(_counts(desk, row.by, e) for row in entries.values())]
+
+
+def _counts(desk: Desk, device: bytes, number: bytes) -> bool:
+    """A dose's number comes from its record, so whoever books it books that very dose."""
+    return is_dose(number) or may_book(desk, device, number)
 
 
 def may_book(desk: Desk, device: bytes, number: bytes) -> bool:
@@ -170,7 +176,7 @@ def repeated_bookings(desk: Desk, since: int, item: str = "") -> dict[bytes, Boo
         # Two computers that fill one prescription apart give two dispensings one number.
         firsts = dict[bytes, bytes]()
         for key, row in (each for each in entries.items() if not each[1].undone):
-            author = b"" if may_book(desk, row.by, number) else row.by
+            author = b"" if _counts(desk, row.by, number) else row.by
             if firsts.setdefault(author, key) != key:
                 found[key] = row
     return found
@@ -222,6 +228,8 @@ def unbooked(desk: Desk, item: str = "") -> Counter[tuple[End, str, str]]:
     found = book_excess(desk, waiting, item)
     for each in waiting:
         found[each.goods] += each.quantity
+    for goods, excess in rest_excess(desk, waiting, item):
+        found[goods] += excess
     return found
 
 

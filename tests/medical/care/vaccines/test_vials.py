@@ -71,7 +71,7 @@ class Desk:
     def __init__(self, hamlet: Any, name: str) -> None:
         self._hamlet, self._name = hamlet, name
         self.key, self.days = hamlet.key(name), Days(hamlet)
-        self.views = StateViews(self)
+        self.views, self.cite = StateViews(self), AsyncMock()
         self.asking = SimpleNamespace(awaits_records=False)
         self.disk = SimpleNamespace(scan=lambda *_, **__: [])  # no dispensing waits for the book
 
@@ -86,7 +86,8 @@ class Desk:
         return Device(device=device, name=self._name, place=place)
 
     def knows(self, kind: str, version: int) -> bool:
-        return True
+        """Edition 11, in which a count books the doses; ``test_dose_stock.py`` has edition 12."""
+        return kind != "cashier.settle"
 
     def find(self, entry_id: bytes) -> None:
         return None
@@ -102,7 +103,7 @@ class Vials(VialDesk):
     """With doses drawn as a test says."""
 
     def __init__(self, desk: Any) -> None:
-        super().__init__(desk, VaccineStore(desk), self.drawn, self.singles)
+        super().__init__(desk, VaccineStore(desk), self.drawn, self.singles, AsyncMock())
         sums = VaccineSums(desk, self)
         self.need, self.use, self.line_of = sums.need, sums.use, sums.line_of
         self.taken: dict[str, int] = {}

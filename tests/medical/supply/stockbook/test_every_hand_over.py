@@ -15,11 +15,13 @@ from random import Random
 import pytest
 from homes import PASSPHRASE
 from one_clinic import Laptops, place_of
+from scanned_boxes import scan_in
 from served_pages import pages_of
 from touched_pages import open_touched_pages, sign_past_reports
 
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.insurance.cashier.counter import BelongsInRecord
+from p2pmed.medical.insurance.cashier.rules import Method
 from p2pmed.medical.supply.drugs.queries import left_in
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
 
@@ -33,6 +35,11 @@ WAYS = {
     "prescription elsewhere": "Simvastatin 20 mg tablet",
     "claim": "Metformin 500 mg tablet",
     "item on a bill": "Ibuprofen 200 mg tablet",
+    "boxes in a visit": "Nitrendipine 10 mg tablet",
+    "boxes on a prescription": "Enalapril 10 mg tablet",
+    "sale of boxes": "Loratadine 10 mg tablet",
+    "sale with a return": "Omeprazole 20 mg capsule",
+    "sale after a count": "Aspirin 100 mg tablet",
     "loose implant": "Mesh",
     "pack in a visit": "Folic acid 1 mg",
     "part of a pack": "Zinc 10 mg",
@@ -42,6 +49,8 @@ WAYS = {
 }
 GTINS = {way: f"0950600013{at}00{(2 - 3 * at) % 10}" for at, way in enumerate([*WAYS][-6:])}
 PACKED = [way for way in WAYS if "pack" in way]
+BOXED = {way: f"812345{at}" for at, way in enumerate(e for e in WAYS if "boxes" in e)}
+"""These are taken in by China's trace codes, and then picked by name."""
 LOTS = {way: f"L{at}" for at, way in enumerate(WAYS)}
 CLINIC, PHARMACY, STOCKED, PACK = "shan/mu", "shan/town", 500, 100
 PRODUCT = """what,code,name,value,percent,kind
@@ -82,6 +91,7 @@ class Model:
         self.sync = lambda: sync(county, *laptops, pharmacy)
         self.today, self.pages, self.prices = county.desk.days.this_day(), {}, {}
         self.units, self.costs, self.patients = Counter(), Counter(), {}
+        self.wrong = set()
 
     async def open_shop(self):
         for node in (self.county, self.laptops[0], self.pharmacy):
@@ -95,7 +105,9 @@ class Model:
         await self.set_prices(days_ago=60)
         for node in (self.laptops[0], self.pharmacy):
             for way, name in WAYS.items():
-                if way not in PACKED:
+                if way in BOXED and node in self.pages:
+                    await scan_in(self.pages[node], name, BOXED[way], LOTS[way], STOCKED // PACK)
+                elif way not in PACKED:
                     await node.stock.receive(name, str(STOCKED), lot=LOTS[way], day=self.today - 60)
                 elif place_of(node) == giver_of(way):
                     await node.drugs.commission(GTINS[way], LOTS[way], "2090-03", ("A", "B"))
@@ -113,7 +125,7 @@ class Model:
 
     async def hand_over(self, way):
         node, days = self.dice.choice(self.laptops), self.dice.randint(3, 7)
-        if way != "sale":
+        if not way.startswith("sale"):
             received = await node.patients.receive(family=way.title(), age="60")
             self.patients[way] = received.patient
         give = getattr(self, way.replace(" ", "_"))
@@ -165,6 +177,52 @@ class Model:
         _, _, page = await self.pages[node].post("/cashier", **sale)
         assert "Received by" in page or "recalled" in page, re.findall('role="alert".*|<h1.*', page)
         return days
+
+    async def boxes_in_a_visit(self, node, patient, name, days):
+        await self.in_visit(node, patient, name, "1", times=1, days=days)
+        return days
+
+    async def boxes_on_a_prescription(self, *given):
+        return await self.own_prescription(*given)
+
+    async def sale_of_boxes(self, *sold):
+        return await self.sale(*sold)
+
+    async def sale_with_a_return(self, node, _, name, days):
+        """Two come back. The sale's own receipt, and so its day and month, stay as they were."""
+        sale = (await node.cashier.sell(lines=(f"{name}:{days + 2}:",), from_stock=True)).issued
+        price = Fraction(self.prices["sale with a return"], PACK)
+        refund = sale.total - int(price * days + Fraction(1, 2))
+        await self.sync()
+        other = self.dice.choice(self.laptops)
+        await other.cashier.take_back(sale.id, lines=(f"1:2:{refund / 100:.2f}",), restock=True)
+        if other.cashier.receipt(sale.id) != sale:
+            self.wrong.add("closed day: a return")
+        return days
+
+    async def sale_after_a_count(self, node, _, name, days):
+        """It was paid by phone, which the cashier notices after the evening's count."""
+        sale = (await node.cashier.sell(lines=(f"{name}:{days}:",), from_stock=True)).issued
+        await node.stock.count(name, str(STOCKED - days))
+        await node.cashier.correct(sale.id, method=Method.MOBILE)
+        return days
+
+    async def vaccinate_apart(self):
+        """Each laptop gives a dose of one vial and a single one, and ends the session by itself."""
+        first = self.laptops[0]
+        await first.stock.item("bcg", "BCG", unit="dose", packs=("vial=10",))
+        await first.stock.item("hepb", "Hepatitis B", unit="dose")
+        for item in ("bcg", "hepb"):
+            await first.stock.receive(item, "50", lot=item.upper())
+        await first.vaccines.open_vial("bcg")
+        await self.sync()
+        for at, node in enumerate(self.laptops):
+            child = (await node.patients.receive(family=f"Child {at}", age="1")).patient
+            await node.vaccines.give(child, "bcg", happened=True)
+            await node.vaccines.give(child, "hepb", lot="HEPB", happened=True)
+            await node.vaccines.evening()
+        await self.sync()
+        await self.dice.choice(self.laptops).vaccines.evening()
 
     async def own_prescription(self, node, patient, name, days):
         paper = await node.prescriptions.issue(patient, name, "1", days=days, pharmacy=CLINIC)
@@ -233,7 +291,8 @@ class Model:
             recall = (self.county.drugs if way in GTINS else self.county.medicines).recall
             await recall(GTINS.get(way, name), LOTS[way], "contamination")
         await self.sync()
-        await self.sale(self.laptops[0], None, WAYS["sale"], 1)  # which must be refused
+        for way in ("sale", "sale of boxes"):
+            await self.sale(self.laptops[0], None, WAYS[way], 1)  # which must be refused
 
     async def faults(self, node):
         place, billed = place_of(node), Counter()
@@ -241,7 +300,10 @@ class Model:
             billed[line.name] += line.insurer + line.left
         for line in (e for receipt in node.cashier.day().receipts for e in receipt.lines):
             billed[line.name] += line.paid
-        lying = {each.lot: each.quantity for each in node.stock.show().lying}
+        lying = Counter({each.lot: each.quantity for each in node.stock.show().lying})
+        lying.update({each.lot: each.packs * PACK for each in node.drugs.stock().lots})
+        if place == CLINIC and (lying["BCG"], lying["HEPB"]) != (40, 48):
+            yield "stock: vaccines"
         taken = {way: STOCKED - lying[LOTS[way]] for way in WAYS if way not in PACKED}
         taken |= {way: taken_from_packs(node, way) for way in PACKED if giver_of(way) == place}
         for way, name in WAYS.items():
@@ -277,12 +339,13 @@ async def faults_of(seed, opened_at, meet):
         await model.set_prices(days_ago=0)
         for way in dice.sample(others, len(others)):
             await model.hand_over(way)
+        await model.vaccinate_apart()
         for node in dice.sample(laptops, dice.randint(0, 2)):  # as after midnight
             await node.medicines.book()
         await model.recall()
     found = {each for node in (*laptops, model.pharmacy) async for each in model.faults(node)}
     await open_touched_pages(laptops[0], briefly=seed == 1)
-    return found
+    return found | model.wrong
 
 
 @pytest.mark.parametrize(
