@@ -89,10 +89,14 @@ class InboxItem(Discreet, kw_only=True):
     """Whether it has a picture, a curve or a file that is no text."""
     unrecorded_death: str = ""
     """The day, or ``yes``, if it reports a death that the patient's details lack."""
+    was_sent: bool = False
+    """Whether it is a change to an entry that went along with a referral."""
 
     @property
     def findings(self) -> tuple[tuple[str, str], ...]:
         """The ``details`` that a page shows unfolded: of a letter, only those that say more."""
+        if self.was_sent:  # several stand above the referral's question
+            return ()
         if self.type != "DocumentReference" and not self.on_paper:
             return self.details
         shown = (self.text, *(text for _, text in self.texts))
@@ -120,3 +124,5 @@ class Headline(Discreet, kw_only=True):
     """How grave it is."""
     is_complete: bool
     """Whether ``text`` says all of it. If not, it is read in the patient's inbox."""
+    was_sent: bool = False
+    """Whether it is a change to an entry that went along with a referral."""

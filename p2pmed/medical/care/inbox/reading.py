@@ -253,6 +253,7 @@ class Received:
             reason=found.reason,
             unrecorded_death=await self.unrecorded_death([item.id]),
             marks=warning_marks(item.marks),
+            was_sent=found.was_sent,
             **await self._node.desk.by_size(len(item.resource or b""), words),
         )
 

@@ -165,6 +165,7 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
         details=(),
         texts=(),
         has_files=False,
+        was_sent=True,
     )
 
 

@@ -35,7 +35,7 @@ from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.records import all_versions, first_version
 from p2pmed.medical.record.referrals import REFERRALS, ResultReturn
 from p2pmed.mesh.membership import member
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.inbox.context import InboxContext
@@ -411,4 +411,5 @@ class Inbox:
 
 
 async def _headline(received: Received, found: Found) -> Headline:
-    return notice_headline(found) if found.fate else await received.headline(found)
+    line = notice_headline(found) if found.fate else await received.headline(found)
+    return replace(line, was_sent=found.was_sent)

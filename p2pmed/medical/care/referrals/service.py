@@ -933,7 +933,8 @@ async def lend(
     """
     chosen = tuple(dict.fromkeys(records))
     apart = [name for name in chosen if _is_apart(node, patient, name)]
-    said, items = {}, list[TimelineItem]()
+    said = {}
+    items = list[TimelineItem]()
     if apart:
         # The whole record: one entry may name the medicine of another.
         items = await node.timelines.of(patient, person=True, bundles=True)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.finding import own_place
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.addenda import Outcome
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 SENT: Final = "referral.send"
 VOID: Final = "prescription.void"
 """It names a prescription by a secret tag, so it may be about any of them."""
+ISSUED: Final = "prescription.issue"
+"""It has a new name, and may replace any prescription that was withdrawn."""
 CHANGING: Final = (
     *("record.amend", "record.retract", "record.refile", "record.shred", "result.return"),
     *("consult.withdraw", "drug.return", "prescription.", "slot.", "surgery.", "vaccine.", SENT),
@@ -47,7 +50,7 @@ class CorrectionWatch:
         self._node = node
         self._turn = asyncio.Lock()
         self._watched: dict[bytes, set[bytes]] | None = None
-        """By subject, the keys in ``REFERRALS`` that it matters to. Empty stands for ``VOID``."""
+        """By subject, or by ``VOID`` and ``ISSUED``: the keys in ``REFERRALS`` that it concerns."""
         self._written: deque[Entry] = deque(maxlen=WRITTEN_MAX)
         self._due: dict[bytes, None] = {}
         """What the background task is to look at."""
@@ -106,11 +109,13 @@ class CorrectionWatch:
         return keys
 
     def _watch(self, key: bytes, watched: dict[bytes, set[bytes]]) -> None:
-        node, patient = self._node, key[:16]
+        node, patient, lent = self._node, key[:16], self._node.opener.lent_records
         with node.sessions.unattended(), node.opener.lasting():
-            quotes = node.opener.lent_records.quotes(patient, key[16:])
-        quoted = filter(None, (node.find(each.record) for each in quotes))
-        subjects = [each for entry in quoted for each in (entry.envelope.subject, b"")]
+            fates = lent.quote_fates(patient, key[16:])
+        quoted = filter(None, (node.find(each.record) for each in fates))
+        subjects = [each for entry in quoted for each in (entry.envelope.subject, VOID.encode())]
+        if any(each.outcome is Outcome.WITHDRAWN for each in fates):
+            subjects.append(ISSUED.encode())
         for subject in (*person_of(node.state(), patient), *subjects):
             watched.setdefault(subject, set()).add(key)
 
@@ -120,8 +125,9 @@ class CorrectionWatch:
             subject = entry.envelope.subject
             if entry.kind == SENT:
                 yield subject + entry.id
-            elif self._watched and (subject or entry.kind == VOID):
-                yield from sorted(self._watched.get(b"" if entry.kind == VOID else subject, ()))
+            elif self._watched:
+                for name in (subject, entry.kind.encode()):
+                    yield from sorted(self._watched.get(name, ()))
 
     def _is_open(self, row: ReferralRow) -> bool:
         """Whether a referral is open, and this facility's."""
@@ -140,9 +146,11 @@ class CorrectionWatch:
         from p2pmed.medical.care.referrals.corrections import due_addenda
 
         node.sessions.must_be_open()
-        if self._watched is not None:
-            self._watch(key, self._watched)
+        self._watch(key, watched := {} if self._watched is None else self._watched)
         async with self._turn:  # else two tasks would both send it
             with node.sessions.unattended(), node.opener.lasting():
                 if drafts := await due_addenda(node, key[:16], key[16:], row.place):
                     await node.desk.write_by_itself(drafts)
+        if drafts:
+            await node.desk.catch_up()
+            self._watch(key, watched)

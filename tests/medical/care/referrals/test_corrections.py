@@ -26,6 +26,7 @@ from p2pmed.medical import (
     VisitDiagnosis,
 )
 from p2pmed.medical.care.referrals import corrections
+from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.asked import Then
 from p2pmed.medical.patient.chart import words as chart_words
 from p2pmed.medical.record.keyring import Category
@@ -75,6 +76,13 @@ async def everything(node, patient, referral):
     return json.dumps([to_json(each) for each in answers[:-1]]) + str(answers[-1][1])
 
 
+async def sign(node, patient):
+    """Issue the prescription that waits on a visit's sheet."""
+    await unsigned.kept(node, patient)[0][0].order(node).issue(patient, "known", (), extended=False)
+    await unsigned.keep(node, patient)
+    await node.referrals.overview()  # the end of any operation sends what is due
+
+
 async def erase(node, patient, *records):
     staff = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
     await node.erasure.shred(patient, records, reason=ShredReason.UNLAWFUL, staff=staff)
@@ -117,13 +125,15 @@ async def test_the_page_marks_the_earlier_value_and_today_tells_of_it_until_seen
     assert await changes(mu, referral) == found
     assert await hospital.referrals.letter(referral) == letter
     async with pages_of(hospital) as pages:
-        assert "Hb: 11.5 g/dL (before: Hb: 5.1 g/dL)" in words_of(await pages.get("/today"))
+        today = words_of(await pages.get("/today"))
+        assert "Hb: 11.5 g/dL (before: Hb: 5.1 g/dL)" in today
         listed = await pages.get("/refer")
         path = listed.partition('class="name" href="')[2].partition('"')[0]
         page = await pages.get(path)
         changed, rest_of_it = words_of(page).split("Reason for referral")
         assert '<del><bdi class="value">Hb: 5.1' in page.replace("\xa0", " ")
         assert "Gout" in changed
+        assert "Seen: call" not in today + changed
         assert [each in rest_of_it for each in ("11.5", "5.1 g", "Gout")] == [True, False, False]
         form = seen_form(page)
         await pages.post(f"/p/{form['who']}/inbox", **form)
@@ -259,6 +269,33 @@ async def test_a_dose_that_a_visits_correction_rewrites_follows(at):
     await at.sync()
     [(change, text, before)] = await changes(at.hospital, referral)
     assert (change, "twice" in text, "once" in before) == ("corrected", True, True)
+
+
+async def test_a_prescription_that_a_visits_correction_writes_again_follows(at):
+    await at.mu.medicines.adopt()
+    order = replace(ZINC, at_pharmacy=True)
+    saved = await at.mu.visits.save(at.patient, ClinicVisit(orders=(order,)), because="known")
+    await sign(at.mu, at.patient)
+    referral = await refer(at.mu, at.patient)
+    stored = await at.mu.visits.read(saved.receipt.id)
+    visit = replace(stored.visit, orders=(replace(stored.visit.orders[0], times=2),))
+    await at.mu.visits.amend(stored.record, visit, because="known")
+    await sign(at.mu, at.patient)
+    await at.sync()
+    [(change, text, before)] = await changes(at.hospital, referral)
+    assert (change, "twice" in text, "once" in before) == ("corrected", True, True)
+    assert "once" in (await at.hospital.referrals.show(referral)).text
+    now = (await at.hospital.referrals.letter_now(referral)).text
+    assert ("once" in now, "twice" in now) == (False, True)
+
+
+async def test_a_prescription_that_is_filled_is_no_change(at):
+    mu, patient = at.mu, at.patient
+    issued = await mu.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=7, because="known")
+    referral = await refer(mu, patient)
+    await mu.prescriptions.give(issued.receipt.id, box_empty=True, because="known")
+    await at.sync()
+    assert await changes(at.hospital, referral) == []
 
 
 @pytest.mark.parametrize("how", ["cancelled", "restricted"])
