@@ -13,6 +13,9 @@ from p2pmed.medical.supply.drugs import devices_among, is_recalled
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls, doubt_text
 from p2pmed.medical.supply.medicines.rules import pack_name
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import Shelf, held_in, lot_number
 from p2pmed.medical.supply.stockbook.queries import expiry_of
 from p2pmed.medical.supply.stockbook.rules import SHELVES, Kept
@@ -60,7 +63,7 @@ def recall_doubts(node: Node) -> list[str]:
     A lot that is used up counts too, until it has expired: its patients would have to be called.
     """
     recalls, state, today = Recalls(node.desk), node.state(), node.desk.days.this_day()
-    held = held_in(state, own_place(node.desk)) if recalls.has_any else ()
+    held = held_in(state, store_place(node.desk)) if recalls.has_any else ()
     lots = dict.fromkeys((each.item, each.lot) for each in held)
     doubts = [(*e, code) for e in lots for code in recalls.doubted(*e) if not recalls.of(*e)]
     rows = node.medicines.rows() if doubts else {}
@@ -91,7 +94,7 @@ def recalled_here(node: Node) -> tuple[RecalledHere, ...]:
 
 def recalled_on_shelf(node: Node) -> list[tuple[str, str, str]]:
     """Name, lot and stock code of the recalled goods that still lie here; packs have no code."""
-    recalls, place = Recalls(node.desk), own_place(node.desk)
+    recalls, place = Recalls(node.desk), store_place(node.desk)
     if not recalls.has_any:
         return []
     lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELVES]
@@ -127,7 +130,7 @@ async def recalled_and_sold(node: Node) -> list[tuple[str, str, str, str]]:
 
 
 def _lots_by_recall(node: Node, recalls: Recalls) -> Iterable[tuple[bytes, tuple[str, str]]]:
-    place = own_place(node.desk)
+    place = store_place(node.desk)
     here = ((each.item, lot_number(each.lot)) for each in held_in(node.state(), place))
     lots = (*recalls.pack_lots(), *here)
     return {min(ids): each for each in lots if (ids := recalls.of(*each))}.items()

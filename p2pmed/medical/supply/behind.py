@@ -13,6 +13,10 @@ from typing import Any, Final
 from p2pmed.functions.desk import Desk
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import CARERS
+from p2pmed.medical.supply.shops import (
+    store_of,
+    store_place,
+)
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say
 
@@ -28,12 +32,12 @@ def is_behind(desk: Desk, place: str = "") -> bool:
 
 
 def other_givers(desk: Desk, place: str = "") -> list[bytes]:
-    """The other computers of this place, or at or below ``place``, that give to patients."""
-    own = desk.describe(desk.key).place
+    """The other computers of this shelf, or at or below ``place``, that give to patients."""
+    state, own = desk.state(), store_place(desk)
     return [
         key
-        for key, row in MEMBERS.scan(desk.state())
-        if (covers(place, row.place) if place else row.place == own)
+        for key, row in MEMBERS.scan(state)
+        if (covers(place, row.place) if place else store_of(state, key) == own)
         if key != desk.key and not row.revoked and not CARERS.isdisjoint(row.roles)
     ]
 

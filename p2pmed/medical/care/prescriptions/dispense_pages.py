@@ -26,6 +26,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.medicines.checks.findings import is_caveat
 from p2pmed.medical.supply.medicines.checks.patient import FREE_COMPLAINTS
 from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.shops import is_unanswered
 from p2pmed.values import Discreet
 
 
@@ -115,6 +116,7 @@ async def _page(page: FormPage) -> web.StreamResponse:
         lots=lots,
         barred=barred,
         **({} if page.typed["code"] else await _recalls(page.site)),
+        asks_shop=is_unanswered(node.desk),
         no_answer=NO_ANSWER,
         is_for_prescriber=_is_for_prescriber,
         here=own_place(node.desk),

@@ -14,13 +14,15 @@ from p2pmed.medical.supply.drugs import is_pack_of, shelf_of
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
 from p2pmed.medical.supply.medicines.fhir import BOOKING
 from p2pmed.medical.supply.medicines.rules import compared_lot
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import (
     SHELVES,
     Kept,
     Shelf,
     items,
     lot_number,
-    own_place,
     shelves_now,
 )
 
@@ -60,7 +62,7 @@ def _shelf_with(node: SurgeryContext, codes: list[str], lot: str) -> Shelf | Non
     """Where that lot lies; a theatre's own shelf comes before the store."""
     found = (
         each
-        for each in shelves_now(node.desk, own_place(node.desk))
+        for each in shelves_now(node.desk, store_place(node.desk))
         if each.item in codes and each.end.kind in SHELVES and each.quantity > 0
         if compared_lot(lot_number(each.lot)) in (compared_lot(lot), "")
     )

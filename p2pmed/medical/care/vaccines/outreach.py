@@ -14,6 +14,9 @@ from p2pmed.functions.desk import Desk
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.care.vaccines.vial_view import items_opened, vials_opened
 from p2pmed.medical.care.vaccines.vials import vial_number
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import (
     NO_VIAL,
     End,
@@ -26,7 +29,6 @@ from p2pmed.medical.supply.stockbook import (
     is_dose,
     item_of,
     number_of,
-    own_place,
     rest_changes,
     unbooked_moves,
 )
@@ -102,7 +104,7 @@ def team_days(
         row[what] = row.get(what, 0) + count
 
     state, items = desk.state(), items_opened(desk, place)
-    waiting = [*unbooked_moves(desk)] if place == own_place(desk) else []
+    waiting = [*unbooked_moves(desk)] if place == store_place(desk) else []
     for number, row in vials_opened(desk, place, day, last):
         vial, item = row.vial, row.vial.item
         add(vial.holder, item, "opened", vial.doses)
@@ -134,7 +136,7 @@ def _moves(
     for day, (shelf, item, lot), many, number in waiting:
         if is_dose(number):
             yield day, Move(item, lot, many, shelf, patients, Why.USED, b"", 0, number.hex())
-    for day, rest, many in rest_changes(desk, waiting) if place == own_place(desk) else ():
+    for day, rest, many in rest_changes(desk, waiting) if place == store_place(desk) else ():
         shelf, item, lot = rest.goods
         yield day, Move(item, lot, many, shelf, rest.target, rest.reason, b"", 0, "")
 

@@ -39,7 +39,10 @@ from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import choice, picked_day
 from p2pmed.medical.patient.chart import age_of
 from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.medical.supply.stockbook import Kept, item_of, own_place, shelves_now, warm_percent
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
+from p2pmed.medical.supply.stockbook import Kept, item_of, shelves_now, warm_percent
 from p2pmed.values import Discreet, Value
 
 NOW: Final = frozenset({Stand.POSSIBLE, Stand.DUE, Stand.LATE})
@@ -184,7 +187,7 @@ def _vial(node: Node, vials: tuple[OpenVial, ...], vaccine: str) -> OpenVial | N
 def _sealed(node: Node) -> list[Sealed]:
     """Lots in the store and with teams, of which a vial can be opened."""
     state, found = node.state(), []
-    for each in shelves_now(node.desk, own_place(node.desk)):
+    for each in shelves_now(node.desk, store_place(node.desk)):
         item = item_of(state, each.item)
         here = each.end.kind in (Kept.STORE, Kept.TEAM) and each.quantity > 0
         if item is not None and here and node.vaccines.vaccine_in(each.item):

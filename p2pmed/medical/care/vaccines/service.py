@@ -88,7 +88,9 @@ from p2pmed.medical.supply.medicines.asked import Happened, Second
 from p2pmed.medical.supply.medicines.checks import Finding, Order
 from p2pmed.medical.supply.medicines.objections import sentences
 from p2pmed.medical.supply.medicines.tables import Level
-from p2pmed.medical.supply.stockbook import own_place
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -348,7 +350,7 @@ class Vaccines:
         number = (when - EPOCH).days
         # A dose is written down on its day or later.
         children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
-        teams = team_days(self._desk, own_place(self._desk), number, _drawn(children))
+        teams = team_days(self._desk, store_place(self._desk), number, _drawn(children))
         doubled = tuple(self._twice(children, when))
         await self._audit([each.patient for each in doubled])
         return VaccineDay(

@@ -41,6 +41,10 @@ from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.vaccines.vial_view import vials_numbered, vials_open, vials_opened
 from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, VialRow, vial_number
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
@@ -52,7 +56,6 @@ from p2pmed.medical.supply.stockbook import (
     is_held,
     item_of,
     items,
-    own_place,
     shelves,
     which_lot,
 )
@@ -113,7 +116,7 @@ class VialDesk:
         ``team`` names the outreach team whose stock has the vial, such as ``A``; without it, the
         vial comes from the clinic's store.
         """
-        state, place = self._desk.state(), own_place(self._desk)
+        state, place = self._desk.state(), store_place(self._desk)
         goods = find_goods(self._desk, item, lot)
         holder = _holder(place, team)
         lot = which_lot(self._desk, goods, holder)
@@ -168,7 +171,7 @@ class VialDesk:
 
         Only once, and at up to 40 °C: check each vial's heat indicator before it is opened.
         """
-        goods, holder = find_goods(self._desk, item, lot), _holder(own_place(self._desk), team)
+        goods, holder = find_goods(self._desk, item, lot), _holder(store_place(self._desk), team)
         lot = which_lot(self._desk, goods, holder)
         if doubts := tuple(self.lot_doubts(goods.code, lot, self._desk.days.this_day())):
             raise CheckFirst(doubts)
@@ -189,11 +192,11 @@ class VialDesk:
         ``item`` is the stock item, or the vaccine's code if the vial size is unknown.
         """
         desk, vaccine = self._desk, self.vaccine_in(item)
-        state, place = desk.state(), own_place(desk)
+        state, place = desk.state(), store_place(desk)
         named = [item]
         if vaccine and item == vaccine.code:
             named += [each.item for each in items(state) if self.vaccine_in(each.item) == vaccine]
-        if vaccine and held_by_event(state, vaccine.code, lot, place):
+        if vaccine and held_by_event(state, vaccine.code, lot, facility_of(place)):
             yield error_text(say("Lot {0} is held here: somebody fell ill after it.", lot))
         elif held := next(filter(None, (is_held(desk, each, lot, place) for each in named)), ""):
             yield error_text(say("Lot {0} is set aside here: {1}.", lot, held))
@@ -210,15 +213,15 @@ class VialDesk:
 
     def all_vials(self) -> Iterator[tuple[bytes, VialRow]]:
         """Vials that were opened at this place, also those that have ended."""
-        yield from vials_opened(self._desk, own_place(self._desk), 0, 2**62)
+        yield from vials_opened(self._desk, store_place(self._desk), 0, 2**62)
 
     def numbered(self, number: str) -> list[tuple[bytes, VialRow]]:
         """The vials of this place on which a number is written, also those that have ended."""
-        return vials_numbered(self._desk, own_place(self._desk), number)
+        return vials_numbered(self._desk, store_place(self._desk), number)
 
     def still_open(self) -> list[tuple[bytes, VialRow]]:
         """The vials of this place that have not ended."""
-        return vials_open(self._desk, own_place(self._desk))
+        return vials_open(self._desk, store_place(self._desk))
 
     def _given(self, vial: bytes, row: VialRow, drawn: Mapping[str, int]) -> int:
         """By its last count, the records or the shelf, whichever knows of most."""
@@ -268,7 +271,7 @@ class VialDesk:
         names the outreach team whose session ends; without it, only the clinic's own session ends.
         """
         await self._book_doses()
-        place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
+        place, drawn, now = store_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")
         thrown, kept = list[str](), list[str]()
         for vial, row in self.still_open():
@@ -349,7 +352,7 @@ class VialDesk:
 
         It is for doses that came from no opened vial.
         """
-        state, place = self._desk.state(), own_place(self._desk)
+        state, place = self._desk.state(), store_place(self._desk)
         booked = booked_singles(state, place, day)
         lots = [key for key, count in booked.items() if count > 0 and key[1] == lot]
         if change > 0 and booked:  # that evening is over, and will not book it any more

@@ -20,7 +20,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, End, Move, answers_for, book, is_party
+from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, End, Move, book, keeps, keeps_all
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 
@@ -118,7 +118,7 @@ def vial_number(vial: bytes) -> str:
 def _check_open(act: Act[VialOpen], view: View) -> Checked:
     if act.body.fault or act.entry.envelope.subject:
         return Rejection.MALFORMED
-    ours = answers_for(act.member, act.body.holder.place)
+    ours = keeps(act, act.body.holder)
     return None if ours else Rejection.NOT_THE_PARTY
 
 
@@ -147,7 +147,7 @@ def _check_count(act: Act[VialCount], view: View) -> Checked:
     body, place = act.body, f"{act.body.holder.place}\0".encode()
     if body.fault or act.entry.envelope.subject:
         return Rejection.MALFORMED
-    if not (answers_for(act.member, body.holder.place) and is_party(act.member, body.moves)):
+    if not (keeps(act, body.holder) and keeps_all(act, body.moves)):
         return Rejection.NOT_THE_PARTY
     return None if VIALS.get(view, place, body.vial) else Rejection.REFERENCE_MISSING
 

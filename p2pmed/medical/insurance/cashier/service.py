@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from datetime import timedelta
 from functools import wraps
-from itertools import chain, groupby, repeat
+from itertools import chain, repeat
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, get_args
 
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, NotFound, not_found
 from p2pmed.functions.asked import Day, Patient
-from p2pmed.functions.calendars import EPOCH, month_days, month_of
 from p2pmed.functions.columns import money
 from p2pmed.functions.dated import IdOrHex, OneOrMore
 from p2pmed.functions.desk import Desk
@@ -39,14 +36,9 @@ from p2pmed.medical.insurance.cashier.answers import (
     Bill,
     BillLine,
     Cancelled,
-    CashDay,
-    CashMonth,
-    DayTakings,
-    DeviceTakings,
     Issued,
     PatientReceipt,
     ReceiptLine,
-    Takings,
     UnpaidVisits,
     Verified,
     VisitBill,
@@ -56,6 +48,7 @@ from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.closed_bills import VOID, as_kept
 from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, scan_in
 from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
+from p2pmed.medical.insurance.cashier.drawer import Drawer
 from p2pmed.medical.insurance.cashier.follow_ups import kind_of
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
 from p2pmed.medical.insurance.cashier.part_payments import (
@@ -96,6 +89,7 @@ from p2pmed.medical.insurance.scheme import (
     VisitClaim,
     is_taken_back,
 )
+from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.recall_contacts import KeptBill, kept_bills
@@ -206,25 +200,6 @@ def _visit(claim: Judged) -> bytes:
     return visit_name(claim.visit, claim.provider)
 
 
-def _takings(receipts: Iterable[tuple[str, str, int]]) -> tuple[Takings, ...]:
-    """Add up amounts by their currency and method."""
-    sums = Counter[tuple[str, str]]()
-    for currency, method, amount in receipts:
-        sums[currency, method] += amount
-    return tuple(Takings(currency=c, method=m, amount=sums[c, m]) for c, m in sorted(sums))
-
-
-def _by_device(
-    desk: Desk, receipts: Iterable[tuple[bytes, str, str, int]]
-) -> tuple[DeviceTakings, ...]:
-    """The same for each device, whose key comes first."""
-    groups = groupby(sorted(receipts), key=lambda each: each[0])
-    return tuple(
-        DeviceTakings(by=desk.describe(key), takings=_takings(e[1:] for e in some))
-        for key, some in groups
-    )
-
-
 def _signed_amount(text: str, currency: str) -> int | None:
     if not (text := text.strip()):
         return None
@@ -281,6 +256,7 @@ class Cashier:
     def __init__(self, node: CashierContext) -> None:
         self._node, self._desk, self._scheme = node, node.desk, node.scheme
         self._book, self._receipts = node.scheme.book, ReceiptBook(node)
+        self._drawer = Drawer(node, self._receipts)
 
     # --- a visit's bill --------------------------------------------------------------------
 
@@ -887,59 +863,8 @@ class Cashier:
             hint="it is forged, or the news of its facility has not come here yet",
         )
 
-    @act(BILLING, words=words.cash_day, reads_to="list")
-    def day(self, date: Annotated[Day | None, Says(help="the day; else today")] = None) -> CashDay:
-        """List a day's receipts, with the takings."""
-        days, place = self._desk.days, own_place(self._desk)
-        day = days.this_day() if date is None else date
-        during = days.begins_ms(day), days.begins_ms(day + 1)
-        rows = issued(self._desk, "time >= ? AND time < ?", *during)
-        self._audit(found := tuple(self._receipts.opened(rows)))
-        taken = [(e.by.device, e.currency, e.method, e.total) for e in found if not e.cancelled]
-        return CashDay(
-            day=day_text(day),
-            receipts=found,
-            premiums=self._book.premiums_here(day, day),
-            takings=_takings(each[1:] for each in taken),
-            devices=_by_device(self._desk, taken),
-            closed=sum(row.place == place for _, row in rows)
-            - sum(e.place == place for e in found),
-        )
-
-    @act(BILLING, words=words.cash_month, reads_to="select")
-    async def month(
-        self, date: Annotated[Day | None, Says(help="any day of it; else today")] = None
-    ) -> CashMonth:
-        """Add up this facility's takings of a month, day by day."""
-        desk, days = self._desk, self._desk.days
-        day = EPOCH + timedelta(days=days.this_day() if date is None else date)
-        span = month_days(*month_of(day, days.calendar), days.calendar)
-        first, last = ((each - EPOCH).days for each in span)
-        await desk.catch_up()
-        by_day, count, closed = dict[int, list[tuple[bytes, str, str, int]]](), 0, 0
-        for each in range(first, last + 1):
-            during = days.begins_ms(each), days.begins_ms(each + 1)
-            rows = self._receipts.between(*during)
-            rows = [row for row in rows if not self._receipts.is_cancelled(row[0])]
-            found = [e async for e in desk.paced(self._receipts.standing(rows), 16)]
-            by_day[each] = [
-                (row.author, e.currency, e.method.value, total_of(e)) for row, e in found
-            ]
-            count, closed = count + len(found), closed + len(rows) - len(found)
-        return CashMonth(
-            first_day=day_text(first),
-            last_day=day_text(last),
-            takings=_takings(each[1:] for each in chain(*by_day.values())),
-            devices=_by_device(desk, chain(*by_day.values())),
-            days=tuple(
-                DayTakings(day=day_text(each), takings=_takings(e[1:] for e in some))
-                for each, some in by_day.items()
-                if some
-            ),
-            receipts=count,
-            premiums=self._book.premiums_here(first, last),
-            closed=closed,
-        )
+    day = delegate("_drawer", Drawer.day)
+    month = delegate("_drawer", Drawer.month)
 
     def open_bills(self) -> list[tuple[str, Bill]]:
         """Of this facility's latest claims, those with money to take or to give back."""

@@ -45,6 +45,7 @@ from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.supply.shops import is_in_drawer
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.wire.compressed import PLAIN_BYTES_MAX
@@ -153,6 +154,10 @@ class Book:
         sql = "SELECT key FROM scheme_premium WHERE place = ? AND day BETWEEN ? AND ?"
         keys = {
             key for (key,) in desk.views.query(views.TAKEN, sql, (own_place(desk), first, last))
+        }
+        entries = ((key, desk.find(key[16:])) for key in sorted(keys))
+        keys -= {
+            key for key, e in entries if e and not is_in_drawer(desk, e.author, e.envelope.wall)
         }
         for family in sorted({key[:16] for key in keys}):
             for each in premiums(desk.state(), self.product, family):

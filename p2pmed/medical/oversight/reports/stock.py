@@ -9,12 +9,14 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.medical.oversight.reports.answers import NotDeducted
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import ReportDefine
 from p2pmed.medical.supply.drugs import COVER_MONTHS, full_months
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.flows import Pending, measures, stock_changes, with_joined
 from p2pmed.medical.supply.stockbook.undeducted import last_days, times_by_item
 from p2pmed.medical.supply.stockbook.usable import usable_stock
@@ -70,7 +72,7 @@ def _coming(desk: Desk, last: int) -> Counter[str]:
 def has_stock_book(desk: Desk, definition: ReportDefine) -> bool:
     """Whether a report counts stock, and the facility keeps it, even if it began later."""
     counts = any(each.count == "stock" for each in definition.lines)
-    return counts and bool(first_days(desk, own_place(desk), shelved=True))
+    return counts and bool(first_days(desk, store_place(desk), shelved=True))
 
 
 async def not_deducted(node: ReportsContext, period: Period) -> Counter[str]:

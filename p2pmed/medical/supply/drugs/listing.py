@@ -39,6 +39,10 @@ from p2pmed.medical.supply.drugs.views import GTIN_DIGITS, packs_of, packs_since
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_of,
+)
 from p2pmed.medical.supply.stockbook import REFUNDED
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Moment, Value, replace
@@ -84,7 +88,9 @@ class PackHolding(Value, kw_only=True):
 def _shelf_at(desk: Desk, place: str) -> tuple[bytes, ...]:
     """The devices of this shelf, or all at ``place``."""
     if place:
-        return tuple(key for key, each in MEMBERS.scan(desk.state()) if each.place == place)
+        state, facility = desk.state(), facility_of(place)
+        there = (key for key, each in MEMBERS.scan(state) if each.place == facility)
+        return tuple(key for key in there if store_of(state, key) == place)
     return shelf_of(desk.state(), desk.key)
 
 
@@ -163,7 +169,7 @@ def pack_stays(desk: Desk, since: int, place: str = "") -> Iterator[PackStay]:
     state = Recalls(desk, place).marked()
     for pack, row in packs_since(desk, _shelf_at(desk, place), (since - 1) * DAY_MS):
         size, product = _size(state, pack.gtin), product_of(state, pack.gtin)
-        name = pack_name(state, place or own_place(desk), pack.gtin)
+        name = pack_name(state, facility_of(place) or own_place(desk), pack.gtin)
         yield PackStay(
             gtin=pack.gtin,
             lot=row.lot,

@@ -38,6 +38,9 @@ from p2pmed.medical.supply.drugs.rows import (
     unit_key,
 )
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.shops import (
+    is_shop,
+)
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.values import Value
 
@@ -170,7 +173,8 @@ def shelf_of(view: Readable, device: bytes) -> tuple[bytes, ...]:
     known = member(view, device)
     if known is None:
         return (device,)
-    return tuple(key for key, row in MEMBERS.scan(view) if key == device or one_shelf(row, known))
+    near = (key for key, row in MEMBERS.scan(view) if key == device or one_shelf(row, known))
+    return tuple(key for key in near if is_shop(view, key) == is_shop(view, device))
 
 
 def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:

@@ -29,6 +29,10 @@ from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.fhir import booking_of
 from p2pmed.medical.supply.medicines.lot_choice import LotChoice
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
@@ -39,7 +43,6 @@ from p2pmed.medical.supply.stockbook import (
     held_in,
     item_of,
     moves_of,
-    own_place,
 )
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, WaitingMove, handed_at
@@ -112,7 +115,7 @@ class LooseGoods:
     @property
     def store(self) -> End:
         """Where medicines lie, unless somebody names a ward or a team."""
-        return End(place=own_place(self._node.desk), kind=Kept.STORE)
+        return End(place=store_place(self._node.desk), kind=Kept.STORE)
 
     async def refresh(self) -> None:
         """Take in the notes that have come, before a lot is picked or counted."""
@@ -198,7 +201,7 @@ class LooseGoods:
         state = desk.state()
         lots = tuple(each for each in lots if each[1])
         parts = (LotPart(lot, count, last_count(state, source, item, lot)) for lot, count in lots)
-        is_told = patient and desk.readers_at(source.place)
+        is_told = patient and desk.readers_at(facility_of(source.place))
         told = tell_place(desk, patient, source.place) if is_told else ()
         # A count that is known here came first, even if its computer's clock is ahead.
         counts = filter(None, (newest_count(state, source, item, lot) for lot, _ in lots))

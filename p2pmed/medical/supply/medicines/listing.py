@@ -52,6 +52,9 @@ from p2pmed.medical.supply.medicines.rules import (
 from p2pmed.medical.supply.medicines.starter import LANGUAGES, StarterPart, code_for
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in, products
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook import (
     StockItem,
     item_of,
@@ -88,6 +91,7 @@ def listed(state: Readable, place: str) -> dict[str, Medicine]:
 
 def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
     """The whole list, by code."""
+    place = facility_of(place)
     rows = listed(state, place)
     found = rows | _of_items(state, place, rows)
     found |= _with_products(state, found)

@@ -32,6 +32,9 @@ from p2pmed.medical.supply.medicines.rules import (
 from p2pmed.medical.supply.medicines.shared_answers import recalled_product_at
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.sentences import say
@@ -64,7 +67,8 @@ class Recalls:
     """The recalls that hold at a place. Make one for each request: it keeps what it has read."""
 
     def __init__(self, desk: Desk, place: str = "") -> None:
-        self._desk, self._state, self._place = desk, desk.state(), place or own_place(desk)
+        self._desk, self._state = desk, desk.state()
+        self._place = facility_of(place) or own_place(desk)
         self._identities: dict[str, _Identity] = {}
 
     @property

@@ -21,7 +21,10 @@ from p2pmed.medical.supply.medicines.rules import (
     written_row,
 )
 from p2pmed.medical.supply.medicines.shared_answers import bodies_of, recalled_product
-from p2pmed.medical.supply.stockbook import SHELVES, Kept, find_goods, held_in, own_place
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
+from p2pmed.medical.supply.stockbook import SHELVES, Kept, find_goods, held_in
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.rules import Held
 from p2pmed.mesh.membership import member
@@ -87,7 +90,7 @@ def _in_doubt(desk: Desk, recall: MedicineRecall) -> list[str]:
 def _balances(desk: Desk) -> list[Held]:
     """An overseer's recall holds everywhere, so it is compared with the lots of all places."""
     state = desk.state()
-    return [*(held_in(state, below=True) if _oversees(desk) else held_in(state, own_place(desk)))]
+    return [*(held_in(state, below=True) if _oversees(desk) else held_in(state, store_place(desk)))]
 
 
 def _oversees(desk: Desk) -> bool:

@@ -21,6 +21,9 @@ from p2pmed.functions.importing.publishing import in_transactions
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.catalogue import Row, defined
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.wire.codec import Wire
 
 _LINE: Final = "line."
@@ -51,7 +54,7 @@ def units_in_pack(desk: Desk, gtin: str, place: str = "") -> int:
         return 0
     if (product := product_of(desk.state(), gtin)) and product.units:
         return product.units
-    row = defined.row_for_place(desk.state(), place or own_place(desk), _PACK + gtin)
+    row = defined.row_for_place(desk.state(), facility_of(place) or own_place(desk), _PACK + gtin)
     return next((int(each[:7]) for each in (row.about if row else ()) if each.isdecimal()), 0)
 
 

@@ -14,7 +14,7 @@ Another function uses it so:
 * ``StockMove(day=..., moves=..., told=(), first=False)`` is the transaction. To move goods together
   with a record, write both by one ``node.submit_all``; ``StockUndo(moved=id, reason=...)`` takes
   all of it back.
-* A type of its own can carry movements: its ``apply`` calls ``book``, its ``check`` ``is_party``.
+* A type of its own can carry movements: its ``apply`` calls ``book``, its ``check`` ``keeps_all``.
 * ``balance``, ``shelves``, ``history`` and ``item_of`` ask the state; ``counted`` says a quantity
   in the item's own words. A team spends only what was moved to it.
 * ``usable_stock`` says what may be given today, and ``Orders`` what to order.
@@ -101,7 +101,8 @@ if TYPE_CHECKING:  # what other functions may import
         book,
         goods_key,
         held_in,
-        is_party,
+        keeps,
+        keeps_all,
     )
     from p2pmed.medical.supply.stockbook.sharing import moves_of
     from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings, read_some_notes
@@ -191,12 +192,13 @@ __all__ = [
     "in_unit",
     "is_dose",
     "is_held",
-    "is_party",
     "is_published",
     "item_at",
     "item_meant",
     "item_of",
     "items",
+    "keeps",
+    "keeps_all",
     "kept_cold",
     "last_arrival",
     "least_of",
@@ -250,7 +252,11 @@ FUNCTION: Final = Function(
     places=GOODS,
     context="records",
     needs=("medicines",),
-    kinds=("p2pmed.medical.supply.stockbook.rules", "p2pmed.medical.supply.stockbook.count_rules"),
+    kinds=(
+        "p2pmed.medical.supply.shops",
+        "p2pmed.medical.supply.stockbook.rules",
+        "p2pmed.medical.supply.stockbook.count_rules",
+    ),
     views=(
         "p2pmed.medical.supply.stockbook.views:BOOK",
         "p2pmed.medical.supply.stockbook.views:NAMED",

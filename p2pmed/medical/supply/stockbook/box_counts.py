@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.counts import timed
 from p2pmed.medical.supply.stockbook.queries import Shelf
 from p2pmed.medical.supply.stockbook.reasons import Why
@@ -61,7 +63,7 @@ class PackLoss:
         self._desk, self._loose = desk, loose
         lost = {(pack.gtin, pack.serial): units for pack, units in packs.items()}
         self._lots = dict[Shelf, int]()
-        for lot in shelves_now(desk, own_place(desk), loose.waiting()) if lost else ():
+        for lot in shelves_now(desk, store_place(desk), loose.waiting()) if lost else ():
             boxes = (e for e in (*lot.opened, *lot.boxes) if (e.gtin, e.serial) in lost)
             units = (e.units if (n := lost[e.gtin, e.serial]) is None else n for e in boxes)
             if lot.opened and (total := sum(units)) > 0:

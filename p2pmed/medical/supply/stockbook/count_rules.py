@@ -23,12 +23,12 @@ from p2pmed.medical.supply.stockbook.rules import (
     Hlc,
     Moves,
     TimedCount,
-    answers_for,
     book,
     book_count,
     check_count,
     goods_key,
-    is_party,
+    keeps,
+    keeps_all,
     line_id,
     take_back,
 )
@@ -108,7 +108,7 @@ def _check_settle(act: Act[StockSettle], view: View) -> Checked:
     body = act.body
     if body.fault or act.entry.envelope.subject:
         return Rejection.MALFORMED
-    is_own = answers_for(act.member, body.at.place) and is_party(act.member, body.moves)
+    is_own = keeps(act, body.at) and keeps_all(act, body.moves)
     return None if is_own else Rejection.NOT_THE_PARTY
 
 

@@ -12,9 +12,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.count_rules import (
     LOT_COUNTS,
     SETTLED,
@@ -136,7 +138,7 @@ def by_lot(waiting: Iterable[WaitingMove]) -> defaultdict[LotAt, list[WaitingMov
 
 def _counted_lots(desk: Desk, item: str = "") -> Iterator[tuple[LotAt, int]]:
     """This place's lots whose last count is timed, each with its day. Others keep their amounts."""
-    state, place = desk.state(), f"{own_place(desk)}\0".encode()
+    state, place = desk.state(), f"{store_place(desk)}\0".encode()
     for key, last in (each for each in COUNTS.scan(state, place) if item.encode() in each[0]):
         goods = read_goods(place + key)[:3]
         if item in ("", goods[1]) and LOT_COUNTS.get(state, place, key, last.id):

@@ -6,11 +6,13 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import is_on_page
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
 from p2pmed.medical.supply.drugs import pack_stays
 from p2pmed.medical.supply.medicines.rules import compared_lot
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, boxed_products
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.quantities import counted
@@ -43,7 +45,7 @@ class EnteredTwice(Value, kw_only=True):
 
 def entered_twice(desk: Desk, item: str = "") -> Iterator[EnteredTwice]:
     """Yield the lots that nobody has answered for, or counted since; of one medicine, or all."""
-    place = own_place(desk)
+    place = store_place(desk)
     if not (boxed := {(e, compared_lot(lot)) for e, lot in boxed_lots(desk, place, item)}):
         return
     for lot in shelves_now(desk, place, item=item):

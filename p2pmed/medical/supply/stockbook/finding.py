@@ -15,6 +15,10 @@ from p2pmed.medical.countries import national_pack
 from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.medicines.listing import medicines_at
 from p2pmed.medical.supply.medicines.old_items import code_for
+from p2pmed.medical.supply.shops import (
+    shop_of,
+    shops_at,
+)
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY
 from p2pmed.medical.supply.stockbook.own_packs import item_at, items_used_here
 from p2pmed.medical.supply.stockbook.queries import item_of, items
@@ -161,6 +165,10 @@ def find_end(desk: Desk, text: str, place: str) -> End:
     if within is not None:
         kind = Kept.WARD if within[1].casefold() in ("ward", "病区") else Kept.TEAM
         return End(place=place, kind=kind, name=within[2].strip()[:60])
+    if typed.casefold() in ("shop", "药店", shop_of(place).casefold()) and shops_at(
+        desk.state(), place
+    ):
+        return End(place=shop_of(place), kind=Kept.WAY)
     to = desk.facility(typed)
     if to in desk.adopted():
         return End(place=place, kind=Kept.OUTSIDE, name=to[-60:])

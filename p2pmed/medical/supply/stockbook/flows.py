@@ -10,7 +10,6 @@ from typing import Final, TypeAlias
 
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import (
     COVER_MONTHS,
     WATCHED_DAYS,
@@ -21,6 +20,9 @@ from p2pmed.medical.supply.drugs import (
 from p2pmed.medical.supply.medicines.listing import as_item, medicines_at, stock_code
 from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.rules import joined_to
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.box_history import Stays, openings, stays_by_lot
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import book_excess
@@ -205,7 +207,7 @@ def shelf_changes(
     desk: Desk, place: str, pending: Pending, first: int
 ) -> tuple[list[Named], list[Named]]:
     """The changes of loose goods and of packs. A box that is opened passes from these to those."""
-    at = place or own_place(desk)
+    at = place or store_place(desk)
     loose, packed = [*loose_changes(desk, at, pending, first)], [*pack_changes(desk, place, first)]
     stays = stays_by_lot(desk, at, first) if packed else {}
     of_lot = defaultdict[tuple[str, str], list[Named]](list)
@@ -307,7 +309,7 @@ def _booked(
 
 def _unsettled(desk: Desk, place: str) -> Iterator[tuple[int, str, str, int, str]]:
     """What counts and vials' rests have corrected and the book lacks yet, each on its day."""
-    if place != own_place(desk):
+    if place != store_place(desk):
         return
     waiting = [*unbooked_moves(desk)]
     for day, rest, quantity in rest_changes(desk, waiting):

@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, own_place
+from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import STOCK
@@ -26,6 +26,9 @@ from p2pmed.medical.supply.medicines.old_items import is_outer_pack, is_word_of
 from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
 from p2pmed.medical.supply.medicines.rules import JOINED as JOINED_TO
 from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, joined_to
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.finding import Goods, find_goods
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot, lot_number
@@ -197,7 +200,7 @@ def _must_be_same(known: KnownProducts, old: Medicine | None, row: Medicine) -> 
 
 def _must_keep_holds(desk: Desk, old: str, new: str) -> None:
     """What set a lot aside may know only its old code."""
-    place = own_place(desk)
+    place = store_place(desk)
     for lot in dict.fromkeys(each.lot for each in _on_shelves(desk, old) if each.quantity > 0):
         why = is_held(desk, old, lot, place)
         if why not in ("", "recalled") and not is_held(desk, new, lot, place):
@@ -207,7 +210,7 @@ def _must_keep_holds(desk: Desk, old: str, new: str) -> None:
 def _on_shelves(desk: Desk, code: str) -> list[Held]:
     """Without what colleagues have handed out today, which they will book under this code."""
     waiting, found = +unbooked(desk, code), []
-    for each in held_in(desk.state(), own_place(desk)):
+    for each in held_in(desk.state(), store_place(desk)):
         if each.item == code and each.end.kind in SHELVES:
             gone = min(waiting[each.end, code, each.lot], max(0, each.quantity))
             waiting[each.end, code, each.lot] -= gone

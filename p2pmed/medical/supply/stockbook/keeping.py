@@ -8,10 +8,14 @@ from typing import TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_at, day_text, own_place
+from p2pmed.functions.finding import day_at, day_text
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots
 from p2pmed.medical.supply.stockbook.finding import Goods as Typed
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, warm_percent
@@ -34,7 +38,7 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
 
     An item without a GTIN has no published way to be kept, and is left out.
     """
-    state, place, days = desk.state(), own_place(desk), desk.days
+    state, place, days = desk.state(), store_place(desk), desk.days
     first, last = day_at(days, since_ms), day_at(days, until_ms)
     lay = _on_the_way if shipped else _lay
     for (code, lot), (came, left) in sorted(lay(desk, place, first, last).items()):
@@ -93,7 +97,7 @@ def is_held(desk: Desk, code: str, lot: str, place: str, recalls: Recalls | None
     if (recalls or Recalls(desk, place)).of(code, lot):
         return "recalled"
     for item in coded(state, code, lot):
-        for _, row in holds_of(state, item, place):
+        for _, row in holds_of(state, item, facility_of(place)):
             return row.reason.replace("-", " ")
         for row in carried_holds(desk, item, place):
             return f"{row.reason.replace('-', ' ')}, at {row.place}"
@@ -102,7 +106,7 @@ def is_held(desk: Desk, code: str, lot: str, place: str, recalls: Recalls | None
 
 def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
-    if held := is_held(desk, code, lot, own_place(desk)):
+    if held := is_held(desk, code, lot, store_place(desk)):
         return error_text(say_check("This lot is set aside ({0}): do not use it.", say(held)))
     last = expiry_of(desk.state(), code, lot) or _expiry_of_boxes(desk, code, lot)
     expired = last and (desk.days.this_day() if day is None else day) > last
@@ -114,7 +118,7 @@ def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
 
 
 def _expiry_of_boxes(desk: Desk, code: str, lot: str) -> int:
-    boxes = boxed_lots(desk, own_place(desk), code).get((code, lot), ()) if lot else ()
+    boxes = boxed_lots(desk, store_place(desk), code).get((code, lot), ()) if lot else ()
     return min((each.expiry for each in boxes), default=0)
 
 
@@ -122,7 +126,7 @@ def lots_to_give(desk: Desk, code: str, typed: str = "") -> list[str]:
     """The lot that was typed, or else the store's usable lots in the order in which they go."""
     if typed:
         return [typed_code(typed)]
-    store = End(place=own_place(desk), kind=Kept.STORE)
+    store = End(place=store_place(desk), kind=Kept.STORE)
     lots = _in_order(desk, code, lots_on(desk, store, code), store.place)
     return [each for each in lots if not unfit(desk, code, each)] or lots[:1]
 

@@ -13,6 +13,9 @@ from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import gtin_check_digit
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import HoldRow, Item, Stage, lot_holds, used_of
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove, topics_of
 from p2pmed.medical.supply.stockbook.views import entries_of_lot, passed
@@ -95,13 +98,13 @@ def _deliveries(desk: Desk, item: Item, place: str, last: int) -> list[_Delivery
 
 def warm_percent(desk: Desk, code: str, lot: str, place: str) -> int:
     """For how much of the time that its maker allows a lot has been warm; 0: not that we know."""
-    found = (used_of(desk, item, place) for item in coded(desk.state(), code, lot))
+    found = (used_of(desk, item, facility_of(place)) for item in coded(desk.state(), code, lot))
     return max((each.percent for each in found if each is not None), default=0)
 
 
 def carried_holds(desk: Desk, item: Item, place: str) -> Iterator[HoldRow]:
     """Why a lot was set aside where it lay before, unless it was found to be good there."""
-    held = [row for row in lot_holds(desk.state(), item) if row.place != place]
+    held = [row for row in lot_holds(desk.state(), item) if row.place != facility_of(place)]
     for way in ways_of(desk, item, place) if held else ():
         for stage in way[:-1]:
             yield from (row for row in held if row.place == stage.place and row.since < stage.until)

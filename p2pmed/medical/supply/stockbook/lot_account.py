@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_at, day_text, own_place
+from p2pmed.functions.finding import day_at, day_text
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.drugs import (
     LOT_UNITS,
@@ -22,6 +22,10 @@ from p2pmed.medical.supply.drugs import (
 from p2pmed.medical.supply.drugs.answers import LotAccount, SoldOnDay
 from p2pmed.medical.supply.medicines.listing import medicines_at
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
+from p2pmed.medical.supply.shops import (
+    store_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.box_history import stays_by_lot
 from p2pmed.medical.supply.stockbook.boxes import boxed_products
 from p2pmed.medical.supply.stockbook.queries import item_of
@@ -55,7 +59,7 @@ class LotAccounts:
 
     def __init__(self, desk: Desk, is_named: Callable[[Entry], bool]) -> None:
         """``is_named`` says whether this place knows who got a pack."""
-        self._desk, self._state, self._place = desk, desk.state(), own_place(desk)
+        self._desk, self._state, self._place = desk, desk.state(), store_place(desk)
         self._recalls, self._is_named = Recalls(desk), is_named
         self._waiting = dispensings(desk)
         self._back = {entry for _, row in returns(desk) for entry in row.entries}
@@ -162,7 +166,7 @@ class LotAccounts:
             yield "here" if row.state is UnitState.HELD else "discarded", left, 0
 
     def _is_here(self, device: bytes) -> bool:
-        return self._desk.describe(device).place == self._place
+        return store_of(self._state, device) == self._place
 
     def _was_here(self, gtin: str, serial: str, holder: bytes) -> bool:
         steps = filter(None, map(self._desk.find, pedigree(self._state, gtin, serial)))

@@ -13,9 +13,12 @@ from typing import TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import is_on_page
 from p2pmed.functions.importing.publishing import in_transactions
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.own_packs import has_own_packs, item_at, own_packs, with_packs
 from p2pmed.medical.supply.stockbook.quantities import counted, packs_in
 from p2pmed.medical.supply.stockbook.rules import (
@@ -47,7 +50,7 @@ def lot_item(desk: Desk, code: str, lot: str, place: str = "") -> StockItem | No
     if (item := item_at(desk, code, place)) is None:
         return None
     item = with_senders_packs(desk, item, [lot], place)
-    found = ((e, _sizes(desk, item, e, lot, place or own_place(desk))) for e in item.units[1:])
+    found = ((e, _sizes(desk, item, e, lot, place or store_place(desk))) for e in item.units[1:])
     packs = (replace(pack, size=sizes[0]) for pack, sizes in found if len(sizes) == 1)
     return replace(item, units=(item.units[0], *packs))
 
@@ -61,7 +64,7 @@ def item_meant(
     """
     item = with_senders_packs(desk, item, lots)
     typed = packs_in(quantity, item)
-    packs, warnings, place = list[Unit](), list[str](), own_place(desk)
+    packs, warnings, place = list[Unit](), list[str](), store_place(desk)
     for pack in item.units[1:]:
         found = [size for lot in lots for size in _sizes(desk, item, pack, lot, place)]
         sizes = [*dict.fromkeys(found)] or [pack.size]
@@ -81,7 +84,7 @@ def with_senders_packs(
 
     A village that gets a medicine from the county alone has never typed a box or a bottle.
     """
-    place, own = place or own_place(desk), item.units[1:]
+    place, own = place or store_place(desk), item.units[1:]
     senders = {each for lot in lots for each, _ in _arrivals(desk, item.item, lot, place)} - {place}
     theirs = {e.one: e for each in sorted(senders) for e in own_packs(desk, item, each)}
     lacking = [pack for name, pack in theirs.items() if all(e.one != name for e in own)]
@@ -96,7 +99,7 @@ def assumed(item: StockItem, size: int) -> str:
 
 def packs_on_shelves(desk: Desk) -> LotPacks:
     """The certain packs of each lot that lies here."""
-    lots = ((e.item, e.lot) for e in shelves_now(desk, own_place(desk)) if e.end.kind in SHELVES)
+    lots = ((e.item, e.lot) for e in shelves_now(desk, store_place(desk)) if e.end.kind in SHELVES)
     return {each: item.units[1:] for each in lots if (item := lot_item(desk, *each))}
 
 
@@ -125,7 +128,7 @@ def _with_several_sizes(desk: Desk, said: LotPacks) -> set[str]:
 
 
 def _is_left(desk: Desk, code: str, lot: str) -> bool:
-    store = End(place=own_place(desk), kind=Kept.STORE)
+    store = End(place=store_place(desk), kind=Kept.STORE)
     booked = lot_balance(desk.state(), store, code, lot)
     return booked > 0 and booked > unbooked(desk, code)[store, code, lot]
 
@@ -133,7 +136,7 @@ def _is_left(desk: Desk, code: str, lot: str) -> bool:
 def _packs_so_far(desk: Desk, code: str, lot: str) -> Iterator[Unit]:
     if item := item_at(desk, code):
         for pack in item.units[1:]:
-            sizes = _sizes(desk, item, pack, lot, own_place(desk))
+            sizes = _sizes(desk, item, pack, lot, store_place(desk))
             yield from (replace(pack, size=each) for each in sizes)
 
 
@@ -146,7 +149,9 @@ def _sizes(desk: Desk, item: StockItem, pack: Unit, lot: str, place: str) -> lis
 
 
 def _stored(desk: Desk, code: str, pack: Unit, lot: str, place: str) -> list[int]:
-    keys = (f"{each}\0{code}\0{lot}".encode() for each in places_of(desk.state(), place))
+    keys = (
+        f"{each}\0{code}\0{lot}".encode() for each in places_of(desk.state(), facility_of(place))
+    )
     row = next(filter(None, (LOT_PACKS.get(desk.state(), key) for key in keys)), None)
     return [each.size for each in row.packs if each.one == pack.one] if row else []
 
@@ -173,6 +178,7 @@ def _named(desk: Desk, code: str, pack: str, place: str | None, until: int = 2**
     sql = """SELECT author, size FROM stock_sized WHERE item = ? AND pack = ? AND hlc <= ?
         GROUP BY author, size ORDER BY max(hlc) DESC"""
     rows = desk.views.query(NAMED, sql, (code, pack, until))
+    place = place and facility_of(place)
     return [
         size for by, size in rows if (e := member(desk.state(), by)) and place in (None, e.place)
     ]

@@ -19,7 +19,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.dated import TextOrDate
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, day_text, moment_ms, own_place
+from p2pmed.functions.finding import built, day_text, moment_ms
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import Cells, read_each
 from p2pmed.functions.importing.loads import begin
@@ -32,6 +32,9 @@ from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.supply.medicines.rules import compared_lot
 from p2pmed.medical.supply.medicines.spare_columns import may_say_packs
 from p2pmed.medical.supply.medicines.table_products import Decided, TableOf, decided
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.box_counts import Compared, compared_with
 from p2pmed.medical.supply.stockbook.box_history import contents_on, stays_by_lot
 from p2pmed.medical.supply.stockbook.count_rules import LotCount, newest_count
@@ -126,7 +129,7 @@ class _Lots:
         self, desk: Desk, lines: StockTableLines, *, is_count: bool, may_be_sent: bool
     ) -> None:
         self._desk, self.lines, self._is_count = desk, lines, is_count
-        self.store = End(place=own_place(desk), kind=Kept.STORE)
+        self.store = End(place=store_place(desk), kind=Kept.STORE)
         self.day, self.may_be_sent = desk.days.this_day(), may_be_sent
         self.amounts: dict[_Goods, int] = {}
         self.items: dict[str, StockItem] = {}

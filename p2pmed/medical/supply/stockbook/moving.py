@@ -6,8 +6,11 @@ from collections.abc import Iterator
 
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.desk import Desk, Receipt
-from p2pmed.functions.finding import built, day_text, own_place
+from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import is_on_page
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
 from p2pmed.medical.supply.stockbook.keeping import unfit, which_lot
@@ -99,7 +102,7 @@ def apart_by_date(desk: Desk, goods: Goods) -> Goods:
 
 def expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:
     """What to look at before goods are received on a day. The book keeps one date for a lot."""
-    state, store = desk.state(), End(place=own_place(desk), kind=Kept.STORE)
+    state, store = desk.state(), End(place=store_place(desk), kind=Kept.STORE)
     known = expiry_of(state, goods.code, goods.lot)
     is_shared = goods.lot or balance(state, store, goods.code, "") > 0
     if is_shared and known and goods.expiry not in (0, known):
@@ -130,7 +133,7 @@ async def record(desk: Desk, asked: Asked) -> Moved:
 
 def booked_by_note(desk: Desk, asked: Asked) -> Moved | None:
     """Answer with the entry of a delivery note, if that has booked this shipment already."""
-    goods, place = asked.goods, own_place(desk)
+    goods, place = asked.goods, store_place(desk)
     found = note_with(desk, goods.code, _lot(desk, asked), asked.quantity, asked.evidence)
     if found is None:
         return None
@@ -179,7 +182,7 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
         evidence=asked.evidence,
     )
     gifts = [move.gift for move in moves if move.gift]
-    place, patient = own_place(desk), asked.patient
+    place, patient = store_place(desk), asked.patient
     return built(
         lambda: StockMove(
             day=today if asked.day is None else asked.day,
@@ -192,7 +195,7 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
 
 def _told(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
     """What went where, what is left, and what to look at."""
-    goods, place = asked.goods, own_place(desk)
+    goods, place = asked.goods, store_place(desk)
     body = desk.body(entry) if (entry := desk.find(receipt.id)) else None
     lot = body.moves[0].lot if isinstance(body, StockMove) else goods.lot
     left = amount_on(desk, asked.source, goods.code, lot)
@@ -224,7 +227,7 @@ def _lot(desk: Desk, asked: Asked) -> str:
 
 
 def _warnings(desk: Desk, asked: Asked, lot: str, left: int) -> Iterator[str]:
-    at = end_name(end_text(asked.source, own_place(desk)))
+    at = end_name(end_text(asked.source, store_place(desk)))
     if left < 0 and asked.source.kind in SHELVES:
         more = counted(asked.goods.item, -left)
         yield say(
@@ -232,7 +235,7 @@ def _warnings(desk: Desk, asked: Asked, lot: str, left: int) -> Iterator[str]:
         )
     if left < 0 and asked.source.kind is Kept.WAY:
         yield "More has come than was sent, or its sender's entry is not here yet."
-    way = End(place=own_place(desk), kind=Kept.WAY)
+    way = End(place=store_place(desk), kind=Kept.WAY)
     if asked.source.kind is Kept.OUTSIDE and balance(desk.state(), way, asked.goods.code) > 0:
         yield "Some of this was sent here by another place. If these are those, undo and say so."
     if why := _unfit(desk, asked, lot):

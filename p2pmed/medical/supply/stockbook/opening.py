@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import built, day_text, own_place
+from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import Cells, read_each
 from p2pmed.functions.importing.loads import Load
@@ -24,6 +24,9 @@ from p2pmed.functions.roles import STOCK
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.medical.supply.medicines.table_products import Decided, TableOf, decided
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.lot_names import DATED_NUMBER_MAX, dated_lot
 from p2pmed.medical.supply.stockbook.own_packs import packs_before
 from p2pmed.medical.supply.stockbook.queries import expiry_of
@@ -63,7 +66,7 @@ class _Plan(Value):
 def _plan(desk: Desk, text: str, products: Decided) -> _Plan:
     """What would be written. Raises ``ConfigError`` that names the line."""
     table = SHEET.find(text)
-    state, place, today = desk.state(), own_place(desk), desk.days.this_day()
+    state, place, today = desk.state(), store_place(desk), desk.days.this_day()
     outside, store = End(place=place, kind=Kept.OUTSIDE), End(place=place, kind=Kept.STORE)
     lines = StockTableLines(desk, products, names_items=True)
     plan, seen = (

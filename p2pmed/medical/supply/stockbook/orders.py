@@ -13,10 +13,13 @@ from fractions import Fraction
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import OrderLine, full_months, to_order
 from p2pmed.medical.supply.medicines.rules import Medicine, pack_name
 from p2pmed.medical.supply.products import product_of, singular
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.boxes import boxed_products
 from p2pmed.medical.supply.stockbook.flows import (
     UNPACKED,
@@ -41,7 +44,7 @@ class Orders:
 
     def __init__(self, desk: Desk, rows: Mapping[str, Medicine], loose: LooseGoods) -> None:
         self._desk, self._rows, self._loose = desk, rows, loose
-        self._place, today = own_place(desk), desk.days.this_day()
+        self._place, today = store_place(desk), desk.days.this_day()
         self._since, self._until = full_months(today)
         self.stock = usable_stock(desk, loose.waiting())  # that reads colleagues' notes
         self._undeducted = last_days(desk, self._since, today)
@@ -149,7 +152,7 @@ class Orders:
         return self._line(
             code="",
             gtin=gtin,
-            name=pack_name(state, self._place, gtin),
+            name=pack_name(state, facility_of(self._place), gtin),
             unit=product.unit if product else "",
             size=product.units if product and product.units else 1,
         )

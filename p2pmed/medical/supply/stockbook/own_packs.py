@@ -15,6 +15,10 @@ from p2pmed.functions.finding import own_place
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.rules import written_row
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.rules import StockItem, Unit
 from p2pmed.medical.supply.stockbook.views import NAMED, first_days
@@ -96,7 +100,9 @@ def own_size(desk: Desk, code: str, pack: str = "") -> int:
 
 def has_own_packs(state: Readable, item: StockItem, place: str) -> bool:
     """Whether an item is a medicine, which never has another place's packs."""
-    is_listed = item.item in starter.medicines_by_code() or written_row(state, place, item.item)
+    is_listed = item.item in starter.medicines_by_code() or written_row(
+        state, facility_of(place), item.item
+    )
     return bool(is_listed) or item.units[0].one in _OF_MEDICINES
 
 
@@ -105,8 +111,11 @@ def items_used_here(desk: Desk) -> set[str]:
     place = own_place(desk)
     devices = {key for key, row in MEMBERS.scan(desk.state()) if row.place == place}
     named = desk.views.query(NAMED, "SELECT DISTINCT item, author FROM stock_named")
-    return {*first_days(desk, place, shelved=False), *(e for e, by in named if by in devices)}
+    return {
+        *first_days(desk, store_place(desk), shelved=False),
+        *(e for e, by in named if by in devices),
+    }
 
 
 def _is_at(state: Readable, device: bytes, place: str) -> bool:
-    return (row := member(state, device)) is not None and row.place == place
+    return (row := member(state, device)) is not None and row.place == facility_of(place)

@@ -9,6 +9,9 @@ from p2pmed.medical.countries import country_at
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.listing import as_item, medicines_at
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.finding import Goods
 from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.lot_names import is_unnumbered
@@ -73,7 +76,7 @@ def has_known_packs(desk: Desk, goods: Goods, quantity: str) -> bool:
     """Whether ``quantity`` counts packs of a numbered lot that has come before, in one size."""
     item = None if is_unnumbered(goods.lot) else lot_item(desk, goods.code, goods.lot)
     is_sized = item and packs_in(quantity, item)
-    return bool(is_sized and moves_of_lot(desk, own_place(desk), goods.lot, goods.code))
+    return bool(is_sized and moves_of_lot(desk, store_place(desk), goods.lot, goods.code))
 
 
 def in_lot_packs(desk: Desk, goods: Goods, quantity: str, at: End) -> tuple[Goods, tuple[str, ...]]:

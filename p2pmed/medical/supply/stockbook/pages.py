@@ -14,6 +14,7 @@ from aiohttp import web
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.columns import money
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.recalls import recall_doubts, recalled_here
@@ -22,6 +23,12 @@ from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.supply.drugs import full_months
 from p2pmed.medical.supply.medicines import words
+from p2pmed.medical.supply.shops import (
+    is_unanswered,
+    shop_of,
+    shops_at,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import Why, items
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Lying, Moved, Step
 from p2pmed.medical.supply.stockbook.entered_twice import answer_twice, entered_twice
@@ -139,15 +146,16 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         names, had = {each.shown for each in listed}, {each.name for each in lines}
         lines = [e for e in lines if e.name in names or text.casefold() in e.name.casefold()]
         never = [each for each in listed if each.shown not in had]
-    late = not_counted_at(node.desk, own_place(node.desk))
+    late = not_counted_at(node.desk, store_place(node.desk))
     return {
         "q": text,
+        "asks_shop": is_unanswered(node.desk),
         "lines": lines,
         "never": never,
         "worth": _worth(site, lines),
         "packs": node.drugs.stock(),
         "not_counted": [late_move(each.item, each.lot, each.amount, each.day) for each in late]
-        + [lost_deductions()] * may_lack_deductions(node.desk, own_place(node.desk)),
+        + [lost_deductions()] * may_lack_deductions(node.desk, store_place(node.desk)),
         "is_behind": bool(lines) and may_lack_dispensings(site.node),
         "absent_givers": absent_givers(node),
         "alerts": node.drugs.alerts().packs,
@@ -180,7 +188,7 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "is_behind": may_lack_dispensings(site.node),
         "absent_givers": absent_givers(node),
         "may_recall": may_write(node, "drug.recall"),
-        "places": sorted({*node.desk.adopted(), *node.desk.places()} - {"", own_place(node.desk)}),
+        "places": _other_places(node.desk),
         "used": _used(site, line) if is_booked else (),
         "unlisted": _unlisted(site, line.code),
         "fate": partial(_fate, site),
@@ -190,12 +198,18 @@ async def _item_shown(site: Site, request: web.Request) -> dict[str, Any]:
     }
 
 
+def _other_places(desk: Desk) -> list[str]:
+    """Where goods can be sent, the shop beside this clinic included."""
+    shop = [shop_of(own_place(desk))] if shops_at(desk.state(), own_place(desk)) else []
+    return sorted({*desk.adopted(), *desk.places(), *shop} - {"", store_place(desk)})
+
+
 def _used(site: Site, line: StockLine) -> list[str]:
     """What patients got of a loose item today, this month and last month, as reports count it."""
     desk, day = site.node.desk, site.node.desk.days.this_day()
     this = full_months(day)[1]
     last = full_months(this - 1)[1]
-    changes = loose_changes(desk, own_place(desk), site.node.medicines.loose.pending(), last)
+    changes = loose_changes(desk, store_place(desk), site.node.medicines.loose.pending(), last)
     own = [change for code, _, change in changes if code == line.code]
     spans = (day, day), (this, day), (last, this - 1)
     item = item_of(desk.state(), line.code)
@@ -229,7 +243,7 @@ def _fate(site: Site, step: Step) -> list[str] | None:
 def _boxed_lots(site: Site) -> dict[tuple[str, str], tuple[int, str, str]]:
     """By medicine and lot: the whole amount of a lot that has boxes, its words, and a GTIN."""
     desk, rows = site.node.desk, site.node.medicines.rows()
-    lots = ((e, e.quantity + e.boxed) for e in shelves_now(desk, own_place(desk)) if e.boxed)
+    lots = ((e, e.quantity + e.boxed) for e in shelves_now(desk, store_place(desk)) if e.boxed)
     return {(e.item, e.lot): (n, rows[e.item].unit.many(n), e.boxes[0].gtin) for e, n in lots}
 
 

@@ -10,6 +10,9 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.telling import READERS_MAX, tell_key
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook.rules import Kept, StockMove
 from p2pmed.medical.supply.stockbook.views import moves_of_gift
 
@@ -18,7 +21,7 @@ DOMAIN: Final = "stock"
 
 def tell_place(desk: Desk, patient: bytes, place: str) -> tuple[Wrapped, ...]:
     """The patient's pseudonym for a place. Raises ``ConfigError`` if nobody there can read it."""
-    readers = desk.readers_at(place)[:READERS_MAX]
+    readers = desk.readers_at(facility_of(place))[:READERS_MAX]
     if not readers:
         raise Invalid.of(
             "patient",

@@ -6,6 +6,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.rules import (
     COUNTS,
@@ -27,6 +30,7 @@ from p2pmed.medical.supply.stockbook.rules import (
 )
 from p2pmed.values import Value
 
+_OF_SHOP: Final = "shop:"
 LATE_DAYS: Final = 180
 """So long before the newest count of a place late entries are looked for."""
 
@@ -115,11 +119,14 @@ def item_of(state: Readable, code: str) -> StockItem | None:
 
 def least_of(state: Readable, place: str) -> dict[str, int]:
     """How much of each item a place wants to have in its store."""
-    return {
-        key.decode(): row.least
-        for key, row in LEVELS.scan(state, f"{place}\0".encode())
-        if row.least
-    }
+    start = f"{facility_of(place)}\0{level_name(place, '')}".encode()
+    levels = ((key.decode(), row.least) for key, row in LEVELS.scan(state, start))
+    return {code: least for code, least in levels if least and not code.startswith(_OF_SHOP)}
+
+
+def level_name(place: str, item: str) -> str:
+    """What ``stock.level`` calls an item: it speaks of a whole facility, a shop included."""
+    return item if place == facility_of(place) else _OF_SHOP + item
 
 
 def history(state: Readable, place: str, since: int = 0) -> Iterator[tuple[bytes, BookRow]]:

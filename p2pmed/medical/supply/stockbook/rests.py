@@ -12,7 +12,9 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import RECENT_DAYS, LotAt, WaitingMove
 from p2pmed.medical.supply.stockbook.reasons import Why
@@ -102,7 +104,7 @@ def _entry(desk: Desk, rest: Rest, day: int, quantity: int, whole: int) -> Stock
 def _written(desk: Desk, item: str) -> dict[Rest, list[_Written]]:
     """This place's recent rests, each with its entries, the first one first."""
     sql = "SELECT DISTINCT key FROM stock_rest WHERE place = ? AND day >= ? AND ? IN ('', item)"
-    asked = own_place(desk), desk.days.this_day() - RECENT_DAYS, item
+    asked = store_place(desk), desk.days.this_day() - RECENT_DAYS, item
     found = defaultdict[Rest, list[_Written]](list)
     for (key,) in desk.views.query(CHANGES, sql, asked):
         row = MOVED.get(desk.state(), key)

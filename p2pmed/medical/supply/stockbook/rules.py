@@ -27,6 +27,10 @@ from p2pmed.kinds.traits import Effect
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.telling import Told
 from p2pmed.medical.record.traits import SealedFor
+from p2pmed.medical.supply import shops
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook import norms
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
@@ -466,10 +470,15 @@ def answers_for(author: Member, place: str) -> bool:
     return author.place == place or (supervises and covers(author.place, place))
 
 
-def is_party(author: Member, moves: tuple[Move, ...]) -> bool:
+def keeps(act: Act[Any], *ends: End) -> bool:
+    """Whether the author answers for these ends; from edition 12, for a shop at its place too."""
+    places = (facility_of(e.place) if act.edition >= shops.SINCE else e.place for e in ends)
+    return all(answers_for(act.member, place) for place in places)
+
+
+def keeps_all(act: Act[Any], moves: tuple[Move, ...]) -> bool:
     """Whether all that is moved lies with the author, or is on its way."""
-    ends = [end for move in moves for end in (move.source, move.target)]
-    return all(end.kind is Kept.WAY or answers_for(author, end.place) for end in ends)
+    return keeps(act, *(end for move in moves for end in _ends(move) if end.kind is not Kept.WAY))
 
 
 def book(
@@ -502,20 +511,20 @@ def book(
 def _check_moves(act: Act[Any], view: View) -> Checked:
     if act.body.fault or act.entry.envelope.subject:
         return Rejection.MALFORMED
-    return None if is_party(act.member, act.body.moves) else Rejection.NOT_THE_PARTY
+    return None if keeps_all(act, act.body.moves) else Rejection.NOT_THE_PARTY
 
 
 def topics_of(body: StockMove) -> list[bytes]:
     """Deliveries to a place are a topic, so a sender hears that its goods have come."""
     ends = (end for move in body.moves for end in (move.source, move.target))
-    places = dict.fromkeys(end.place for end in ends if end.kind is Kept.WAY)
+    places = dict.fromkeys(facility_of(end.place) for end in ends if end.kind is Kept.WAY)
     return [b"on the way to the place " + place.encode() for place in places]
 
 
 def _addressee(body: StockMove) -> str:
     """Where what was sent is awaited."""
     ways = (move.target.place for move in body.moves if move.target.kind is Kept.WAY)
-    return next(ways, "")
+    return facility_of(next(ways, ""))
 
 
 @_transaction(
@@ -539,7 +548,7 @@ def _move(act: Act[StockMove], view: View) -> None:
 def check_count(act: Act[Any], view: View) -> Checked:
     """The rule of ``stock.count``, in each version."""
     fault = _check_moves(act, view)
-    if fault is None and not answers_for(act.member, act.body.at.place):
+    if fault is None and not keeps(act, act.body.at):
         return Rejection.NOT_THE_PARTY
     return fault
 
@@ -581,7 +590,7 @@ def _check_undo(act: Act[StockUndo], view: View) -> Checked:
         return Rejection.REFERENCE_MISSING
     # Its lines that were taken back count too, so that the verdict is alike in any order.
     gone = (each for _, line in _LINES.scan(view, act.body.moved) for each in line.moves)
-    return None if is_party(act.member, (*row.moves, *gone)) else Rejection.NOT_THE_PARTY
+    return None if keeps_all(act, (*row.moves, *gone)) else Rejection.NOT_THE_PARTY
 
 
 @_transaction(
@@ -610,7 +619,7 @@ def _check_undo_line(act: Act[StockLineUndo], view: View) -> Checked:
     own = tuple(each for each in row.moves if (each.item, each.lot) == (body.item, body.lot))
     if not own:
         return Rejection.MALFORMED
-    return None if is_party(act.member, own) else Rejection.NOT_THE_PARTY
+    return None if keeps_all(act, own) else Rejection.NOT_THE_PARTY
 
 
 @_transaction(

@@ -10,7 +10,10 @@ from collections import Counter
 from typing import Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.reasons import Why
 from p2pmed.medical.supply.stockbook.rules import End, Kept, Move, lot_balance
 from p2pmed.medical.supply.stockbook.views import entries_since, moves_of_lot
@@ -21,7 +24,7 @@ NOTE_DAYS_MAX: Final = 31
 
 def on_its_way(desk: Desk, item: str, lot: str) -> int:
     """How much of a lot was sent here, and is not received yet."""
-    return max(0, lot_balance(desk.state(), End(place=own_place(desk), kind=Kept.WAY), item, lot))
+    return max(0, lot_balance(desk.state(), End(place=store_place(desk), kind=Kept.WAY), item, lot))
 
 
 def fate_of(desk: Desk, place: str, item: str, lot: str) -> tuple[int, int] | None:
@@ -29,7 +32,7 @@ def fate_of(desk: Desk, place: str, item: str, lot: str) -> tuple[int, int] | No
 
     It is ``None`` if this computer does not have that place's book.
     """
-    if desk.asking.is_foreign(place):
+    if desk.asking.is_foreign(facility_of(place)):
         return None
     way, lost = (End(place=place, kind=kind) for kind in (Kept.WAY, Kept.LOSS))
     moves = (each for row in moves_of_lot(desk, place, lot, item) for each in row.moves)
@@ -71,7 +74,7 @@ def note_with(
     if on_its_way(desk, item, lot) >= quantity:
         return None
     since = desk.days.this_day() - NOTE_DAYS_MAX
-    for entry, row in reversed(entries_since(desk, own_place(desk), item, since)):
+    for entry, row in reversed(entries_since(desk, store_place(desk), item, since)):
         noted = Counter[tuple[str, Kept]]()
         for move in row.moves:
             if move.evidence and number in ("", move.evidence) and _is_receipt(move, item):
@@ -96,5 +99,5 @@ def _amounts(
         return said == (item, lot, Why.RECEIVED, *ends) and has_note in (None, bool(move.evidence))
 
     since = desk.days.this_day() - NOTE_DAYS_MAX
-    rows = (each for each in moves_of_lot(desk, own_place(desk), lot, item) if each.day >= since)
+    rows = (each for each in moves_of_lot(desk, store_place(desk), lot, item) if each.day >= since)
     return [*filter(None, (sum(e.quantity for e in filter(is_meant, row.moves)) for row in rows))]

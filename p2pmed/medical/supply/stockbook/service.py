@@ -17,7 +17,7 @@ from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached, saving, undone
-from p2pmed.functions.roles import ANYBODY, STOCK
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, STOCK
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.countries.folders import brand_in
@@ -30,6 +30,11 @@ from p2pmed.medical.supply.medicines.known_products import KnownProducts
 from p2pmed.medical.supply.medicines.listing import name_like, stock_code
 from p2pmed.medical.supply.medicines.matching import names_a_pack
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
+from p2pmed.medical.supply.shops import (
+    StockShop,
+    shops_at,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
 from p2pmed.medical.supply.stockbook.box_counts import compared_with
@@ -76,7 +81,7 @@ from p2pmed.medical.supply.stockbook.quantities import (
     read_unit,
     units_text,
 )
-from p2pmed.medical.supply.stockbook.queries import item_of, items
+from p2pmed.medical.supply.stockbook.queries import item_of, items, level_name
 from p2pmed.medical.supply.stockbook.reasons import Why
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
@@ -97,7 +102,8 @@ from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
 from p2pmed.medical.supply.stockbook.showing import book_of, low_at, lying_at, not_counted_at
 from p2pmed.medical.supply.stockbook.unnumbered import by_expiry, spread
 from p2pmed.medical.supply.stockbook.waiting import lots_at
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
@@ -123,12 +129,12 @@ Evidence = Annotated[
 
 
 def _gift(desk: Desk, text: str) -> bytes:
-    held = dict.fromkeys(each.gift for each in held_in(desk.state(), own_place(desk)))
+    held = dict.fromkeys(each.gift for each in held_in(desk.state(), store_place(desk)))
     return find_one(filter(None, held), text, "gift", "see `p2pmed supplies gifts`")
 
 
 def _step(desk: Desk, text: str) -> bytes:
-    known = (entry_id for _, entry_id in days_of(desk.state(), own_place(desk)))
+    known = (entry_id for _, entry_id in days_of(desk.state(), store_place(desk)))
     try:
         return find_one(known, text, "entry", "see `p2pmed stock book`")
     except ConfigError:
@@ -204,9 +210,32 @@ class Stockbook:
     async def least(self, item: Item, quantity: Amount) -> Receipt:
         """Set the minimum stock of an item here."""
         goods = await self._goods(item)
-        return await write(
-            self._desk, StockLevel(item=goods.code, least=read_quantity(quantity, goods.item))
-        )
+        name = level_name(store_place(self._desk), goods.code)
+        body = built(lambda: StockLevel(item=name, least=read_quantity(quantity, goods.item)))
+        return await write(self._desk, body)
+
+    @act(ADMINISTRATOR, does="Save")
+    async def shop(
+        self,
+        *,
+        dispensary: Annotated[
+            bool, Says(help="it is no shop, and shares the clinic's shelf and drawer")
+        ] = False,
+    ) -> Receipt:
+        """Say that this pharmacy is a shop beside its clinic, with its own shelf and drawer.
+
+        Its shelf begins empty, so count both shelves. No key or membership changes.
+        """
+        desk, state = self._desk, self._desk.state()
+        if not is_pharmacy_beside_clinic(state, member(state, desk.key)):
+            raise Conflict("this computer is not a pharmacy at the place of a clinic")
+        is_last = shops_at(state, own_place(desk)) == [desk.key]
+        if dispensary and is_last and any(e.quantity > 0 for e in self.show().lying):
+            raise Conflict(
+                "the shop still has goods", hint="send them to the clinic, or count them as 0"
+            )
+        desk.must_know([body := StockShop(is_shop=not dispensary)])
+        return await write(desk, body)
 
     @act(STOCK, example="gloves-m 300 --lot L1 --expiry 2028-06", words=words.moved)
     async def receive(
@@ -234,7 +263,7 @@ class Stockbook:
         A date that has passed, or that replaces the lot's known one, gives a warning; unless the
         caller is ``sure``, it raises ``ConfigError``.
         """
-        place = own_place(self._desk)
+        place = store_place(self._desk)
         if not sent:
             item, quantity = after_join(self._desk, self._node.medicines.rows(), item, quantity)
         goods = await self._goods(item, lot, expiry)
@@ -301,7 +330,7 @@ class Stockbook:
 
         A medicine for a patient is checked first, and appears on the chart.
         """
-        place = own_place(self._desk)
+        place = store_place(self._desk)
         if bool(to) == (patient is not None):
             raise Invalid.of("to", "where did it go? A place, or a patient")
         begin = find_end(self._desk, source, place)
@@ -334,7 +363,7 @@ class Stockbook:
     async def _to_move(self, text: str, lot: str) -> Goods:
         """A medicine that has only come in scanned boxes may have no name in the book yet."""
         desk, row = self._desk, self._node.medicines.row_of(text)
-        if row and boxed_lots(desk, own_place(desk), row.code):
+        if row and boxed_lots(desk, store_place(desk), row.code):
             await name_item(desk, row.code, row)
         return find_goods(desk, self._as_listed(text), lot)
 
@@ -397,7 +426,7 @@ class Stockbook:
             item=goods.name,
             quantity=counted(goods.item, asked.quantity),
             lot=lot,
-            source=end_text(asked.source, own_place(desk)),
+            source=end_text(asked.source, store_place(desk)),
             target="a patient",
             left=counted(goods.item, left) if left >= 0 else "",
             warnings=(*judged.against, *judged.notes, *behind),
@@ -474,7 +503,7 @@ class Stockbook:
         Of a lot that lies both loose and in scanned packs, the number includes the packs if that
         is nearer to the book, unless ``with_packs`` says it.
         """
-        desk, place = self._desk, own_place(self._desk)
+        desk, place = self._desk, store_place(self._desk)
         item, quantity = after_join(desk, self._node.medicines.rows(), item, quantity)
         end, goods = find_end(desk, at, place), await self._goods(item, lot)
         if end.kind not in SHELVES:
@@ -565,7 +594,7 @@ class Stockbook:
         """What is here, what is on its way, and what there is too little of."""
         desk = self._desk
         code = find_goods(desk, self._as_listed(item), lot) if item else None
-        at = desk.facility(place) if place else own_place(desk)
+        at = desk.facility(place) if place else store_place(desk)
         medicines = self._node.medicines
         unbooked = medicines.loose.waiting()
         lying = lying_at(desk, at, code, unbooked, below=bool(place), gift=gift)
@@ -601,7 +630,7 @@ class Stockbook:
     ) -> Book:
         """List the entries of this facility's stock book, the newest first."""
         code = find_goods(self._desk, item).code if item else ""
-        return book_of(self._desk, own_place(self._desk), code, since, steps)
+        return book_of(self._desk, store_place(self._desk), code, since, steps)
 
 
 Stock = Stockbook

@@ -14,13 +14,15 @@ from typing import Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.pages.form_page import Fields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Form, Told, told_of
 from p2pmed.medical.supply.medicines.listing import fitting, unlisted
 from p2pmed.medical.supply.medicines.reading import product_of
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.finding import find_end
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
@@ -118,7 +120,7 @@ async def count_all(site: Site, typed: Form) -> Told:
     A lot that has moved since the page was shown is refused: it may have been counted before that.
     """
     desk, names = site.node.desk, [e for e in typed if e.startswith(COUNTED) and typed[e]]
-    store, table = find_end(desk, "store", own_place(desk)), [("item", "lot", "quantity")]
+    store, table = find_end(desk, "store", store_place(desk)), [("item", "lot", "quantity")]
     amounts, boxed = _amounts(desk, store)
 
     async def count(name: str) -> Told:

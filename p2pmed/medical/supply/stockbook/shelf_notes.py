@@ -38,6 +38,12 @@ from p2pmed.medical.supply.drugs import (
     has_packs,
     pack_lines,
 )
+from p2pmed.medical.supply.shops import (
+    facility_of,
+    is_shop,
+    shop_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.count_rules import newest_count
 from p2pmed.medical.supply.stockbook.counts import HANDED, HandedAt, handed_at
 from p2pmed.medical.supply.stockbook.patients import tell_place, told_patient
@@ -156,7 +162,7 @@ def _is_due(desk: NodeDesk, note: _ShelfNote, beside: int) -> bool:
     if note.given or not all(isinstance(each, DroppedPack) for each in note.packs):
         return True
     # Every member can see whether this place keeps loose goods or packs.
-    return bool(beside or note.returned) and (has_book(desk, own_place(desk)) or has_packs(desk))
+    return bool(beside or note.returned) and (has_book(desk, store_place(desk)) or has_packs(desk))
 
 
 def _has_waiting(desk: NodeDesk) -> bool:
@@ -235,7 +241,7 @@ async def read_notes(node: Records) -> None:
 
 def _copy(desk: NodeDesk, entry: Entry, note: _ShelfNote) -> None:
     for line in note.given:
-        _copy_dispensing(desk, line, note.patient, entry.author)
+        _copy_dispensing(desk, line, note.patient, entry)
     for number, given in note.undeducted:
         if BACK.get(desk.disk, number) is None:
             SUPPLIED.put(desk.disk, number, codec.encode(given))
@@ -270,10 +276,12 @@ def absent_givers(node: Records) -> str:
     return ", ".join(desk.describe(e).name or "?" for e in others if e not in connected)
 
 
-def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, author: bytes) -> None:
+def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, entry: Entry) -> None:
     if handed_at(desk, line.number) or line.kind not in SHELVES:
         return
-    shelf, state = End(own_place(desk), line.kind, line.shelf), desk.state()
+    state, place, author = desk.state(), own_place(desk), entry.author
+    is_of_shop = is_shop(state, author, entry.envelope.hlc)
+    shelf = End(shop_of(place) if is_of_shop else place, line.kind, line.shelf)
     HANDED.put(desk.disk, line.number, codec.encode(HandedAt(line.moment, author)))
     # Its return may be in a log that was read first.
     if BACK.get(desk.disk, line.number) is not None:
@@ -282,7 +290,7 @@ def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, author: bytes
     if bookings(desk, shelf.place, [line.number]):
         return
     parts = (LotPart(e, many, last_count(state, shelf, line.item, e)) for e, many, _ in line.lots)
-    is_told = patient and desk.readers_at(shelf.place)
+    is_told = patient and desk.readers_at(facility_of(shelf.place))
     told = tell_place(desk, patient, shelf.place) if is_told else ()
     row = Dispensing(line.day, line.item, shelf, tuple(parts), told)
     UNBOOKED.put(desk.disk, line.number, codec.encode(row))

@@ -6,12 +6,16 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_text, own_place
+from p2pmed.functions.finding import day_text
 from p2pmed.identity.credentials import covers
 from p2pmed.medical.supply.medicines.listing import as_item, medicines_at
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.products import product_of
+from p2pmed.medical.supply.shops import (
+    store_of,
+    store_place,
+)
 from p2pmed.medical.supply.stockbook import waiting
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Book, Low, Lying, Step
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
@@ -73,7 +77,7 @@ def lying_at(
 
 def expiring_here(desk: Desk, until: str) -> tuple[Lying, ...]:
     """List this facility's loose lots that expire by an ISO date, the earliest first."""
-    lying = lying_at(desk, own_place(desk), None, waiting.unbooked(desk), below=False, gift=None)
+    lying = lying_at(desk, store_place(desk), None, waiting.unbooked(desk), below=False, gift=None)
     there = (each for each in lying if each.quantity > 0 and each.at != ON_ITS_WAY)
     soon = (each for each in there if each.expiry and each.expiry <= until)
     return tuple(sorted(soon, key=lambda each: each.expiry or ""))
@@ -89,7 +93,7 @@ def low_at(
     state = desk.state()
     if not (minimums := least_of(state, place)):
         return
-    stock = usable_stock(desk, unbooked, "" if place == own_place(desk) else place)
+    stock = usable_stock(desk, unbooked, "" if place == store_place(desk) else place)
     for code, least in minimums.items():
         item, row = item_at(desk, code, place), medicines.get(code)
         gtins = (*(item.gtins if item else ()), *(row.gtins if row else ()))
@@ -135,7 +139,9 @@ def not_counted_at(
     state = desk.state()
     for device in dict.fromkeys(each for each, _ in all_revocations(state)):
         by, revocation = member(state, device), desk.find(revocation_of(state, device))
-        if by is None or not (covers(place, by.place) if below else place == by.place):
+        if by is None or not (
+            covers(place, by.place) if below else place == store_of(state, device)
+        ):
             continue
         for entry in entries_after_end(state, desk.logs, device, ("stock.move", "stock.count")):
             body = desk.body(entry)

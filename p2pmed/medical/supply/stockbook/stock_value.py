@@ -12,6 +12,9 @@ from p2pmed.medical.supply.drugs import PackHolding
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.prices import listed_price, loose_price
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.table import StockLine
 from p2pmed.medical.supply.stockbook.usable import sealed_packs
 from p2pmed.medical.supply.stockbook.waiting import shelves_now
@@ -22,7 +25,7 @@ def stock_value(
 ) -> tuple[dict[str, int], int]:
     """Add up the stock's table: minor units by currency, and how many items lack a price."""
     codes, packs = {gtin: row.code for row in rows for gtin in row.gtins}, defaultdict(list)
-    lots = shelves_now(desk, own_place(desk))
+    lots = shelves_now(desk, store_place(desk))
     for pack in (e for e in sealed_packs(desk, lots) if not (e.is_barred or e.is_coming)):
         packs[pack.gtin].append(pack)
     sums, unpriced = defaultdict[str, Fraction](Fraction), 0

@@ -10,12 +10,15 @@ from typing import TYPE_CHECKING, Final, Protocol
 import msgspec
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_text, own_place
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.fhir.display.parts import listed
 from p2pmed.medical.supply.drugs import OrderLine, full_months
 from p2pmed.medical.supply.drugs.answers import ShelfLot
 from p2pmed.medical.supply.medicines.listing import name_in
 from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.answers import ON_ITS_WAY, Low, Lying
 from p2pmed.medical.supply.stockbook.norms import norm
 from p2pmed.medical.supply.stockbook.orders import Orders, unit_of
@@ -93,7 +96,7 @@ def stock_table(node: _TableContext, language: str) -> list[StockLine]:
     soon = day_text(desk.days.this_day() + norm(state, "stock.soon-days"))
     orders = Orders(desk, rows, node.medicines.loose)
     found, unsure = [], _undeducted_days(desk)
-    booked = first_days(desk, own_place(desk), shelved=False)
+    booked = first_days(desk, store_place(desk), shelved=False)
     for parts in _by_medicine((*orders.packs(), *orders.medicines(), *orders.supplies()), rows):
         code, gtins = parts[0].code or parts[0].gtin, [e.gtin for e in parts if not e.code]
         item = item_at(desk, code) if parts[0].code else None
@@ -159,7 +162,7 @@ def months_left(stock: int, monthly: int | None) -> Decimal | None:
 
 def _undeducted_days(desk: Desk) -> dict[str, str]:
     """By loose item, the last day on which it lay here and was given without lowering the stock."""
-    today, begun = desk.days.this_day(), first_days(desk, own_place(desk), shelved=True)
+    today, begun = desk.days.this_day(), first_days(desk, store_place(desk), shelved=True)
     days = last_days(desk, full_months(today)[0], today)
     return {code: day_text(day) for code, day in days.items() if day >= begun.get(code, day + 1)}
 

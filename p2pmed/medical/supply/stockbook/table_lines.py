@@ -30,6 +30,9 @@ from p2pmed.medical.supply.medicines.rules import ROWS_MAX, Medicine, MedicineLi
 from p2pmed.medical.supply.medicines.table_products import Decided, TableOf
 from p2pmed.medical.supply.medicines.tables import Substance
 from p2pmed.medical.supply.products import gtin_in
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.lot_packs import pack_entries, packs_on_shelves
 from p2pmed.medical.supply.stockbook.own_packs import (
@@ -76,7 +79,7 @@ def _lots_to_count(desk: Desk) -> str:
     """The store's lots as a table, with the quantities left to be counted."""
     state, text, lines = desk.state(), StringIO(), []
     rows, language = listing.listed(state, own_place(desk)), country_of(desk).language
-    for each in shelves_now(desk, own_place(desk)):
+    for each in shelves_now(desk, store_place(desk)):
         item = item_of(state, each.item)
         if item is None and each.item in rows:  # it has only come in scanned boxes
             item = listing.as_item(rows[each.item])

@@ -14,12 +14,14 @@ from functools import cache, partial
 from typing import Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.medical.supply.drugs import PackHolding, packs_at
 from p2pmed.medical.supply.drugs.answers import ShelfLot
 from p2pmed.medical.supply.medicines.old_items import is_counted_in
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.products import product_of, singular
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.keeping import is_held
 from p2pmed.medical.supply.stockbook.queries import Shelf, item_of
 from p2pmed.medical.supply.stockbook.rules import Kept
@@ -93,7 +95,7 @@ def _loose(desk: Desk, lots: Iterable[Shelf], unbooked: Unbooked) -> Iterator[Lo
 
 def usable_stock(desk: Desk, unbooked: Unbooked, place: str = "") -> UsableStock:
     """Compute the usable stock of each item in the local store, or at the facility ``place``."""
-    lots = [*shelves_now(desk, place or own_place(desk), unbooked)]
+    lots = [*shelves_now(desk, place or store_place(desk), unbooked)]
     loose = (
         (e.item, e.end.kind, quantity, e.expiry, lot.is_expired or bool(lot.set_aside))
         for lot, quantity in _without_deficits([*_loose(desk, lots, unbooked)])

@@ -10,6 +10,9 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.supply.shops import (
+    facility_of,
+)
 from p2pmed.medical.supply.stockbook.queries import history
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
@@ -88,7 +91,7 @@ def _change_rows(desk: Desk, key: bytes, row: BookRow) -> Iterator[Row]:
                 yield "stock_change", goods, row.day, row.hlc, change, number_of(move)
     for move in row.moves[:1]:
         if number := number_of(move):
-            yield "stock_booked", move.target.place, number, move.item, row.day
+            yield "stock_booked", facility_of(move.target.place), number, move.item, row.day
         elif not row.undone and REST.fullmatch(move.evidence):
             yield "stock_rest", move.source.place, move.item, row.day
 
@@ -131,7 +134,7 @@ def bookings(desk: Desk, place: str, numbers: Iterable[bytes]) -> dict[bytes, di
         some = asked[at : at + _ASKED_AT_ONCE]
         marks = ",".join("?" * len(some))
         sql = f"SELECT number, key FROM stock_booked WHERE +place = ? AND number IN ({marks})"  # noqa: S608
-        for number, key in sorted(desk.views.query(CHANGES, sql, (place, *some))):
+        for number, key in sorted(desk.views.query(CHANGES, sql, (facility_of(place), *some))):
             if row := MOVED.get(desk.state(), key):
                 found[number][key] = row
     return dict(found)
@@ -141,7 +144,9 @@ def booked_twice(desk: Desk, place: str, since: int, item: str) -> list[bytes]:
     """The numbers that several entries of one day have, from a day on; of one item, or all."""
     sql = """SELECT number FROM stock_booked WHERE place = ? AND day >= ? AND ? IN ('', item)
         GROUP BY day, number HAVING count(*) > 1"""
-    return [number for (number,) in desk.views.query(CHANGES, sql, (place, since, item))]
+    return [
+        number for (number,) in desk.views.query(CHANGES, sql, (facility_of(place), since, item))
+    ]
 
 
 def last_arrival(desk: Desk, goods: bytes) -> bytes:

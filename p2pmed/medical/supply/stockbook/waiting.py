@@ -16,13 +16,15 @@ from functools import lru_cache
 from typing import Final, Self, TypeAlias
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import own_place
 from p2pmed.functions.local import LocalTable
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS
 from p2pmed.medical.record.telling import Told
+from p2pmed.medical.supply.shops import (
+    store_place,
+)
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, with_boxes
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
 from p2pmed.medical.supply.stockbook.counts import (
@@ -134,7 +136,7 @@ def dispensings(desk: Desk, item: str = "") -> list[tuple[bytes, Dispensing]]:
     """The dispensings that wait for the stock book, each with its number; of one item, or all."""
     stored = (each for each in UNBOOKED.rows(desk.disk) if item.encode() in each[1])
     decoded = ((number, _decoded(raw)) for number, raw in stored)
-    place = own_place(desk)
+    place = store_place(desk)
     # A computer that has joined another clinic leaves its former colleagues' rows to them.
     rows = {
         e: row for e, row in decoded if row.source.place == place or may_book(desk, desk.key, e)
@@ -152,7 +154,7 @@ def _decoded(raw: bytes) -> Dispensing:
 
 def _booked(desk: Desk, numbers: Iterable[bytes]) -> list[bytes]:
     """Those that a colleague has booked, or whose rows a backup has brought back."""
-    found = bookings(desk, own_place(desk), numbers).items()
+    found = bookings(desk, store_place(desk), numbers).items()
     return [e for e, entries in found if any(_counts(desk, row.by, e) for row in entries.values())]
 
 
@@ -170,7 +172,7 @@ def may_book(desk: Desk, device: bytes, number: bytes) -> bool:
 
 def repeated_bookings(desk: Desk, since: int, item: str = "") -> dict[bytes, BookRow]:
     """The entries that book a dispensing again, as after a restore. The smallest id stands."""
-    place, found = own_place(desk), dict[bytes, BookRow]()
+    place, found = store_place(desk), dict[bytes, BookRow]()
     numbers = booked_twice(desk, place, since, item) if has_timed_counts(desk) else ()
     for number, entries in bookings(desk, place, numbers).items():
         # Two computers that fill one prescription apart give two dispensings one number.
@@ -185,7 +187,7 @@ def repeated_bookings(desk: Desk, since: int, item: str = "") -> dict[bytes, Boo
 def returns(desk: Desk) -> list[tuple[bytes, Return]]:
     """The returns that wait for the stock book, each with its number and its entries by now."""
     rows = {number: Return.decoded(raw) for number, raw in BACK.rows(desk.disk)}
-    booked = bookings(desk, own_place(desk), rows)
+    booked = bookings(desk, store_place(desk), rows)
     return [(e, replace(row, entries=tuple(booked.get(e, row.entries)))) for e, row in rows.items()]
 
 

@@ -84,14 +84,14 @@ def taken_from_packs(node, way):
 
 
 class Model:
-    """A county, a clinic and a pharmacy, and what each patient got from them."""
+    """A county, a clinic, a shop beside it and a pharmacy, and what each patient got."""
 
-    def __init__(self, dice, county, laptops, pharmacy, sync):
+    def __init__(self, dice, county, laptops, pharmacy, shop, sync):
         self.dice, self.county, self.laptops, self.pharmacy = dice, county, laptops, pharmacy
-        self.sync = lambda: sync(county, *laptops, pharmacy)
+        self.sync = lambda: sync(county, *laptops, pharmacy, shop)
         self.today, self.pages, self.prices = county.desk.days.this_day(), {}, {}
         self.units, self.costs, self.patients = Counter(), Counter(), {}
-        self.wrong = set()
+        self.shop, self.wrong = shop, set()
 
     async def open_shop(self):
         for node in (self.county, self.laptops[0], self.pharmacy):
@@ -224,6 +224,20 @@ class Model:
         await self.sync()
         await self.dice.choice(self.laptops).vaccines.evening()
 
+    async def trade_in_the_shop(self):
+        """A shop beside the clinic buys the clinic's lots, sells some, and counts its own shelf."""
+        shop, name = self.shop, WAYS["sale"]
+        await shop.stock.shop()
+        await self.sync()
+        await shop.stock.receive(name, "48", lot=LOTS["sale"])
+        await shop.cashier.sell(lines=(f"{name}:8:1.00",), currency="CNY", from_stock=True)
+        if [each.quantity for each in shop.stock.show().lying] != [40]:
+            self.wrong.add("stock: the shop's")
+        await shop.stock.count(name, "39")
+        await self.sync()
+        if [each.amount for each in shop.cashier.day().takings] != [100]:
+            self.wrong.add("drawer: the shop's")
+
     async def own_prescription(self, node, patient, name, days):
         paper = await node.prescriptions.issue(patient, name, "1", days=days, pharmacy=CLINIC)
         await node.prescriptions.give(paper.code)
@@ -328,7 +342,8 @@ async def faults_of(seed, opened_at, meet):
     county = await opened_at("c", ("county", "insurer"), "shan")
     laptops = [await clinic.open(name) for name in "AB"]
     await clinic.admit(*laptops)
-    model = Model(dice, county, laptops, await opened_at("p", "pharmacy", PHARMACY), meet)
+    others = [await opened_at(e[-2:], "pharmacy", e) for e in (PHARMACY, CLINIC)]
+    model = Model(dice, county, laptops, *others, meet)
     async with AsyncExitStack() as stack:
         for node in laptops:
             model.pages[node] = await stack.enter_async_context(pages_of(node, PASSPHRASE))
@@ -340,6 +355,7 @@ async def faults_of(seed, opened_at, meet):
         for way in dice.sample(others, len(others)):
             await model.hand_over(way)
         await model.vaccinate_apart()
+        await model.trade_in_the_shop()
         for node in dice.sample(laptops, dice.randint(0, 2)):  # as after midnight
             await node.medicines.book()
         await model.recall()

@@ -1,0 +1,113 @@
+"""A pharmacy at a clinic's place is its dispensary, or a shop with its own shelf and drawer.
+
+Rule: the answer decides only shelf and drawer, never keys or membership. A shop's stock book is
+that of a place of its own below the facility's. Implements ``spec/stock.md``, clause 3a.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.declaring import no_patient, transaction
+from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.tables import Newest, Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
+
+SINCE: Final = 12
+SHOP: Final = "stock.shop"
+_BELOW: Final = "/(shop)"
+_NOW: Final = 2**62
+
+
+class StockShop(Wire):
+    """``stock.shop``: whether the author is a shop from now on, or the clinic's dispensary."""
+
+    is_shop: bool
+
+
+class _Answer(Newest):
+    is_shop: bool
+
+
+_ANSWERS: Final = Table("stock_shop", _Answer, b"kH")
+"""Key: device (32) + id of the entry (32)."""
+
+
+@transaction(
+    SHOP,
+    StockShop,
+    no_patient,
+    ordered=False,
+    roles=roles(Role.PHARMACY),
+    since=SINCE,
+    title="answer whether a pharmacy is a shop",
+    concerns=INVOLVED,
+)
+def _answer(act: Act[StockShop], view: View) -> None:
+    """Never refused; it speaks of its author."""
+    entry = act.entry
+    row = _Answer(hlc=entry.envelope.hlc, id=entry.id, is_shop=act.body.is_shop)
+    _ANSWERS.put(view, row, entry.author, entry.id)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (_answer,)
+
+
+def is_shop(state: Readable, device: bytes, hlc: int = _NOW) -> bool:
+    """Whether a device is a shop; or was one at the time ``hlc``."""
+    answers = ((e.hlc, e.id, e.is_shop) for _, e in _ANSWERS.scan(state, device) if e.hlc <= hlc)
+    return max(answers, default=(0, b"", False))[2]
+
+
+def shop_of(place: str) -> str:
+    """The place under which the stock book has the shop at a facility."""
+    return place + _BELOW
+
+
+def facility_of(place: str) -> str:
+    """The facility at which a place of the stock book lies. Its lists and keys hold there."""
+    return place.removesuffix(_BELOW)
+
+
+def store_of(state: Readable, device: bytes, hlc: int = _NOW) -> str:
+    """The place in the stock book of a device's shelf; empty for an unknown device."""
+    known = member(state, device)
+    place = known.place if known else ""
+    return shop_of(place) if is_shop(state, device, hlc) else place
+
+
+def store_place(desk: Desk) -> str:
+    """The place in the stock book of this computer's shelf."""
+    place = desk.describe(desk.key).place or ""
+    return shop_of(place) if is_shop(desk.state(), desk.key) else place
+
+
+def shops_at(state: Readable, place: str) -> list[bytes]:
+    """The devices at a facility that are its shop."""
+    return [key for key, row in MEMBERS.scan(state) if row.place == place and is_shop(state, key)]
+
+
+def is_unanswered(desk: Desk) -> bool:
+    """Whether this is a pharmacy beside a clinic that has not said yet which of the two it is."""
+    state = desk.state()
+    if not is_pharmacy_beside_clinic(state, member(state, desk.key)):
+        return False
+    return desk.knows(SHOP, 1) and next(iter(_ANSWERS.scan(state, desk.key)), None) is None
+
+
+def is_in_drawer(desk: Desk, author: bytes, at_ms: int) -> bool:
+    """Whether a receipt's money lies in this computer's drawer. Before they parted, both had it."""
+    state, hlc = desk.state(), (at_ms + 1 << 16) - 1
+    is_of_shop = is_shop(state, author, hlc)
+    if not is_shop(state, desk.key):
+        return not is_of_shop or store_of(state, author, hlc) != shop_of(store_place(desk))
+    shops = shops_at(state, facility_of(store_place(desk)))
+    return is_of_shop or not any(is_shop(state, each, hlc) for each in shops)

@@ -1,0 +1,128 @@
+"""A shop at a clinic's place has its own shelf and drawer; a dispensary shares the clinic's."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+from homes import PASSPHRASE
+from scanned_boxes import scan_in
+from served_pages import pages_of
+
+from p2pmed.errors import Conflict
+from p2pmed.medical.supply.shops import shop_of
+from p2pmed.medical.supply.stockbook import End, Kept, Move, StockMove
+from p2pmed.mesh.membership import MEMBERS
+
+NAME, QUESTION = "Paracetamol 500 mg tablet", "or a shop of its own?"
+
+
+@pytest.fixture
+async def village(opened_at, meet):
+    """The clinic has 240 tablets, and has sold 10 of them for 1.00."""
+    clinic, shop = await opened_at("clinic"), await opened_at("shop", "pharmacy", "shan/mu")
+    await clinic.medicines.country("cn")
+    await clinic.medicines.adopt()
+    await meet(clinic, shop)
+    await clinic.stock.receive(NAME, "240", lot="A1")
+    await sell(clinic, 10, "1.00")
+    await clinic.medicines.book()
+    await meet(clinic, shop)
+    return SimpleNamespace(clinic=clinic, shop=shop, sync=lambda: meet(clinic, shop))
+
+
+async def sell(node, count, price):
+    lines = (f"{NAME}:{count}:{price}",)
+    return (await node.cashier.sell(lines=lines, currency="CNY", from_stock=True)).issued
+
+
+def lying(node):
+    return sum(each.quantity for each in node.stock.show().lying if each.at == "store")
+
+
+async def takings(node):
+    day, month = node.cashier.day(), await node.cashier.month()
+    assert day.takings == month.takings
+    assert not day.closed
+    return sum(each.amount for each in day.takings)
+
+
+async def test_a_shop_has_its_own_shelf_and_drawer(village):
+    clinic, shop = village.clinic, village.shop
+    members, keys = [*MEMBERS.scan(shop.state())], {*shop.desk.secrets()}
+    await shop.stock.shop()
+    await shop.stock.receive(NAME, "48", lot="A1")
+    sale = await sell(shop, 8, "2.00")
+    await shop.cashier.take_back(sale.id, lines=("1:2:0.50",), restock=True)
+    await sell(clinic, 30, "4.00")
+    await village.sync()
+    assert (lying(clinic), lying(shop), shop.stock.show().behind) == (200, 42, False)
+    assert (await takings(clinic), await takings(shop)) == (500, 150)
+    await shop.stock.count(NAME, "41")
+    await shop.stock.least(NAME, "100")
+    await clinic.medicines.book()
+    await village.sync()
+    assert (lying(clinic), lying(shop)) == (200, 41)
+    assert [len(each.stock.show().low) for each in (clinic, shop)] == [0, 1]
+    await clinic.medicines.recall(NAME, "A1", "contamination")
+    await village.sync()
+    assert [each.set_aside for each in shop.stock.show().lying] == ["recalled"]
+    [account] = await shop.drugs.lot_accounts(shop.stock.show().lying[0].code, "A1")
+    assert (account.came, account.here, account.sold, account.missing) == (48, 41, 8, 1)
+    assert ([*MEMBERS.scan(shop.state())], {*shop.desk.secrets()}) == (members, keys)
+
+
+async def test_a_shared_shelf_is_parted_by_counts_or_by_sending_goods(village):
+    clinic, shop = village.clinic, village.shop
+    earlier = await sell(shop, 5, "0.50")
+    assert lying(shop) == 225
+    await shop.stock.shop()
+    await shop.stock.count(NAME, "20", lot="A1")
+    await shop.medicines.book()
+    await village.sync()
+    await clinic.stock.count(NAME, "205")
+    await clinic.stock.move(NAME, "15", "shop")
+    await village.sync()
+    await shop.stock.receive(NAME, "15", sent=True)
+    await village.sync()
+    assert (lying(clinic), lying(shop)) == (190, 35)
+    assert earlier.id in [each.id for each in shop.cashier.day().receipts]
+    with pytest.raises(Conflict, match="still has goods"):
+        await shop.stock.shop(dispensary=True)
+    with pytest.raises(Conflict, match="not a pharmacy"):
+        await clinic.stock.shop()
+
+
+async def test_the_first_page_asks_once_and_a_dispensary_shares(village):
+    async with pages_of(village.shop, PASSPHRASE) as pages:
+        assert QUESTION in await pages.get("/dispense")
+        assert QUESTION in await pages.get("/stock")
+        await pages.post("/acts/stock.shop", dispensary="on")
+        assert QUESTION not in await pages.get("/dispense")
+    await sell(village.shop, 5, "0.50")
+    await village.shop.medicines.book()
+    await village.sync()
+    assert (lying(village.clinic), await takings(village.clinic)) == (225, 150)
+
+
+async def test_a_shops_scanned_boxes_are_not_the_clinics(village):
+    clinic, shop = village.clinic, village.shop
+    async with pages_of(shop, PASSPHRASE) as pages:
+        await pages.post("/acts/stock.shop", press="")
+        await scan_in(pages, NAME, "8123450", "B1", 2)
+        await sell(shop, 30, "3.00")
+        assert "170" in await pages.get("/stock/count")
+    await shop.medicines.book()
+    await village.sync()
+    code = clinic.stock.show().lying[0].code
+    loose = clinic.medicines.loose
+    assert {lot: e[0] for lot, e in loose.lying(loose.store)[code].items()} == {"A1": 230}
+
+
+def test_only_its_own_place_writes_for_a_shop(hamlet):
+    hamlet.join("shop", "pharmacy", place="shan/mu")
+    hamlet.join("north", "clinic", place="shan/north")
+    ends = (End(shop_of("shan/mu"), kind) for kind in (Kept.OUTSIDE, Kept.STORE))
+    body = StockMove(1, (Move("gloves", "", 1, *ends, "received", b"", 0, ""),), (), first=False)
+    codes = [hamlet.write(each, body).code for each in ("shop", "north")]
+    assert codes == ["applied", "not_the_party"]
