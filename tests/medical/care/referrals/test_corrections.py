@@ -271,6 +271,23 @@ async def test_a_dose_that_a_visits_correction_rewrites_follows(at):
     assert (change, "twice" in text, "once" in before) == ("corrected", True, True)
 
 
+async def test_a_withdrawn_entry_brings_no_other_of_its_visit(at):
+    mu, patient = at.mu, at.patient
+    await mu.medicines.adopt()
+    iron, gout = replace(ZINC, medicine="Ferrous sulfate 200 mg tablet"), VisitDiagnosis("Gout")
+    visit = ClinicVisit(diagnoses=(gout, VisitDiagnosis("Asthma")), orders=(ZINC, iron))
+    saved = await mu.visits.save(patient, visit, because="known")
+    items = (e for e in await mu.timelines.of(patient) if e.kind != "Encounter")
+    records = [e.id for e in items if b"Gout" in e.resource or b"Zinc" in e.resource]
+    sent = await mu.referrals.send(patient, "shan/h", reason="Tired", records=records)
+    visit = ClinicVisit(diagnoses=(VisitDiagnosis("Asthma"),), orders=(replace(iron, times=2),))
+    await mu.visits.amend(saved.receipt.id, visit, because="known")
+    await at.sync()
+    assert [e[0] for e in await changes(at.hospital, sent.receipt.id)] == ["withdrawn"] * 2
+    told = await everything(at.hospital, patient, sent.receipt.id)
+    assert ("Asthma" in told, "Ferrous" in told) == (False, False)
+
+
 async def test_a_prescription_that_a_visits_correction_writes_again_follows(at):
     await at.mu.medicines.adopt()
     order = replace(ZINC, at_pharmacy=True)
