@@ -434,6 +434,11 @@ def money(minor: int | None, currency: str) -> str:
     return f"{grouped}{part} {currency}".rstrip()
 
 
+def plain_money(amount: int, currency: str) -> str:
+    """An amount for a spreadsheet's cell: without its currency, and without groups of digits."""
+    return money(amount, currency).removesuffix(f" {currency}").replace(",", "")
+
+
 def verdict_lines(answer: Mapping[str, Any]) -> list[str]:
     """What became of a transaction that was written."""
     if answer["verdict"] == "applied":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import re
 from collections.abc import Sequence
 from io import BytesIO, StringIO
 from typing import Final, TypeAlias
@@ -15,31 +16,47 @@ TYPES: Final = {
     "csv": "text/csv",
     "xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
 }
-_SIGNS: Final = tuple("=+-@＝＋－＠")
+# In some languages a spreadsheet also parts a line at semicolons or tabs.
+_START: Final = r"(\A|[;\t\r\n])"
+_SIGN: Final = r"""(?=['" \u00a0\u3000]*[-=+@＝＋－＠])"""
+_FORMULA: Final = re.compile(_START + _SIGN)
+_GUARD: Final = re.compile(f"{_START}'{_SIGN}")
+_NEGATIVE: Final = re.compile(r"-[0-9.,]*")
 
 
 def file_of(table: Cells, ending: str, *, is_template: bool = False, title: str = "") -> bytes:
     """Raises ``ConfigError`` unless ``ending`` is ``csv`` or ``xlsx``.
 
-    A template's cells are our own, and are all text, so that typed codes keep their zeros.
+    A template's cells are all text, so that typed codes keep their zeros.
     ``title`` names a workbook's sheet.
     """
     if ending not in TYPES:
         raise Invalid.of("file", "its name must end in .csv or .xlsx")
     if ending == "xlsx":
         return _workbook(table, {"num_format": "@"} if is_template else {}, title)
+    return csv_of(table, is_template=is_template, is_quoted=True).encode("utf-8-sig")
+
+
+def csv_of(table: Cells, *, is_template: bool = True, is_quoted: bool = False) -> str:
+    """The one writer of CSV. An apostrophe keeps text from being a formula: see ``unguarded``.
+
+    A template's negative numbers need none. ``is_quoted`` puts every text into quotes.
+    """
     text = StringIO()
-    writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC)
-    writer.writerows(line if is_template else map(_harmless, line) for line in table)
-    return text.getvalue().encode("utf-8-sig")
+    writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC if is_quoted else csv.QUOTE_MINIMAL)
+    writer.writerows([_guarded(cell, is_template) for cell in line] for line in table)
+    return text.getvalue()
 
 
-def _harmless(cell: str | int | None) -> str | int | None:
-    """Also where a spreadsheet parts the line at semicolons or tabs, as some languages do."""
-    if not isinstance(cell, str):
+def _guarded(cell: str | int | None, is_template: bool) -> str | int | None:
+    if not isinstance(cell, str) or (is_template and _NEGATIVE.fullmatch(cell)):
         return cell
-    parts = " ".join(cell.split()).split(";")
-    return ";".join(f"'{e}" if e.lstrip(' "').startswith(_SIGNS) else e for e in parts)
+    return _FORMULA.sub(r"\1'", cell)
+
+
+def unguarded(cell: str) -> str:
+    """A cell as it was before ``csv_of`` wrote it."""
+    return _GUARD.sub(r"\1", cell) if "'" in cell else cell
 
 
 def _workbook(table: Cells, style: dict[str, str], title: str) -> bytes:

@@ -23,14 +23,11 @@ SEARCHED_MAX: Final = 3
 """For so many different reasons in one round, the cell is searched by rehearsals."""
 
 
-async def without_refused(
-    found: Table, refused: LocalProtocolError, rehearse: Rehearse, lines_max: int = 0
-) -> Table:
+async def without_refused(found: Table, refused: LocalProtocolError, rehearse: Rehearse) -> Table:
     """The table after the answers about a refusal's cells.
 
     Raises ``refused`` while one is open, and if no line is its cause.
     """
-    _must_fit(found, refused, lines_max)
     table = found.mapped
     assert table is not None
     search = _Search(found, table, refused, rehearse)
@@ -51,12 +48,6 @@ async def without_refused(
     if not (faults and all(each.answer for each in table.choices.made.values())):
         raise refused
     return replace(found, rows=cells_of(table))
-
-
-def _must_fit(found: Table, refused: LocalProtocolError, lines_max: int) -> None:
-    """No single line makes a table too long, and the search for one would take minutes."""
-    if 0 < lines_max < len(found.rows):
-        raise refused
 
 
 class _Search:

@@ -9,11 +9,9 @@ Rule: pure.
 
 from __future__ import annotations
 
-import csv
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
-from io import StringIO
 from typing import Any, Final, TypeAlias, TypeVar
 
 from p2pmed.errors import ConfigError, Invalid
@@ -22,8 +20,8 @@ from p2pmed.functions.importing.cells import Cells, read_each
 from p2pmed.functions.importing.choices import Choices, Summary
 from p2pmed.functions.importing.mapping import Mapped
 from p2pmed.functions.importing.vocabulary import LANGUAGES, Vocabulary, vocabulary
-from p2pmed.functions.sheet_files import file_of
-from p2pmed.functions.table_files import LeftOut, Table, find_table, left_out_lines
+from p2pmed.functions.sheet_files import csv_of, file_of
+from p2pmed.functions.table_files import LeftOut, Table, find_table, left_out_lines, past_limit
 from p2pmed.functions.typed_dates import date_meanings
 from p2pmed.functions.typed_numbers import decimal_mark, decimal_meanings
 from p2pmed.sentences import say, say_check
@@ -124,9 +122,10 @@ class Sheet(Value, kw_only=True):
             instead=self.instead,
             other_names=self.other_names,
             words=self._words_in(text),
+            lines_max=self.lines_max,
         )
-        if self.lines_max and not 0 < len(table.rows) <= self.lines_max:
-            raise Invalid.of("table", "1 to {0} lines at a time", self.lines_max)
+        if self.lines_max and not table.rows:
+            raise past_limit(self.lines_max)
         mark = decimal_mark(row[name] for row in table.rows for name in self.amounts)
         for row in table.rows:
             row.mark = mark
@@ -154,16 +153,17 @@ class Sheet(Value, kw_only=True):
             prepare=self.prepare,
             may_matter=_OF_LIMITS.search if self.table or self.is_partial else None,
             words=self._words_in(text),
+            lines_max=self.lines_max,
         )
 
     def written(self, found: Table) -> tuple[str, Summary]:
         """The text that the operation gets for a table that was mapped, and its summary."""
         rows, examples = {each.number: each for each in found.rows}, self.examples()
         examples += [_as_read(self.words(code), row) for code in LANGUAGES for row in examples]
-        numbers, written = range(min([2, *rows]), max(rows, default=0) + 1), StringIO()
+        numbers = range(min([2, *rows]), max(rows, default=0) + 1)
         head = [name for name in self.head if not self.is_partial or found.has(name)]
         lines = ([rows[at][name] for name in head] if at in rows else [] for at in numbers)
-        csv.writer(written).writerows([head, *lines])
+        written = csv_of([head, *lines])
         told, examples = _not_read(found), [*filter(self._is_invented, examples)]
         if unchanged := ", ".join(str(at) for at, row in rows.items() if row in examples):
             told.append(say_check("CAREFUL: still the template's example: line {0}", unchanged))
@@ -173,9 +173,7 @@ class Sheet(Value, kw_only=True):
             (str(at), *(self._understood(name, rows[at][name], mark) for name in used))
             for at in [*rows][:SHOWN_MAX]
         )
-        return written.getvalue(), Summary(
-            lines=len(rows), told=(*told,), rows=(("#", *used), *shown)
-        )
+        return written, Summary(lines=len(rows), told=(*told,), rows=(("#", *used), *shown))
 
     def _is_invented(self, example: Mapping[str, str]) -> bool:
         """A setting without a number, such as ``currency,CNY``, may well be right as it stands."""

@@ -139,6 +139,7 @@ def find_table(
     prepare: Callable[[Mapped], None] | None = None,
     words: Vocabulary | None = None,
     may_matter: Callable[[str], object] | None = None,
+    lines_max: int = 0,
 ) -> Table:
     """The table whose head has the ``needed`` columns. Raises ``ConfigError``.
 
@@ -146,20 +147,24 @@ def find_table(
     times are dropped, and ``03/04/2027`` is rewritten with the year first if the others decide it.
     ``counts``, ``instead``, ``other_names`` and ``prepare`` are those of ``Sheet``; ``words``
     those of the file's language. A preview asks about a spare column whose name ``may_matter``.
+    A table with over ``lines_max`` lines, not counting its totals, is refused before ``prepare``.
     """
     choices, words = choices or Choices(), words or Vocabulary()
     usual = (_USUAL_NAMES if choices.is_shown else {}) | dict(other_names)
     declared = {e: _field(e, words, usual, is_shown=choices.is_shown) for e in columns}
     needs = _needs(needed, instead, choices)
     kind = ",".join(columns).removesuffix(",per_units")  # layouts from before that column hold
-    fields = Fields(kind=kind, fields=declared, needs=needs, lines_max=LINES_MAX)
+    fields = Fields(
+        kind=kind, fields=declared, needs=needs, lines_max=LINES_MAX, rows_max=2 * lines_max
+    )
     try:
-        table = table_in(normalize("NFC", text).translate(_SAME), fields, choices)
+        table = _table_within(normalize("NFC", text).translate(_SAME), fields, choices, lines_max)
         table.read_columns(partial(_doubt, dates=dates, may_matter=may_matter))
         for name, *_ in () if choices.is_shown else table.lacking():
             raise Invalid.of("table", "no column {0}", repr(name))
         _fill_defaults(table, needed)
         table.must_be_whole()
+        _must_fit(table, lines_max)
         for name in words.headings:
             for at in table.columns(name):
                 table.rewrite(at, words.in_english(name, table.distinct(at)))
@@ -183,6 +188,25 @@ def find_table(
     date, sheets = next(iter(decided.items()), ()), text.count(NEXT_SHEET[:-1])
     left_out = left_out_of(table, sheets=sheets, date=date)
     return Table(rows=cells_of(table), left_out=left_out, mapped=table)
+
+
+def past_limit(lines_max: int) -> Invalid:
+    """The refusal of a table that is empty, or has too many lines."""
+    return Invalid.of("table", "1 to {0} lines at a time", lines_max)
+
+
+def _table_within(text: str, fields: Fields, choices: Choices, lines_max: int) -> Mapped:
+    try:
+        return table_in(text, fields, choices)
+    except Invalid as error:
+        if lines_max and error.code == "too-long":
+            raise past_limit(lines_max) from None
+        raise
+
+
+def _must_fit(table: Mapped, lines_max: int) -> None:
+    if 0 < lines_max < len(table.rows):
+        raise past_limit(lines_max)
 
 
 def _needs(

@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.importing.fields import NAME_MAX, SKIP
+from p2pmed.functions.sheet_files import unguarded
 from p2pmed.functions.typed_dates import Stamp, date_meanings, read_stamp
 from p2pmed.values import Discreet
 
@@ -43,7 +44,7 @@ def lines_of(text: str, separator: str, *, singly: bool = False) -> Iterator[Lin
         reader = csv.reader(source, delimiter=separator, strict=not singly, skipinitialspace=True)
         try:
             for row in reader:
-                cells = [cell.strip() for cell in row]
+                cells = [unguarded(cell.strip()).strip() for cell in row]
                 while cells and not cells[-1]:
                     del cells[-1]
                 if cells:

@@ -109,9 +109,10 @@ class Mapped:
         )
         body = "\n" * start + "\n".join(grid.lines[start:])
         lines = grids.lines_of(body, grid.separator, singly=fields.is_report)
-        self.rows = [Row(*each) for each in islice(lines, fields.lines_max + 1)]
+        most = fields.rows_max or fields.lines_max
+        self.rows = [Row(*each) for each in islice(lines, most + 1)]
         self._written = self.above.pop()[1] if self.above else []
-        if len(self.rows) > fields.lines_max:
+        if len(self.rows) > most:
             raise _too_long(fields)
         self.head = self._fitted(self._written)[: grids.COLUMNS_MAX]
         self.width = len(self.head)

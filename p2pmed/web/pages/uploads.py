@@ -113,7 +113,7 @@ async def parts(
             raw += chunk
             total += len(chunk)
             if total > bytes_max:
-                megabytes = bytes_max // 1024**2
+                megabytes = bytes_max // (1024**2 if bytes_max % 1024**2 == 0 else 1000**2)
                 raise Invalid("the file is too large", hint=say("at most {0} MB", megabytes))
         contents.update(repr((part.name, len(raw))).encode())
         contents.update(raw)

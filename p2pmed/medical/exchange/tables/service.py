@@ -299,7 +299,7 @@ class Tables:
                     raise
                 if refused.field in others and not lines_refused(refused):
                     raise
-                found = await without_refused(found, refused, rehearse, sheet.lines_max)
+                found = await without_refused(found, refused, rehearse)
 
 
 def _answers_withdrawn(written: dict[bytes, Replaced]) -> Iterator[TableWithdraw]:

@@ -10,8 +10,9 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import Conflict, Denied, Invalid
-from p2pmed.functions.columns import INCOMPLETE, money
+from p2pmed.functions.columns import INCOMPLETE, money, plain_money
 from p2pmed.functions.finding import calendar_day, day_text, own_place
+from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.purposes import reads_to
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.care.visits.sheet_pages import show_sheet
@@ -23,6 +24,7 @@ from p2pmed.medical.insurance.cashier.counter import BelongsInRecord
 from p2pmed.medical.insurance.cashier.rules import LINES_MAX, Method
 from p2pmed.medical.insurance.cashier.service import receipt_shown
 from p2pmed.medical.insurance.scheme import counted_name
+from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room
@@ -36,6 +38,7 @@ from p2pmed.sentences import say
 from p2pmed.web.pages.square_codes import drawn
 
 LINES: Final = 5
+_MAY_BE_WRONG: Final = say("Some entries do not open on this computer, so this sum may be wrong.")
 
 
 def add_cashier(site: Site) -> None:
@@ -69,6 +72,7 @@ def add_cashier(site: Site) -> None:
         Button("cashier.cancel", fixed={"reason": "typing-error"}),
     ]
     add_room(site, "/cashier", "cashier.html", buttons, shows, "code", readers="cashier.day")
+    site.add("/cashier/takings.csv", partial(_takings_file, site), readers="cashier.month")
     path = "/p/{handle}/visit/pay"
     add_form(
         site,
@@ -78,6 +82,25 @@ def add_cashier(site: Site) -> None:
         of="visits",
         does="cashier.take",
         readers="visits.before",
+    )
+
+
+async def _takings_file(site: Site, request: web.Request) -> web.StreamResponse:
+    """A month's takings, with a line for each day, means of payment and currency."""
+    month = await site.node.cashier.month(_day(site, request.query.get("month", "")))
+    language = site.file_language(request)
+    lines = [
+        (one.day, each.method, plain_money(each.amount, each.currency), each.currency)
+        for one in month.days
+        for each in one.takings
+    ]
+    if month.closed:
+        lines.append((site.words(request).gettext(_MAY_BE_WRONG), "", "", ""))
+    table = vocabulary("takings", language).table(
+        [("date", "method", "amount", "currency"), *lines]
+    )
+    return await download(
+        table, language, "takings", "csv", period=month.first_day, is_template=True
     )
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 
 from aiohttp import web
 
-from p2pmed.functions.columns import money
+from p2pmed.functions.columns import money, plain_money
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.importing.vocabulary import vocabulary
 from p2pmed.functions.typed_dates import DateOrder
@@ -61,7 +61,7 @@ def add_payments(site: Site) -> None:
                 e.day,
                 payee(e.provider),
                 e.account,
-                _plain(e.amount, e.currency),
+                plain_money(e.amount, e.currency),
                 e.currency,
             )
             for e in (await site.node.payments.owed()).payments
@@ -97,10 +97,6 @@ def add_payments(site: Site) -> None:
         readers="payments.seals",
     )
     site.add("/payments/orders.csv", orders, readers="payments.books")
-
-
-def _plain(amount: int, currency: str) -> str:
-    return money(amount, currency).removesuffix(f" {currency}").replace(",", "")
 
 
 async def _owed(site: Site) -> dict[str, Any]:

@@ -49,7 +49,7 @@ class _Sheet(Discreet):
 
     def cells(self, row: TableRow) -> dict[str, str]:
         cells = {
-            name: self.meant.get((name, row.cells[at]), _cell(row.cells[at]))
+            name: self.meant.get((name, row.cells[at]), " ".join(row.cells[at].split()))
             for name, at in self.places.items()
         }
         return cells | {"": "".join(row.cells[len(self.table.head) :])}
@@ -185,11 +185,6 @@ def _aged(age: str, on: date) -> str:
         months = int(12 * float(f"{found[1]}.{found[2]}"))
         age = f"{months}m" if is_years and int(found[2]) and months < 1_000 else age
     return age_date(re.sub(r"/(12|52)$", lambda part: "m" if part[1] == "12" else "w", age), on)
-
-
-def _cell(text: str) -> str:
-    """Without the apostrophe that keeps it from being a formula."""
-    return " ".join(re.sub(r"(^|;)'(?=\s*[=+@-])", r"\1", text).split())
 
 
 def name_in(row: Mapping[str, str]) -> str:

@@ -18,12 +18,13 @@ from p2pmed.medical.supply.medicines.descriptions import Described
 from p2pmed.medical.supply.medicines.matching import ProductFinder, unit_of_new
 from p2pmed.medical.supply.medicines.names import names_of
 from p2pmed.medical.supply.medicines.old_items import STOCK_BOOK, code_for, is_counted_in
-from p2pmed.medical.supply.medicines.quantities import Unit, strength_of
+from p2pmed.medical.supply.medicines.quantities import Unit, strength_of, unit_in
 from p2pmed.medical.supply.medicines.rulebook.in_force import known_substances
 from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, compared_lot, joined_to
 from p2pmed.medical.supply.medicines.shared_answers import line_answers
 from p2pmed.medical.supply.medicines.spare_columns import without_pack
 from p2pmed.medical.supply.medicines.tables import Substance
+from p2pmed.medical.supply.medicines.unlisted import unit_of_unlisted
 from p2pmed.medical.supply.stockbook import StockItem, items
 from p2pmed.medical.supply.stockbook import Unit as PackUnit
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
@@ -151,10 +152,16 @@ class KnownProducts:
         is_shortened = by_code and "…" in by_code.name
         return [*self._by_name.get(whole, ()), *([by_code] if by_code and is_shortened else ())]
 
+    def _unsaid_unit(self, name: str, line: Described) -> Unit:
+        """Without a form or a strength, only what is known to be swallowed comes in tablets."""
+        unit = listing.row_for(name, self.tables).unit
+        is_guess = unit is Unit.TABLET and not line.has_strength and not unit_in(name)
+        return unit_of_unlisted(name, "", "") if is_guess else unit
+
     def new_row(self, name: str, line: Described, word: str) -> Medicine | None:
         """A row for a line that is on no list; ``None`` if no row can have that name."""
         with suppress(ConfigError, InvalidTransaction):
-            unit = unit_of_new(line, word) or listing.row_for(name, self.tables).unit
+            unit = unit_of_new(line, word) or self._unsaid_unit(name, line)
             code = listing.code_with_unit(" ".join(name.split()), unit)
             row = listing.row_for(name, self.tables, code=code, unit=unit, source=self.place)
             if "贴" in (word, *(each for _, each in line.counts)) and line.form in ("", "patch"):

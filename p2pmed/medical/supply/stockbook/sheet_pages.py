@@ -6,15 +6,13 @@ it, so that sending the form again writes nothing twice.
 
 from __future__ import annotations
 
-import csv
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from functools import partial
-from io import StringIO
 from typing import Final, TypeAlias
 
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.functions.sheet_files import csv_of
 from p2pmed.medical.pages.form_page import Fields
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Form, Told, told_of
@@ -24,6 +22,7 @@ from p2pmed.medical.supply.shops import (
     store_place,
 )
 from p2pmed.medical.supply.stockbook import words
+from p2pmed.medical.supply.stockbook.box_contents import name_vials, read_box
 from p2pmed.medical.supply.stockbook.finding import find_end
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import item_meant
@@ -32,7 +31,6 @@ from p2pmed.medical.supply.stockbook.own_packs import item_at
 from p2pmed.medical.supply.stockbook.quantities import pack_in, read_quantity
 from p2pmed.medical.supply.stockbook.rules import End
 from p2pmed.medical.supply.stockbook.waiting import shelves_now
-from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
 DELIVERY_LINES: Final = 20
@@ -56,9 +54,13 @@ class Partly(Discreet, kw_only=True):
 
 async def receive_line(site: Site, typed: Form, *, sure: bool = True) -> Told:
     """A bare number counts what was picked beside it."""
-    quantity, size = typed["quantity"], whole_number(typed["pack"] or "0", "pack")
-    if size is None:
-        raise Invalid(say("{0}: not a whole number", "pack"), code="not-a-number")
+    desk, quantity, row = (
+        site.node.desk,
+        typed["quantity"],
+        site.node.medicines.row_of(typed["item"]),
+    )
+    is_box = typed["counted"] == "boxes"
+    contents = read_box(desk, typed["pack"], row, is_box=is_box)
     if typed["counted"] in ("boxes", "bottles") and quantity[-1:].isdecimal():
         quantity = f"{quantity} {typed['counted']}"
     answer = await site.node.stock.receive(
@@ -67,9 +69,11 @@ async def receive_line(site: Site, typed: Form, *, sure: bool = True) -> Told:
         lot=typed["lot"],
         expiry=typed["expiry"],
         evidence=typed["evidence"],
-        pack=size if pack_in(quantity, None) and typed["counted"] != "single" else 0,
+        pack=contents.units if pack_in(quantity, None) and typed["counted"] != "single" else 0,
         sure=sure,
     )
+    if row and is_box:
+        await name_vials(desk, row.code, contents)
     return told_of(answer, words.moved)
 
 
@@ -154,9 +158,8 @@ async def _with_table(
     sent, told = dict(typed), await _each(typed, lines)
     if not table[1:]:
         return told
-    csv.writer(text := StringIO()).writerows(table)
     try:
-        written = told_of(await site.node.stock.stocktake(text.getvalue()), taken)
+        written = told_of(await site.node.stock.stocktake(csv_of(table)), taken)
     except P2pmedError:
         typed.update(sent)  # nothing that was typed is lost
         raise

@@ -12,7 +12,7 @@ import msgspec
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.fhir.display.parts import listed
-from p2pmed.medical.supply.drugs import OrderLine, full_months
+from p2pmed.medical.supply.drugs import MONTH_DAYS, OrderLine, full_months
 from p2pmed.medical.supply.drugs.answers import ShelfLot
 from p2pmed.medical.supply.medicines.listing import name_in
 from p2pmed.medical.supply.medicines.rules import Medicine
@@ -115,7 +115,9 @@ def stock_table(node: _TableContext, language: str) -> list[StockLine]:
             coming=_sum(item, ((e, e.coming) for e in parts)),
             monthly=_in_words(each, item, each.monthly) if each.monthly else "",
             order=_ordered(each, item) if each.order and not to_count else "",
-            months=None if to_count else months_left(each.stock, each.monthly),
+            months=None
+            if to_count
+            else months_left(_in_time(desk, orders.stock, parts, each), each.monthly),
             expiry=expiry,
             expires_soon=bool(expiry) and expiry < soon,
             to_count=to_count,
@@ -153,6 +155,18 @@ def _sum(item: StockItem | None, amounts: Iterable[tuple[OrderLine, int]]) -> st
         first, before = sums.get(unit_of(line), (line, 0))
         sums[unit_of(line)] = first, before + quantity
     return listed(" + ", (_in_words(line, item, many) for line, many in sums.values() if many))
+
+
+def _in_time(desk: Desk, stock: UsableStock, parts: Iterable[OrderLine], whole: OrderLine) -> int:
+    """The part of an item's stock that its monthly use takes before it expires."""
+    alike = (each for each in parts if unit_of(each) == unit_of(whole))
+    own = (stock.loose.get(e.code) if e.code else stock.packs.get(e.gtin) for e in alike)
+    used = lost = 0
+    for last, quantity in sorted(lot for each in own if each for lot in each.by_expiry):
+        most = (whole.monthly or 0) * (last + 1 - desk.days.this_day()) // MONTH_DAYS
+        taken = max(0, min(quantity, most - used))
+        used, lost = used + taken, lost + quantity - taken
+    return max(0, whole.stock - lost)
 
 
 def months_left(stock: int, monthly: int | None) -> Decimal | None:

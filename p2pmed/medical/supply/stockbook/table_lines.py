@@ -6,18 +6,17 @@ has only the line's own words, and takes them for a listed medicine only if name
 
 from __future__ import annotations
 
-import csv
 import re
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import cached_property, partial
-from io import StringIO
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, own_place
 from p2pmed.functions.importing.cells import Cells
 from p2pmed.functions.importing.publishing import in_transactions
+from p2pmed.functions.sheet_files import csv_of
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.supply.drugs import typed_code, typed_expiry
@@ -77,7 +76,7 @@ def _known_for(desk: Desk, of: TableOf) -> KnownProducts:
 
 def _lots_to_count(desk: Desk) -> str:
     """The store's lots as a table, with the quantities left to be counted."""
-    state, text, lines = desk.state(), StringIO(), []
+    state, lines = desk.state(), []
     rows, language = listing.listed(state, own_place(desk)), country_of(desk).language
     for each in shelves_now(desk, store_place(desk)):
         item = item_of(state, each.item)
@@ -87,10 +86,8 @@ def _lots_to_count(desk: Desk) -> str:
             lot = lot_number(each.lot), day_text(each.expiry) if each.expiry else ""
             name = listing.name_in(rows[each.item], language) if each.item in rows else item.name
             lines.append((name, item.item, item.units[0].one, "", *lot))
-    csv.writer(text).writerows(
-        [("name", "item", "unit", "quantity", "lot", "expiry"), *sorted(lines)]
-    )
-    return text.getvalue() if lines else ""
+    head = "name", "item", "unit", "quantity", "lot", "expiry"
+    return csv_of([head, *sorted(lines)]) if lines else ""
 
 
 class StockTableLine(Value, kw_only=True):

@@ -1,0 +1,53 @@
+"""Read what one box of a delivery holds, as typed: ``24``, ``100 ml`` or ``10 ml x 10``."""
+
+from __future__ import annotations
+
+import re
+from typing import Final, NamedTuple
+
+from p2pmed.errors import Invalid
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
+from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.stockbook.own_packs import item_at, own_size, with_packs
+from p2pmed.medical.supply.stockbook.publishing import write
+from p2pmed.medical.supply.stockbook.rules import Unit
+from p2pmed.sentences import say
+
+VIALS_MAX: Final = 24
+"""Up to this, a number in a box of a liquid may count vials as well as millilitres."""
+_ML: Final = r"(?P<ml>[1-9][0-9]{0,3}) ?(?:ml|毫升)"
+_COUNT: Final = r"(?P<count>[1-9][0-9]{0,2})[^\W\dx]*"
+_WRITTEN: Final = (rf"{_ML}(?: ?[*x×] ?{_COUNT})?", rf"{_COUNT} ?[*x×] ?{_ML}")
+
+
+class BoxContents(NamedTuple):
+    """The units in a box; and the millilitres in each of its vials, if it has several."""
+
+    units: int
+    vial: int = 0
+
+
+def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> BoxContents:
+    """``is_box`` says that it is no bottle. Raises ``Invalid`` for what can mean two things."""
+    is_liquid = row is not None and row.unit is MedicineUnit.ML
+    for pattern in _WRITTEN if is_liquid else ():
+        if found := re.fullmatch(pattern, text.strip(), re.IGNORECASE):
+            ml, count = int(found["ml"]), int(found["count"] or 1)
+            return BoxContents(ml * count, ml if count > 1 else 0)
+    if (size := whole_number(text or "0", "pack")) is None:
+        raise Invalid(say("{0}: not a whole number", "pack"), code="not-a-number")
+    is_small = is_liquid and is_box and 0 < size <= VIALS_MAX
+    if row and is_small and size != own_size(desk, row.code, "box"):
+        hint = say("write {0} ml, or the size of a vial too, such as 10 ml x {0}", size)
+        raise Invalid(say("are those millilitres in a box, or vials?"), hint=hint)
+    return BoxContents(size)
+
+
+async def name_vials(desk: Desk, code: str, contents: BoxContents) -> None:
+    """Let a liquid that came in boxes of vials be counted and sold by the vial too."""
+    item = item_at(desk, code)
+    if item and contents.vial not in (0, own_size(desk, code, "vial")):
+        packs = Unit("vial", "vials", contents.vial), Unit("box", "boxes", contents.units)
+        await write(desk, with_packs(item, packs))
