@@ -192,9 +192,9 @@ class GossipEngine:
         """How many connected peers said that entry ``seq`` is on their disk."""
         return sum(mirror.get(lane) > seq for mirror in self._repair.mirrors.values())
 
-    def missing(self) -> int:
-        """How many wanted entries peers say that they hold, and that are not here."""
-        return self._repair.wants.missing()
+    def missing(self, peer: bytes | None = None) -> int:
+        """How many wanted entries peers, or one of them, say that they hold and are not here."""
+        return self._repair.wants.missing(peer)
 
     def peer_next_seq(self, peer: bytes, lane: LaneKey) -> int:
         """How far ``peer`` said that it holds ``lane``; 0 if it is not connected."""

@@ -41,7 +41,7 @@ class County:
         self.drive = network.folder / "drive"
         self.drive.mkdir()
 
-    async def open(self, role, place, *, found=True, dials=None, own_part=True):
+    async def open(self, role, place, *, found=True, dials=None, own_part=True, name=""):
         dials = dials or (self.office if self.by == "line" else None)
         config = Config(
             host="127.0.0.1",
@@ -50,7 +50,7 @@ class County:
             mesh=MeshPolicy(follow=False, own_part=own_part),
             peers=(f"127.0.0.1:{dials.port}",) if dials else (),
         )
-        home = self.network.home(role, name=place.rpartition("/")[2], place=place)
+        home = self.network.home(role, name=name or place.rpartition("/")[2], place=place)
         opening = open_node(home, passphrase=PASSPHRASE, config=config)
         self.stacks[place] = await self.stack.enter_async_context(AsyncExitStack())
         node = await self.stacks[place].enter_async_context(opening)

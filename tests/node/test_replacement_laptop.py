@@ -8,8 +8,11 @@ import pytest
 
 from p2pmed import open_node
 from p2pmed.errors import ConfigError
+from p2pmed.gossip.wants import Wants
+from p2pmed.mesh.membership import is_distrusted
 from p2pmed.node.access.recovery import take_over, tell_words
 from p2pmed.node.admin import own_ledger
+from p2pmed.node.core.copies import copy_client
 from p2pmed.node.home.config import Config
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing import until
@@ -171,3 +174,30 @@ async def test_the_stolen_laptops_prescription_is_filled_with_a_warning(county, 
     rest = await ask(new, "prescription.give", prescription=sheet.code, box_empty=True, because="x")
     assert rest["verdict"] == "applied"
     assert (await ask(new, "prescription.show", prescription=sheet.code))["state"] == "filled"
+
+
+@pytest.mark.parametrize("county", ["line"], indirect=True)
+async def test_a_revocation_that_comes_before_the_lost_log_does_not_end_it(county, monkeypatch):
+    """A new laptop that founds its ledger at once takes the county's list ahead of any log."""
+    monkeypatch.setattr(copy_client, "AGAIN_MS", 100)
+    [mu], office = await county.villages("mu"), county.office
+    registration = [await enrolled(mu) for _ in range(4)][-1].receipt
+    await until(lambda: office.is_anchored(registration.entry), "her anchor", seconds=30)
+    await county.stacks["shan/mu"].aclose()
+    await office.service("itself").revoke(mu.key)
+
+    def ask_slowly(wants, peer, ranges, now):
+        wants._sources[peer].rest_until = now + 200
+        return send(wants, peer, ranges, now)
+
+    send = Wants._send
+    monkeypatch.setattr(Wants, "_send", ask_slowly)
+    monkeypatch.setattr("p2pmed.gossip.wants.WANT_ENTRIES_MAX", 1)
+    new = await county.open("clinic", "shan/mu", name="new")
+    chain = new.inner.core.home.chain
+
+    def has_all():
+        return chain.height_of(registration.entry) and is_distrusted(chain.state, mu.key)
+
+    await until(has_all, "her registration and the revocation", seconds=60)
+    assert chain.verdict_of(registration.entry).applied

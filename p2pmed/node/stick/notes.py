@@ -21,7 +21,8 @@ from p2pmed.mesh.membership import member
 from p2pmed.node.core.anchors.proofs import AnchorAsk, AnchorProofClient
 from p2pmed.node.core.anchors.tracking import COUNTY_ROLES
 from p2pmed.node.core.copies.copy_client import CopyClient
-from p2pmed.node.core.partial.extracts import ExtractClient, ExtractsFrom
+from p2pmed.node.core.copies.copy_messages import ExtractsFrom
+from p2pmed.node.core.partial.extracts import ExtractClient
 from p2pmed.node.core.partial.filters import NAMED_MAX, FilterClient
 from p2pmed.node.core.partial.questions import Questions
 from p2pmed.node.stick import signed_file

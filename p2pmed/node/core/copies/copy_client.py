@@ -27,9 +27,16 @@ from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.copies import TAKEN_MAX, WANT, EntryTake, copy_verdict, is_to_take, waiting_copies
 from p2pmed.mesh.extracts import Addressed, extracted
 from p2pmed.node.core.component import Component, Message
-from p2pmed.node.core.copies.copy_messages import BY_NEED, CopyAsk, ListAsk, Listing
+from p2pmed.node.core.copies.copy_messages import (
+    BY_NEED,
+    LOGS_MAX,
+    CopyAsk,
+    ExtractsFrom,
+    ListAsk,
+    Listing,
+)
+from p2pmed.node.core.membership.revocation_cutoffs import HELD, REVOKE
 from p2pmed.node.core.ordering.provisional import TakingMachine
-from p2pmed.node.core.partial.extracts import LOGS_MAX, ExtractsFrom
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Mutable
 from p2pmed.world import Disk, Space, rows_under
@@ -40,6 +47,8 @@ if TYPE_CHECKING:
 
 ASK_MS: Final = 60_000
 AGAIN_MS: Final = 5_000
+STUCK_MS: Final = 60_000
+"""So long a revocation waits for entries that the county announces, and that do not come."""
 REVIEW_MS: Final = 1_000
 """Between a block and a look for copies that the ledger has not executed."""
 RETAKE_MS: Final = 30_000
@@ -57,6 +66,8 @@ class _Source(Mutable):
     due: Instant
     listing: Listing | None = None
     """Its last answer, while entries of that are being fetched."""
+    progress: tuple[tuple[int, int], Instant] | None = None
+    """While a revocation waits: the entries missing and the copies held, and when it goes on."""
 
 
 class CopyClient(Component):
@@ -150,10 +161,29 @@ class CopyClient(Component):
         if lacking and has_progressed:
             source.due = Instant(turn.now + ASK_MS)
             turn.send(peer, CopyAsk(tuple(lacking)), control=False)
-        elif not lacking and self.take(turn, source.listing):
+        elif not (lacking or self._awaits_revoked_log(turn, peer)) and self.take(
+            turn, source.listing
+        ):
             self._ask(turn, peer)
         else:
             source.listing, source.due = None, Instant(turn.now + AGAIN_MS)
+
+    def _awaits_revoked_log(self, turn: Turn, peer: bytes) -> bool:
+        """Whether a listing has a revocation, and this place's logs are still coming from ``peer``.
+
+        Taken now, it would end a lost laptop's log before work that the county has.
+        """
+        node, source = self._node, self._sources[peer]
+        listed = filter(None, (self._find(name) for name in self.awaited_from(peer)))
+        missing, copies = node.gossip.missing(peer), node.logs.copies
+        is_complete = node.gossip.knows_logs_of(peer) and not (missing or copies.are_coming)
+        if is_complete or all(each.kind != REVOKE for each in listed):
+            source.progress = None
+            return False
+        counts = missing, copies.lane.next_seq
+        if source.progress is None or source.progress[0] != counts:
+            source.progress = counts, Instant(turn.now + STUCK_MS)
+        return not turn.due(source.progress[1])
 
     # --- taking -----------------------------------------------------------------------------
 
@@ -208,7 +238,8 @@ class CopyClient(Component):
     def _follows(self, entries: Sequence[Entry]) -> tuple[bytes, ...]:
         """Of each log the last entry that these copies rest on, unless it is final already."""
         node, ends = self._node, dict[LaneKey, int]()
-        refs = (ref for each in entries for ref in each.envelope.refs)
+        # A thief could fork what a ``log.held`` names, and so hold up the revocation beside it.
+        refs = (ref for each in entries if each.kind != HELD for ref in each.envelope.refs)
         for lane, seq in filter(None, map(node.logs.place, refs)):
             ends[lane] = max(seq + 1, ends.get(lane, 0))
         for log in node.logs:

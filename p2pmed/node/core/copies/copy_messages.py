@@ -13,14 +13,22 @@ import msgspec
 from p2pmed.limits import ENTRY_BYTES_MAX
 from p2pmed.mesh.copies import TAKEN_MAX
 from p2pmed.mesh.extracts import Addressed
-from p2pmed.node.core.partial.extracts import LOGS_MAX, ExtractsFrom
-from p2pmed.wire.codec import Bytes32, Count, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
 
 BY_NEED: Final = 6
 """The channel version from which on these messages may travel."""
 BYTES_AT_ONCE: Final = 32 * 1024
 """Entries are added to a message while they are fewer bytes: at 40 kbit/s, what is awaited then
 waits seven seconds for a backlog."""
+LOGS_MAX: Final = 1_024
+
+
+class ExtractsFrom(Wire):
+    """The first number of a list or an accounts log that the asker lacks."""
+
+    author: Bytes32
+    incarnation: Bytes16
+    number: Count
 
 
 class ListAsk(Wire, tag=93):

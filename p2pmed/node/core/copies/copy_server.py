@@ -30,10 +30,15 @@ from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.extracts import Addressed, addressed
 from p2pmed.mesh.machine import registry_under
 from p2pmed.node.core.component import Component, Message
-from p2pmed.node.core.copies.copy_messages import BY_NEED, BYTES_AT_ONCE, ListAsk, Listing
+from p2pmed.node.core.copies.copy_messages import (
+    BY_NEED,
+    BYTES_AT_ONCE,
+    ExtractsFrom,
+    ListAsk,
+    Listing,
+)
 from p2pmed.node.core.copies.lists import EVERYBODY, ListName, Lists, Priority
 from p2pmed.node.core.copies.recipients import Recipients, Steps
-from p2pmed.node.core.partial.extracts import ExtractsFrom
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Value
 from p2pmed.world import World

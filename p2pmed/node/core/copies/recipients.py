@@ -25,6 +25,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.copies import EntryCite, EntryWant
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.copies.lists import EVERYBODY, ListName, Lists, Priority
+from p2pmed.node.core.membership.revocation_cutoffs import HELD
 from p2pmed.node.core.partial.answering import final_verdict
 from p2pmed.node.core.partial.filters import county_seats
 from p2pmed.node.core.partial.scope import is_for_all
@@ -410,7 +411,10 @@ class Recipients:
             if self._is_patient(topic):  # a link needs the registration of the other record
                 found += self._history(topic)[:1]
         earlier = (e for e in found if e and (e.seq == 0 or e.envelope.hlc < envelope.hlc))
-        return [*earlier, *filter(None, map(logs.find_intact, envelope.refs))]
+        # A revocation ends a log where its author held it. That entry may be about a stranger.
+        held = self._node.anchoring.ended_logs.said_before(entry)
+        named = () if entry.kind == HELD else map(logs.find_intact, envelope.refs)
+        return [*earlier, *filter(None, (held, *named))]
 
     def _may_be_sent(self, entry: Entry) -> bool:
         """Not what no other ledger executes, nor what the county has refused or cannot connect."""

@@ -241,6 +241,11 @@ class RevocationCutoffs:
                 if is_about and not self._is_late(entry, asked):
                     yield entry
 
+    def said_before(self, entry: Entry) -> Entry | None:
+        """If an entry is a revocation: its author's ``log.held`` about that device."""
+        body = _read(entry, Revocation)
+        return self._statement_before(entry, body.subject) if body else None
+
     def _statement_before(self, revocation: Entry, device: bytes) -> Entry | None:
         """Find the ``log.held`` in which a revocation's author said what it held of ``device``.
 

@@ -31,9 +31,10 @@ from p2pmed.mesh.extracts import Extract, addressed, extracted, is_extracted
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import incarnations, member
 from p2pmed.node.core.component import Component, Message
+from p2pmed.node.core.copies.copy_messages import LOGS_MAX, ExtractsFrom
 from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Verify
-from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
+from p2pmed.wire.codec import Text, Wire
 from p2pmed.world import Disk
 
 if TYPE_CHECKING:
@@ -44,17 +45,8 @@ AGAIN_MS: Final = 5_000
 EXTRACTS_MAX: Final = 32
 ANSWER_BYTES_MAX: Final = 16 * 1024
 """Extracts are added to an answer while it is smaller than this."""
-LOGS_MAX: Final = 1_024
 WHOLE: Final = 2**53
 """As a number: the asker holds the log itself."""
-
-
-class ExtractsFrom(Wire):
-    """The first number of an accounts log that the asker lacks."""
-
-    author: Bytes32
-    incarnation: Bytes16
-    number: Count
 
 
 class ExtractAsk(Wire, tag=26):
