@@ -1,7 +1,11 @@
 """What a restored computer learns from the old one's later entries."""
 
+import pytest
+
 from p2pmed.functions.roles import StaffRole
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.node.admin import second_copy
+from p2pmed.node.core.partial.device_news import DeviceNews
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.testing import until
 from tests.medical.patient.gaps.test_gap_answers import people
@@ -40,6 +44,26 @@ async def test_a_dead_clock_does_not_take_the_date_back(network, monkeypatch):  
     async with running(network.folder / "new") as new:
         await until(lambda: new.inner.core.home.ledger != first, "a successor", seconds=30)
         assert new.desk.days.this_day() >= day
+
+
+async def test_a_restore_by_a_dead_clock_ends_its_gap_when_that_was_set(network):  # noqa: F811
+    home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
+    async with running(home) as old:
+        await people(old, "Lu")
+    back_up_stopped(home, file)
+    restore_home(file, network.folder / "new")
+    async with running(home) as old:
+        await people(old, "Before the restore")
+        with pytest.MonkeyPatch.context() as patch:
+            set_clock(patch, old, -400)
+            async with running(network.folder / "new"):
+                pass
+        async with running(network.folder / "new") as new:
+            await people(new, "After the clock was set")
+            await exchange(network, old, new)
+            [period] = new.inner.core.component(DeviceNews).lost_periods(None)
+            assert 0 < period.until - period.since < DAY_MS
+            assert "twin" not in findings(new)
 
 
 async def test_a_change_of_roles_comes_back_from_the_county(network):  # noqa: F811

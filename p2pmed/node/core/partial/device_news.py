@@ -28,7 +28,7 @@ from p2pmed.ledger.lane import Lane, is_side_log
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.stored import newest_time_ms
-from p2pmed.ledger.transaction import Entry
+from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.gap_answers import GapAnswers, LaterWork, gap_answers
 from p2pmed.mesh.health import last_report
 from p2pmed.mesh.machine import kind_under
@@ -56,8 +56,9 @@ from p2pmed.mesh.outcomes import log_end
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS, LogGap
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
+from p2pmed.node.core.partial.misdated_restore import first_after, is_before_all_logs
 from p2pmed.node.core.step import Turn
-from p2pmed.values import Value
+from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, TimeMs, Wire
 from p2pmed.world import Disk, Space, World, rows_under
@@ -413,10 +414,13 @@ class DeviceNews(Component):
 
     def _left_of(self, gap: LogGap, device: bytes, place: str) -> Iterator[LostPeriod]:
         """What a restore's gap still is: a log has no holes, so it ends where entries came back."""
-        if gap.until <= gap.since:  # one of the two clocks was wrong, so no date can end it
-            yield LostPeriod(place, gap.until, gap.since + 1)
-            return
         logs = self._node.logs
+        if gap.until <= gap.since:  # one of the two clocks was wrong
+            dated = first_after(logs, LaneKey(device, gap.incarnation), gap.since)
+            if dated is None or not is_before_all_logs(logs, device, gap):
+                yield LostPeriod(place, gap.until, dated.envelope.wall if dated else gap.since + 1)
+                return
+            gap = replace(gap, until=dated.envelope.wall)
 
         def end_of(log: Lane) -> int:
             if is_side_log(log.key) or log.key.incarnation == gap.incarnation:
