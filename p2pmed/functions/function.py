@@ -503,7 +503,6 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
     first = text.partition("\n")[0].rstrip(".")
     name = marked.name or method
     said = {**asdict(marked), "name": name, "command": marked.command or name}
-    said["turn"] = marked.turn or function.turn
     if marked.deletes or marked.does == "Delete":  # as applications for 0.3.0 say it
         said |= {"deletes": True, "does": marked.does or "Delete"}
     made = Act(

@@ -192,10 +192,10 @@ class ServiceHost:
         self, marked: act, method: str, given: Mapping[str, Any], instead: Turn | None = None
     ) -> AbstractAsyncContextManager[None]:
         operation = self._taking_turns.get(id(marked))
-        if operation is None or (instead or operation.turn) is Turn.NONE:
+        turn = instead or marked.turn or self._function.turn
+        if operation is None or turn is Turn.NONE:
             return nullcontext()
-        is_shared = (instead or operation.turn) is Turn.SHARED
-        return self._node.desk.turn_of(operation, method, given, shared=is_shared)
+        return self._node.desk.turn_of(operation, method, given, shared=turn is Turn.SHARED)
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         self._node.desk.refuse_anothers(argument, record, patient)

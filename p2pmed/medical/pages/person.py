@@ -26,7 +26,7 @@ from p2pmed.medical.pages.now import is_listed, repeated_diagnosis
 from p2pmed.medical.patient.chart import GONE, BarReason, Chart, days_of, spoken_age
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
-from p2pmed.medical.record.access.refused_work import RefusedWork, refused_work
+from p2pmed.medical.record.access.refused_work import RefusedWork, refused_of
 from p2pmed.medical.record.cards import CardKind, fallback_number
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.timeline import Mark
@@ -174,7 +174,7 @@ async def person_of(
         had_card=bool(node.cards.known(patient)),
         is_erased=opened.erased and not (who["name"] or opened.said),
         has_closed_correction=node.people.has_closed_correction(patient),
-        refused=next((each for each in refused_work(node) if each.patient == patient), None),
+        refused=refused_of(node, patient),
         allergies=Allergies(),
         opened=opened,
         chart=chart,

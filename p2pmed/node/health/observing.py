@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import OutOfReach, RottenRow
@@ -107,12 +108,13 @@ def county_places(
     found = list(sites(disk, state, county, now_ms))
     misused = (each.shown for each in found if each.shown.state is KitState.USED_TWICE)
     twice = {laptop.device for each in misused for laptop in each.laptops}
+    waiting = set(filter(partial(_waits_for_answer, state), twice))
     refused = {key for each in found for key in each.refused if is_turned_away(state, key)}
     devices = (
         replace(
             each,
             shares_kit=each.device in twice,
-            asks_to_join=each.device in twice and _waits_for_answer(state, each.device),
+            asks_to_join=each.device in waiting,
             is_turned_away=each.device in refused,
         )
         for each in devices

@@ -136,12 +136,13 @@ class Prover:
         return None if self._node.desk.is_revived(entry.id) else self._first_refusal(entry)
 
     def _first_refusal(self, entry: Entry) -> Refused | None:
-        desk, ledger = self._node.desk, entry.envelope.ledger
-        for other, refused, code in desk.told_by_county():
+        for other, refused, code in self._node.desk.told_by_county():
             if refused == entry.id:
                 return Refused(refused, code, other)
-        if (overtaken := self._overtaken(entry)) is not None:
-            return overtaken
+        return self._overtaken(entry) or self._refusal_in_anchor(entry)
+
+    def _refusal_in_anchor(self, entry: Entry) -> Refused | None:
+        desk, ledger = self._node.desk, entry.envelope.ledger
         height = self._villages.height_of(ledger, entry) if ledger else None
         for county, watch in desk.counties.items() if height else ():
             if height and county != ledger and watch.village_height(ledger) >= height:

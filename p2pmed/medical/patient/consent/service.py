@@ -44,10 +44,8 @@ from p2pmed.medical.patient.consent.answers import (
     OpenedCategory,
     PharmacyAccess,
     PolicyNow,
-    ReaderRow,
     ReadersOf,
     RenewedKey,
-    RequestRow,
     UnsharedKeys,
 )
 from p2pmed.medical.patient.consent.declining import Declining
@@ -64,6 +62,7 @@ from p2pmed.medical.patient.consent.forms import (
 from p2pmed.medical.patient.consent.own_place import OwnPlace
 from p2pmed.medical.patient.consent.passphrases import Passphrases
 from p2pmed.medical.patient.consent.pharmacy_keys import PharmacyKeys
+from p2pmed.medical.patient.consent.reader_rows import reader_row, request_row
 from p2pmed.medical.patient.consent.readers import Reader, Readers
 from p2pmed.medical.patient.consent.requests import Asked, Requests
 from p2pmed.medical.patient.consent.resealing import Resealing
@@ -103,11 +102,9 @@ from p2pmed.medical.record.delegation import (
     AccessDelegate,
     period_under,
 )
-from p2pmed.medical.record.emergency import emergency_of
 from p2pmed.medical.record.facilities import (
     facility_keys,
     facility_of,
-    holders_named,
 )
 from p2pmed.medical.record.grant_sources import ending_with, within
 from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category, KeyRing, Wrapped
@@ -123,7 +120,6 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.successors import acts_as
 from p2pmed.request import PAGE, current
 from p2pmed.sentences import say
-from p2pmed.values import Moment
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -756,51 +752,10 @@ class Consent:
         devices |= {key: devices[box_id(heir)] for key, heir in heirs.items()}
         return ReadersOf(
             patient=patient,
-            readers=tuple(self._reader(each, devices.get(each.grantee)) for each in found),
-            requests=tuple(map(self._asking, asked)),
-        )
-
-    def _listed(self, grantee: bytes) -> tuple[str | None, str | None]:
-        """Name and place of a reader that a village knows only from its county's list."""
-        rows = self._node.desk.listed_places().values()
-        found = ((row.name, row.place) for row in rows if grantee in map(box_id, row.keys))
-        return next(found, (None, None))
-
-    def _reader(self, held: Reader, device: bytes | None) -> ReaderRow:
-        known = self._node.desk.describe(device) if device else None
-        name, place = (known.name, known.place) if known else self._listed(held.grantee)
-        if held.purpose == DELEGATION_PURPOSE:
-            device, name, place = None, "a guardian", None
-        elif held.facility:
-            device, name, place = (
-                None,
-                holders_named(self._node.state(), held.facility),
-                held.facility,
-            )
-        elif where := emergency_of(self._node.state(), held.grantee):
-            device, name, place = None, f"two at {where} in an emergency", where
-        return ReaderRow(
-            grant=held.grant,
-            device=device,
-            name=name,
-            place=place,
-            purpose=held.purpose,
-            until=Moment(held.until_ms) if held.until_ms else None,
-            categories=held.categories,
-            by="patient" if held.proven else "clinic",
-            under=held.under or None,
-        )
-
-    def _asking(self, asked: Asked) -> RequestRow:
-        known = self._node.desk.describe(asked.author)
-        return RequestRow(
-            request=asked.request,
-            device=known.device,
-            name=known.name,
-            place=known.place,
-            purpose=asked.purpose,
-            categories=asked.categories,
-            words=asked.words,
+            readers=tuple(
+                reader_row(self._node, each, devices.get(each.grantee)) for each in found
+            ),
+            requests=tuple(request_row(self._node, each) for each in asked),
         )
 
     @act(DESK, name="delegate", example="--card child.txt --guardian-card mother.txt")

@@ -10,11 +10,11 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.medicine_names import named, naming_keys
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.telling import names_for
-from p2pmed.node.admin.county_refusals import CountyRefusal
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
+    from p2pmed.node.admin.county_refusals import CountyRefusal
 
 NEARBY: Final = 8
 """A prescription names no patient, but its author reads or writes her record just beside it."""
@@ -39,7 +39,7 @@ class RefusedWork(Discreet, kw_only=True):
 
 def refused_work(node: Records) -> list[RefusedWork]:
     """List the refusals by patient, as far as this computer can tell whose they are."""
-    found, state = dict[bytes, list[CountyRefusal]](), node.state()
+    found, state = dict[bytes, list["CountyRefusal"]](), node.state()
     names_of = cache(partial(_names_of, node))
     for each in node.desk.county_refusals():
         subject = each.entry.envelope.subject
@@ -55,6 +55,11 @@ def refused_work(node: Records) -> list[RefusedWork]:
         )
         for patient, refusals in found.items()
     ]
+
+
+def refused_of(node: Records, patient: bytes) -> RefusedWork | None:
+    """What the county has refused of one patient, if anything."""
+    return next((each for each in refused_work(node) if each.patient == patient), None)
 
 
 def is_unknown_at_county(node: Records, patient: bytes) -> bool:

@@ -7,6 +7,7 @@ shelf, nobody can tell them apart, and each past is possible.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from p2pmed.functions.desk import Desk
@@ -76,8 +77,9 @@ def _deliveries(desk: Desk, item: Item, place: str, last: int) -> list[_Delivery
     way, lying, coming = End(place=place, kind=Kept.WAY), 0, 0
     sent, found = list[_Delivery](), list[_Delivery]()
     state, rows = desk.state(), entries_of_lot(desk, place, item.lot, None)
-    for name, row in sorted(rows, key=lambda each: (each[1].day, each[1].hlc)):
-        for move in () if row.day > last else row.moves:
+    by_day = sorted(rows, key=lambda each: (each[1].day, each[1].hlc))
+    for name, row in takewhile(lambda each: each[1].day <= last, by_day):
+        for move in row.moves:
             if move.lot != item.lot or item not in coded(state, move.item, move.lot):
                 continue
             came, went = passed(move, place)

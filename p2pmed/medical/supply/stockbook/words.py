@@ -111,7 +111,8 @@ def stocked(answer: Mapping[str, Any]) -> list[str]:
         say_check("CAREFUL: {0}", late_move(each["item"], each["lot"], each["amount"], each["day"]))
         for each in answer.get("not_counted", ())
     ]
-    late += [say_check("CAREFUL: {0}", lost_deductions())] * answer.get("may_lack_deductions", 0)
+    if answer.get("may_lack_deductions"):
+        late.append(say_check("CAREFUL: {0}", lost_deductions()))
     return [*lines, *low, *behind_lines(answer), *late]
 
 
