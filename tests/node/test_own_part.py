@@ -11,7 +11,7 @@ import pytest
 from p2pmed import open_node
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.lane import is_accounts_log, is_anchor_log
+from p2pmed.ledger.lane import copy_log_of, is_accounts_log, is_anchor_log
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.insurance.scheme.rules import SETTLED
 from p2pmed.medical.public_health.outbreaks.rules import steps
@@ -338,3 +338,15 @@ async def test_all_that_a_drive_brings_is_in_force_when_it_may_go(county):
     told = await ask(office, "qual.issue", person=mu.key.hex(), role="doctor", scopes=["any"])
     await county.comes([mu], [mu], lambda: True)
     assert (await ask(mu, "general.show", id=told["id"]))["level"] in ("final", "anchored")
+
+
+@pytest.mark.parametrize("county", ["line"], indirect=True)
+async def test_a_countys_copy_log_goes_to_no_village_that_gets_whole_logs(county):
+    """A village on 0.8.0 would warn that its entries wait for newer rules."""
+    office = county.office
+    await office.desk.cite([bytes(16)], [office.desk.logs.id_at(office.desk.own_log, 0)])
+    side = copy_log_of(office.desk.own_log)
+    assert office.desk.logs.next_seq(side) == 2
+    told = set(office.inner.core.filter_server.of_counties())
+    assert office.desk.own_log in told
+    assert side not in told

@@ -44,7 +44,7 @@ from p2pmed.gossip.overlay_messages import Relay
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.lane import is_accounts_log, is_anchor_log, is_side_log
+from p2pmed.ledger.lane import is_accounts_log, is_anchor_log, is_copy_log, is_side_log
 from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -452,7 +452,8 @@ class FilterServer(Component):
             known = node.trust.opened_by(opening)
         if (known := node.moves.placed(lane.author, known)) is None:
             return ""
-        return None if is_for_all(known.roles) else known.place
+        # An office's copy log is its own matter, and a ledger before edition 12 would warn of it.
+        return None if is_for_all(known.roles) and not is_copy_log(lane) else known.place
 
     def _is_county(self) -> bool:
         return self._node.home is not None and self._node.home.ledger in self._node.watches
