@@ -356,6 +356,7 @@ def oddities(record: Mapping[str, Any]) -> str:
         "disputed": say("disputed by the patient"),
         "contested": say("signed with a key that was revoked"),
         "refused": say("refused: {0}", reason),
+        "refused by the county": say("refused by the county"),
         "judged elsewhere": say("another mesh decides about it"),
         "unqualified": say("not allowed: {0}", reason),
         "forked": say("its writer's device told two stories"),

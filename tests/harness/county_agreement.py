@@ -167,6 +167,9 @@ class LossStory(Story):
         await self.hear_verdicts(laptop)
         remedy = (await self.named_at(laptop)).get(patient.id, "")
         self.truth.require("revoke" in remedy, patient.name, laptop, f"has the remedy {remedy!r}")
+        timeline = await laptop.ask("patient.timeline", patient=patient.id)
+        is_marked = "refused by the county" in str(timeline)
+        self.truth.require(is_marked, patient.name, laptop, "has an unmarked timeline")
         if referral:
             shown = await laptop.ask("refer.show", referral=referral)
             self.truth.require(shown["delivery"] == "refused", patient.name, laptop, "looks sent")

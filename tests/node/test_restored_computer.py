@@ -60,9 +60,9 @@ async def test_a_restore_by_a_dead_clock_ends_its_gap_when_that_was_set(network)
                 pass
         async with running(network.folder / "new") as new:
             await people(new, "After the clock was set")
-            await exchange(network, old, new)
             [period] = new.inner.core.component(DeviceNews).lost_periods(None)
             assert 0 < period.until - period.since < DAY_MS
+            await exchange(network, old, new)
             assert "twin" not in findings(new)
 
 

@@ -47,6 +47,8 @@ class Mark(StrEnum):
     whoever did so did not have this entry."""
     REFUSED = "refused"
     """A rule says no to it; the reason is told."""
+    REFUSED_BY_COUNTY = "refused by the county"
+    """It counts at this facility, and at no other."""
     ELSEWHERE = "judged elsewhere"
     """Written for another ledger, whose verdict is not known here."""
     UNQUALIFIED = "unqualified"

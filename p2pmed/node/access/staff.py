@@ -128,7 +128,7 @@ class Session:
     async def unlock(
         self,
         *,
-        words: Annotated[Pin, Says(help="the passphrase, or with --pin the PIN")],
+        words: Annotated[Pin, Says(help="the PIN; without --pin or its file, the passphrase")],
         name: Annotated[str, Says(option="as", help="who, if there are several")] = "",
         by_pin: Annotated[
             bool, Says(option="pin", help="by PIN instead of the passphrase")

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.functions.columns import when
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.health import HEALTH
 from p2pmed.mesh.membership import revocation_of
@@ -55,7 +56,7 @@ class CountyRefusal(Value):
     remedy: str
 
 
-def what_to_do(kind: str, code: str) -> str:
+def _what_to_do(kind: str, code: str) -> str:
     """About a transaction of this type that the county refused for this reason."""
     return HANDED_OVER if kind in _HANDING and code.startswith("qualification") else WRITE_AGAIN
 
@@ -63,7 +64,8 @@ def what_to_do(kind: str, code: str) -> str:
 def _can_be_written_again(node: Machine, entry: Entry) -> bool:
     """Nobody repeats a lost device's audit entries, grants or reports."""
     core = node.inner.core
-    is_care = core.records.is_care(entry.kind) and entry.kind != HEALTH
+    is_automatic = entry.kind in core.registry.having(Trait.AUTOMATIC)
+    is_care = core.records.is_care(entry.kind) and entry.kind != HEALTH and not is_automatic
     return is_care or not core.trust.is_revoked(entry.author)
 
 
@@ -106,7 +108,7 @@ def _revoked_cause(node: Machine, entry: Entry, code: str) -> Entry | None:
 def remedy(node: Machine, entry: Entry, code: str) -> str:
     """What to do about a refusal, or about the refusal from which it follows."""
     if (cause := _revoked_cause(node, entry, code)) is None:
-        return what_to_do(entry.kind, code)
+        return _what_to_do(entry.kind, code)
     return say(
         "unless a thief wrote it, the county’s office can bring it back: it revokes {0} again, "
         "with the true `--since` or `--since never`, and `--keep` for each computer that stays",
@@ -116,8 +118,12 @@ def remedy(node: Machine, entry: Entry, code: str) -> str:
 
 def refusal_findings(node: Machine) -> Iterator[Finding]:
     """Yield a warning for each of the newest refusals."""
-    for each in county_refusals(node)[::-1][:TOLD_MAX]:
+    found = county_refusals(node)[::-1]
+    for each in found[:TOLD_MAX]:
         yield Finding("county", "county_refused", "warn", each.says, each.remedy)
+    if found[TOLD_MAX:]:
+        says = say("earlier entries that the county refused: {0}", len(found) - TOLD_MAX)
+        yield Finding("county", "county_refused", "warn", says, say("Today names their patients"))
 
 
 def _late_entries(node: Machine) -> Iterator[Entry]:

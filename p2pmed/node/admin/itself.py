@@ -34,7 +34,7 @@ from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spend
 from p2pmed.mesh.restore_gaps import GAP
 from p2pmed.mesh.successors import succession
 from p2pmed.node.admin.answer_types import TransactionShown
-from p2pmed.node.admin.county_refusals import what_to_do
+from p2pmed.node.admin.county_refusals import remedy
 from p2pmed.node.admin.gap_questions import WorkLost, answer_at_revocation, leaves_gap
 from p2pmed.node.admin.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
 from p2pmed.node.admin.lookup import find_any_device, find_entry_id, find_revoked, find_working
@@ -173,7 +173,7 @@ class Itself:
                 "meaning": self._node.meaning(refused.code),
                 "refused_by": "county",
                 "verdict_here": here.code,
-                "do": what_to_do(entry.kind, refused.code),
+                "do": remedy(self._node, entry, refused.code),
             }
         elif judged:
             told["meaning"] = say("The county has judged it, and did not refuse it.")

@@ -251,6 +251,7 @@ class _Importer:
         except DecodeError as error:
             self._refuse({"log": "", "incarnation": "", "seq": 0, "reason": str(error)})
         self.new_entries += copies.next_seq - before
+        self.seen.entries += copies.next_seq - before
 
     async def _flush_entries(self) -> None:
         frames, self._frames = self._frames, []

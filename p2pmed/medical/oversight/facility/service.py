@@ -45,6 +45,7 @@ from p2pmed.mesh.expulsions import EXPEL
 from p2pmed.mesh.membership import device_names, member
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
@@ -140,7 +141,10 @@ class Facilities:
         )
         await node.submit_drafts([facility.key_with(device), admission])
         await node.catch_up()
-        return await self.show()
+        shown, admitted = await self.show(), self._desk.describe(device)
+        if admitted in (*shown.devices, *shown.arriving):
+            return shown
+        return replace(shown, arriving=(*shown.arriving, admitted))  # it is at this place already
 
     @act(ADMINISTRATOR, example="'Mu clinic, desk'", does="Save", words=clinic_lines)
     async def refuse(self, device: DeviceKey) -> ClinicComputers:

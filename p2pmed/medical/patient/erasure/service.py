@@ -393,7 +393,9 @@ class Erasure:
             entry = self._node.find(shred)
             if entry is None or entry.kind != SHRED_PURPOSE:
                 continue
-            answered = receipts(state, shred)
+            answered, desk = receipts(state, shred), self._node.desk
+            # Receipts go to whoever erased, so a village with a copy hears only its own devices.
+            heard = desk.scope.own_place if shred in desk.logs.copies else None
             replicas = tuple(
                 Replica(
                     device=device,
@@ -403,6 +405,7 @@ class Erasure:
                     receipt=answered.get(device),
                 )
                 for device, who in members
+                if heard in (None, who.place) or device in answered
             )
             found.append(
                 Erasing(

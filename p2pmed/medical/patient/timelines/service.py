@@ -601,6 +601,9 @@ class _Items:
         self.by_own_key += (each for each in readable if each not in filed)
         return filed
 
+    def _county_marks(self, entry_id: bytes) -> list[Mark]:
+        return [Mark.REFUSED_BY_COUNTY] if self._node.desk.is_refused_by_county(entry_id) else []
+
     def _item(
         self,
         entry: Entry,
@@ -637,6 +640,7 @@ class _Items:
             contested and Mark.CONTESTED,
             refusal == Rejection.CARRIED and Mark.ELSEWHERE,
             refusal not in NO_REFUSAL and Mark.REFUSED,
+            *self._county_marks(name),
             flag is not None and Mark.UNQUALIFIED,
             forked and Mark.FORKED,
             erased and Mark.ERASED,

@@ -32,7 +32,7 @@ def timeline(answer: Mapping[str, Any]) -> list[str]:
         )
     closed += missing(answer)
     closed += [say("without its key: {0}", each[:12]) for each in answer.get("keyless", ())]
-    if answer["awaited"]:
+    if answer["awaited"] and not (answer.get("as_of") or {}).get("gaps"):  # a gap says so itself
         closed.append(say("older records are still being fetched: this may not be all"))
     dead = [say("this patient {0}", death(answer))] if death(answer) else []
     return [*dead, *columns(rows, empty=say("no records")), *closed]

@@ -265,6 +265,13 @@ class RevocationCutoffs:
                     return True
         return False
 
+    def first_of(self, revocation: Entry) -> Entry:
+        """The first time that a revocation's author revoked that device; it may repeat it."""
+        body = _read(revocation, Revocation)
+        every = self._revocations.get(body.subject, ()) if body else ()
+        same = (each for each in every if each.author == revocation.author)
+        return min((revocation, *same), key=lambda each: each.envelope.hlc)
+
     def revoked_by(self, entries: Iterable[Entry]) -> Iterator[tuple[Entry, bytes]]:
         """Those of ``entries`` that revoke a device of which something is here, and the device."""
         if not self.some:

@@ -368,7 +368,7 @@ class DeviceNews(Component):
         found = [e for n in names if (e := node.logs.ahead.get(n) or node.logs.find_intact(n))]
         if not found or any(each.author == device for each in found):
             return
-        until = min(each.envelope.wall for each in found)
+        until = min(node.anchoring.ended_logs.first_of(each).envelope.wall for each in found)
         if self._is_lost(device, found, until):
             yield LostPeriod(place, min(self.time_of(device), until - 1), until)
 

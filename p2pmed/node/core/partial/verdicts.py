@@ -141,6 +141,8 @@ class CountyVerdicts:
             self._disk.stage(Space.LOCAL, key, None if counts else row.value)
             if counts:
                 self._node.anchoring.note_revived(name)
+            if len(name) == 32:  # kept timelines mark what the county refuses
+                self._node.logs.note_changed()
 
     def refusal(self, entry_id: bytes) -> Verdict | None:
         """The county's verdict, if it is a refusal."""
