@@ -121,9 +121,23 @@ class World:
             await self.sync()
 
     async def wander(self, count):
-        await self.take("register")
+        if not self.model.patients:
+            await self.take("register")
         while len(self.log) < count:
             await self.take(self.dice.choice(self.steps))
+
+    async def generated_faults(self, seed):
+        """Judge one generated history. In every fourth, a newcomer has a stricter policy."""
+        self.dice.seed(seed)
+        await self.begin("ABCD", strict="C" if seed % 4 == 3 else "")
+        for name in self.model.strict:
+            await self.take("register", name)
+            await self.take("admit", name)
+        for count in (6, 12):  # at its end, many a history has only one laptop left
+            await self.wander(count)
+            if faults := await self.judge():
+                break
+        return faults
 
     def pick(self, among):
         among = list(among)

@@ -226,6 +226,14 @@ class StaffWorld:
             await getattr(self, step)(*arguments)
             await self.sync()
 
+    async def first_faults(self, steps):
+        """Play a generated history, and judge it on the way, at its end, and after its cuts."""
+        for part in (steps[:10], steps[10:], [("heal",)]):
+            await self.play(part)
+            if faults := await self.judge():
+                break
+        return faults
+
     async def judge(self):
         sought = Sought(self.patient, "Khin", MARKER)
         faults, found = await _faults_of_people(dict.fromkeys(self.clinic, sought))

@@ -47,7 +47,4 @@ async def test_a_laptop_that_is_put_out_keeps_what_it_has_and_gets_no_more(world
 @pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(12))
 async def test_generated_histories(world, seed):
-    world.dice.seed(seed)
-    await world.begin("ABCD", strict="C" if seed % 4 == 3 else "")
-    await world.wander(12)
-    assert await world.judge() == [], "; ".join(map(" ".join, world.log))
+    assert await world.generated_faults(seed) == [], "; ".join(map(" ".join, world.log))

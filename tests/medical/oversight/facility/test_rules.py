@@ -7,8 +7,11 @@ from one_clinic import place_of
 
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.oversight.facility.rules import FacilityAdmit, FacilityExpel, FacilityJoin
+from p2pmed.medical.record.declining import AccessDecline
 from p2pmed.medical.record.facilities import facility_keys
 from p2pmed.mesh.colleagues import FacilityAsk, FacilityKeep
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.successors import succession
 
 PATIENT = bytes(16)
 
@@ -92,6 +95,40 @@ async def test_a_device_does_not_join_one_that_it_has_admitted(opened_at, meet, 
     await meet(host, new)
     await admission(new, host)
     assert await verdict(new, FacilityJoin(name, False), name) == "not_the_party"
+
+
+async def test_a_device_does_not_join_one_that_has_joined_it(opened_at, meet):
+    host, new = await opened_at("Host"), await opened_at("New")
+    await meet(host, new)
+    name = await admission(host, new)
+    await meet(host, new)
+    assert await verdict(new, FacilityJoin(name, False), name) == "applied"
+    back = await admission(new, host)
+    await meet(host, new)
+    assert await verdict(host, FacilityAdmit(new.key, b"")) == "applied"  # no admission is open
+    assert await verdict(host, FacilityJoin(back, False), back) == "not_the_party"
+
+
+@pytest.mark.parametrize(
+    ("role", "due"), [("clinic", "applied"), ("pharmacy", "reference_mismatch")]
+)
+async def test_a_successor_joins_by_the_order_that_names_it(opened_at, meet, role, due):
+    lost, new = await opened_at("Lost"), await opened_at("New", role, "shan/new")
+    county = await opened_at("Shan", "county", "shan")
+    await meet(lost, new, county)
+    await county.service("itself").revoke(lost.key)
+    old = member(county.state(), lost.key)
+    order = (await county.submit(succession(lost.key, old, new.key, is_kit=False))).id
+    other = (await new.submit(FacilityAsk("shan/tam"))).id
+    await meet(new, county)
+    assert await verdict(new, FacilityJoin(other, False), other) == "reference_mismatch"
+    assert await verdict(new, FacilityJoin(order, False), order) == due
+
+
+async def test_a_decline_names_a_registered_patient(opened_at):
+    host, body = await opened_at("Host"), AccessDecline(bytes(16), b"")
+    assert await verdict(host, body) == "malformed"
+    assert await verdict(host, body, subject=PATIENT) == "patient_unknown"
 
 
 async def test_who_stays_is_said_by_one_above_them_all(opened_at, meet):

@@ -53,10 +53,7 @@ async def test_stories(world, story):
 @pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(8))
 async def test_generated_histories(world, seed):
-    steps = staff_history(Random(seed), 14)
-    for part in (steps[:10], steps[10:], [("heal",)]):
-        await world.play(part)
-        assert await world.judge() == [], world.story
+    assert await world.first_faults(staff_history(Random(seed), 14)) == [], world.story
 
 
 @pytest.fixture
