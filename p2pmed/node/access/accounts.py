@@ -262,7 +262,8 @@ class LocalAccounts:
 
     def _apply(self, staff: StaffList) -> None:
         local, last = self.local(), self.report_of(self._node.key)
-        before = {each.name for each in (last.accounts if last else local)}
+        reported = last.accounts if last else local
+        before = {each.name for each in reported}
         # A new account has no roles yet, which must not make it the last administrator.
         held = [e if e.is_fixed or e.name in before else replace(e, roles=NO_ROLE) for e in local]
         spared = staff.last_administrator([*held, *self.elsewhere()])
@@ -278,7 +279,7 @@ class LocalAccounts:
         self._note_keys(staff, local := self.local())
         staff.follow_decisions()
         self.change_report(accounts=tuple(local), heard=staff.digest())
-        self._guard_envelope([*held, *(last.accounts if last else ())], local)
+        self._guard_envelope([*held, *reported], local)
 
     def _guard_envelope(self, before: Sequence[Applied], now: Sequence[Applied]) -> None:
         """Any administrator may have made the envelope, and kept its words."""
