@@ -216,7 +216,7 @@ class VisitCorrection:
         given = (part for each in self._kept for part in each.given)
         tested = self._tested_again()
         others = (each for each in self._stored.parts[OTHER] if _skin_tested(each[1]) not in tested)
-        return {record for record, _ in (*others, *self._stops, *given)}
+        return {record for record, _ in (*others, *self._stops, *given)} - {*self._stored.rivals}
 
     def _tested_again(self) -> set[str]:
         """The products whose skin test is entered again, which replaces the earlier result."""
@@ -397,12 +397,13 @@ class VisitCorrection:
         made = [*(raw for _, raw in draft.numbers), *draft.entries, draft.appointment]
         staying, there = self._staying(made)
         staying |= self._same_complaints(written) | self._beside_return(reason)
+        staying |= self._unseen_rivals(reason)
         gone = [(e.id, stored.opened.said.members[e.id]) for e in stored.whole.parts]
         gone = [each for each in gone if each[0] not in staying]
         is_open = [each.id for each in stored.whole.prescriptions]
         cancelled = [each.prescription for each in self._gone if each.prescription in is_open]
         await node.patients.must_have_role(patient, [*(e for e, _ in gone), *cancelled])
-        written.follows = _follower(gone, reason)
+        written.follows = _follower([e for e in gone if e[0] not in stored.rivals], reason)
         written.corrects = self._may_stay(has_withdrawals=bool(gone))
         measured, to_do = await self._add_facts(written, staying, there, reason)
         to_do += await self._prescribe(written, overrides)
@@ -412,8 +413,7 @@ class VisitCorrection:
         if gone or self._gone or draft.visit.orders or set(made) - there - {b""}:
             to_do += [*await self._against_kept(), *self._out_of_reach()]
         to_do += self._orders_left_alone()
-        for record in (each for each, _ in gone if each not in written.replaced):
-            written.withdraw(record, patient, reason=reason)
+        self._withdraw(written, gone, reason)
         async with returning(node, [each for each in gone if each[0] not in reworded]) as rows:
             void, stay = await node.prescriptions.with_visit(patient, cancelled, reason)
             written.also(void.drafts)
@@ -428,6 +428,25 @@ class VisitCorrection:
         to_do += await node.hooks.money_to_settle(patient, answer.receipt.id)
         to_do += (*answer.to_do, *self._left_to_do(written, gone, stay))
         return Amended(**asdict(replace(answer, to_do=tuple(to_do))), removed=tuple(entries))
+
+    def _unseen_rivals(self, reason: str) -> set[bytes]:
+        """A late result or a return of goods does not say which of two versions is right."""
+        was = self._stored.answer.visit
+        rest = replace(self._visit, tests=was.tests, pregnancy_status=was.pregnancy_status)
+        is_result = self._visit != was and rest == was
+        return {*self._stored.rivals} if is_result or reason == GOODS_RETURNED else set()
+
+    def _withdraw(self, written: VisitRecords, gone: Sequence[Source], reason: str) -> None:
+        """Withdraw the parts that get no new version. Of a rival, the shared versions stay."""
+        node, state, patient = self._node, self._node.state(), self._now.about.patient
+        theirs = list[bytes]()
+        for record, _ in gone:
+            if own := self._stored.rivals.get(record):
+                shared = own_versions(state, own)
+                theirs += (each for each in own_versions(state, record) if each not in shared)
+            elif record not in written.replaced:
+                written.withdraw(record, patient, reason=reason)
+        written.also(retraction(node, e, patient, reason=reason) for e in dict.fromkeys(theirs))
 
     def _add_encounter(self, written: VisitRecords, reason: str) -> None:
         """Write the Encounter's next version, and withdraw those that other devices made apart.

@@ -164,11 +164,15 @@ class StoredVisit(NotedAnswer, Discreet, kw_only=True):
     patient: bytes
     visit: ClinicVisit
     others: tuple[VisitEntry, ...]
-    """Its parts that the value has no field for, such as a formula. A correction keeps them."""
+    """Its parts that the value has no field for, such as a formula. A correction keeps them,
+    but for ``other_versions``."""
     closed: bool
     """Whether records are closed to this device; parts among them are missing, and are kept."""
     is_changed_apart: bool = False
     """Two devices changed it without knowing of each other, so it has the orders of both."""
+    other_versions: tuple[VisitEntry, ...] = ()
+    """Of ``others``, another device's version of a measurement or the note. A correction withdraws
+    them."""
 
 
 class OrderVerdict(Discreet, kw_only=True):

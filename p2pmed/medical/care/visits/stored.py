@@ -7,7 +7,7 @@ one by one, are read the same way. A part that the value has no field for is lis
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, datetime
 from decimal import Decimal
@@ -55,6 +55,7 @@ from p2pmed.medical.fhir.reading import own_codes, status_of
 from p2pmed.medical.patient.chart import Source, moment_of, names_illness
 from p2pmed.medical.patient.chart.medicines import MEDICINE, STATED, is_stop
 from p2pmed.medical.patient.chart.pregnancy_clues import STATUS
+from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.typed_fields import Quantity
 from p2pmed.sentences import term_of, terms_of
 from p2pmed.values import Discreet, replace
@@ -92,6 +93,8 @@ class VisitParts(Discreet, kw_only=True):
     whole: Whole
     parts: Mapping[str, Sequence[Source]]
     """By the value's field; and ``flags``, ``warnings`` and ``OTHER``."""
+    rivals: Mapping[bytes, bytes]
+    """The parts in ``OTHER`` that another device corrected apart, each with the field's version."""
     orders: tuple[StoredOrder, ...]
     at: str
     """The visit's time, as FHIR writes it."""
@@ -129,19 +132,39 @@ def read_visit(node: VisitsContext, opened: Opened, whole: Whole) -> VisitParts:
         shown=_separate_ids(orders),
     )
     signs = tuple(dict.fromkeys(_signs(catalogue, visit, of["danger_signs"], of["flags"])))
+    rivals = _rivals(node, parts)
     answer = StoredVisit(
         record=whole.visit.id,
         encounter=name,
         patient=whole.visit.patient,
         visit=replace(visit, danger_signs=signs),
-        others=tuple(VisitEntry(record=e, text=opened.said[e][0].shown()) for e, _ in parts[OTHER]),
+        others=_entries(opened, dict(parts[OTHER])),
+        other_versions=_entries(opened, rivals),
         closed=opened.has_unread,
         is_changed_apart=whole.is_changed_apart,
     )
     times: Any = {"at": end or start, "arrived": start if end else ""}
     return VisitParts(
-        answer=answer, opened=opened, whole=whole, parts=parts, orders=orders, **times
+        answer=answer,
+        opened=opened,
+        whole=whole,
+        parts=parts,
+        rivals=rivals,
+        orders=orders,
+        **times,
     )
+
+
+def _entries(opened: Opened, records: Iterable[bytes]) -> tuple[VisitEntry, ...]:
+    return tuple(VisitEntry(record=each, text=opened.said[each][0].shown()) for each in records)
+
+
+def _rivals(node: VisitsContext, parts: Mapping[str, Sequence[Source]]) -> dict[bytes, bytes]:
+    state = node.state()
+    fields = (some for name, some in parts.items() if name != OTHER)
+    shown = {first_version(state, record): record for some in fields for record, _ in some}
+    firsts = ((record, first_version(state, record)) for record, _ in parts[OTHER])
+    return {record: shown[first] for record, first in firsts if first in shown}
 
 
 def _separate_ids(orders: Sequence[StoredOrder]) -> tuple[str, ...]:

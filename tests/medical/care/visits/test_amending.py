@@ -414,6 +414,31 @@ async def test_a_prescription_that_a_pharmacy_has_handed_out_is_named(mu, given)
     )
 
 
+@pytest.mark.parametrize("weight", [None, 63])
+async def test_a_correction_settles_a_weight_that_was_corrected_apart(opened_at, meet, mu, weight):
+    await meet(mu, laptop := await opened_at("Laptop"))
+    patient = await person(mu, readers=[laptop.consent.own_key()])
+    record = await save(mu, patient, measurements=Measurements(weight=60), note="First")
+    await meet(mu, laptop)
+    for node, kg in ((mu, 61), (laptop, 62)):
+        await amend(node, record, measurements=Measurements(weight=kg), note=f"Says {kg}")
+    await meet(mu, laptop)
+    theirs = (await mu.visits.read(record)).other_versions
+    async with pages_of(mu, PASSPHRASE) as clinic:
+        [link] = re.findall(r'href="([^"]*/saved\?of=\w+)"', await clinic.get("/today"))
+        assert theirs[1].text in await clinic.get(link)
+    assert not (await amend(mu, record, tests=(LabTest(name="Hb", result="9 g/dL"),))).removed
+    change = {"measurements": Measurements(weight=weight)} if weight else {}
+    due = weight or (await mu.visits.read(record)).visit.measurements.weight.value
+    assert {*theirs} <= {*(await amend(mu, record, **change)).removed}
+    await meet(mu, laptop)
+    for node in (mu, laptop):
+        stored = await node.visits.read(record)
+        assert (stored.visit.measurements.weight.value, stored.others) == (due, ())
+        assert (await node.charts.show(patient)).grams == due * 1000
+        assert stored.visit.note.startswith("Says")
+
+
 @pytest.mark.parametrize("there", ["corrects", "withdraws"])
 @pytest.mark.parametrize("then", ["corrects", "withdraws"])
 async def test_a_visit_that_two_devices_changed_apart_is_listed(opened_at, meet, mu, there, then):
