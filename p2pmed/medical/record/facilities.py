@@ -18,7 +18,7 @@ import msgspec
 from p2pmed.errors import DecodeError
 from p2pmed.identity import sealing
 from p2pmed.identity.sealing import box_id
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import INVOLVED, Concerns
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -298,7 +298,14 @@ def _check_key(act: Act[FacilityKey], view: View) -> Rejection | None:
     return Rejection.NOT_THE_PARTY if known not in (None, act.member.place) else None
 
 
-@_transaction("facility.key", FacilityKey, _check_key, until=8, traits=(SealedFor.NAMED,))
+@_transaction(
+    "facility.key",
+    FacilityKey,
+    _check_key,
+    until=8,
+    traits=(SealedFor.NAMED,),
+    concerns=Concerns(is_about_author=True),  # an admission names it, but has no reference to it
+)
 def _key(act: Act[FacilityKey], view: View) -> None:
     """Refused unless the author's credential names a place; it is that place's key."""
     body, entry, place = act.body, act.entry, act.member.place

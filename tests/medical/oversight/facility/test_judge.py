@@ -44,6 +44,14 @@ async def test_a_laptop_that_is_put_out_keeps_what_it_has_and_gets_no_more(world
     assert await play(world, *steps) == []
 
 
+@pytest.mark.parametrize("way", ["own places"])
+async def test_a_newcomer_gets_a_key_that_follows_a_leavers_grant_before_its_admission(world):
+    """Such a key rests on a patient's entry, so the county lists it as no fact of the clinic."""
+    await world.begin("ABCD")
+    steps = ("register C", "admit C", "put_out A C", "admit B", "put_out B A", "admit D")
+    assert await play(world, *steps) == []
+
+
 @pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(12))
 async def test_generated_histories(world, seed):
