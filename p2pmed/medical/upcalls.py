@@ -178,5 +178,8 @@ class Hooks(Protocol):
     async def money_to_settle(self, patient: bytes, record: bytes) -> tuple[str, ...]:
         """List what staff must do if a visit's receipts or claim differ from its record."""
 
+    def has_claim(self, patient: bytes, record: bytes) -> bool:
+        """Whether a visit has an insurance claim that stands."""
+
     async def withdrawal(self, record: bytes) -> str:
         """The reason to publish when a certificate is withdrawn; empty for other records."""

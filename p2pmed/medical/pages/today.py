@@ -35,6 +35,7 @@ from p2pmed.medical.care.visits.unsigned import patients_waiting
 from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.intake.store import takes_hl7, untied_referrals, waiting_gravities
+from p2pmed.medical.insurance.cashier.answers import VisitBill
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.desks import roles_of
 from p2pmed.medical.pages.recalls import (
@@ -46,6 +47,7 @@ from p2pmed.medical.pages.recalls import (
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.refused_work import refused_work
+from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.medical.supply.stockbook import item_of
 from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
@@ -64,7 +66,7 @@ ChoiceT = TypeVar("ChoiceT", bound=Enum)
 ALARMS_SHOWN: Final = 10
 """As ``home-parts.html`` has it."""
 LISTS: Final = (
-    *("waiting", "open", "apart", "clashes", "missed", "results"),
+    *("waiting", "open", "apart", "clashes", "twice", "missed", "results"),
     *("calls", "asked", "confirm", "came", "sent"),
 )
 
@@ -170,6 +172,7 @@ def add_today(site: Site, saved: Saved) -> None:
             wrong_answers=await _wrong_answers(site),
             to_count=_to_count(site),
             **await _refused(site),
+            paid_twice=await _paid_twice(site),
             **_of_staff(site),
             **_recalls(site),
             sold_recalls=await recalled_and_sold(site.node) if site.may("drugs.patients") else (),
@@ -192,9 +195,33 @@ async def _decided(site: Site, request: web.Request) -> web.StreamResponse:
     form = await request.post()
     if "reported" in form:
         await _reported(site, str(form["reported"]))
+    elif "entered" in form:
+        await _once_or_twice(site, {name: str(value) for name, value in form.items()})
     else:
         await _decide(site, {name: str(value) for name, value in form.items()})
     raise web.HTTPSeeOther("/today")
+
+
+async def _once_or_twice(site: Site, form: Mapping[str, str]) -> None:
+    """The sheet follows if money is left to settle."""
+    require(site.node.sessions, "visits.once")
+    record = site.node.desk.record(form["entered"])
+    if form.get("happened") == "twice":
+        await site.node.visits.twice(record)
+    elif form.get("happened") != "once":
+        raise ConfigError("nothing was chosen", hint="choose one of the answers")
+    elif (await site.node.visits.once(record)).to_do and form.get("who", "") in site.handles:
+        raise web.HTTPSeeOther(f"/p/{form['who']}/visit/slip?of={site.handles.handle(record)}")
+
+
+async def _paid_twice(site: Site) -> list[VisitBill]:
+    is_offered = any(each.name == "cashier" for each in site.node.offered())
+    if not (is_offered and site.may("cashier.cancel")):
+        return []
+    await read_rows(site.node)
+    bills = await site.node.cashier.paid_twice()
+    await site.node.visits.people(each.patient for each in bills)  # their names are shown
+    return bills
 
 
 def _knows_other_places(node: Node) -> bool:
@@ -419,6 +446,7 @@ async def _from_home(site: Site) -> dict[str, Any]:
         watched = await node.monitoring.alarmed()
     return {
         "modem": node.messages.status() if "messages" in offered else None,
+        "to_call_now": await node.messages.to_call_now() if "messages" in offered else (),
         "loose_lots": await node.messages.recalled_goods() if "messages" in offered else (),
         "watched": watched,
     }

@@ -15,6 +15,7 @@ from p2pmed.values import Discreet
 from p2pmed.wire.hashing import digest
 
 ATTENDANCE: Final = "urn:p2pmed:attendance"
+JOINED: Final = {"url": "urn:p2pmed:joined", "valueBoolean": True}
 RESULTS_MAX: Final = 64
 """So many results does a visit name; any further one stays new."""
 
@@ -51,3 +52,14 @@ def attendance_in(members: Mapping[str, Any]) -> Attendance | None:
         for name in ("writer", "shown")
     )
     return Attendance(writer=writers[0], results=results) if writers else None
+
+
+def as_joined(raw: bytes) -> bytes:
+    """The Encounter ``raw``, marked as a visit that somebody has joined to another laptop's."""
+    members = parse(raw, "record")
+    return spelled(members | {"extension": [*objects(members.get("extension")), JOINED]})
+
+
+def is_joined(members: Mapping[str, Any]) -> bool:
+    """Whether ``as_joined`` wrote this version of an Encounter."""
+    return JOINED in objects(members.get("extension"))

@@ -86,6 +86,8 @@ class ModemStatus(Value, kw_only=True):
     """Whether the daemon saved the last message in a format that hides missing parts."""
     urgent: int = 0
     """Of those, how many may be urgent; 0 while the node is locked."""
+    is_elsewhere: bool = False
+    """Whether a connected computer of this clinic has a modem, and sends the reminders."""
 
 
 class Exchanged(NotedAnswer, kw_only=True):

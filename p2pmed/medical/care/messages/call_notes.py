@@ -1,7 +1,7 @@
-"""Tell a clinic's other computers what came of a call after a recall.
+"""Tell a clinic's other computers what came of a call about a recall or an appointment.
 
-It goes in a sealed note, since an entry under her pseudonym would show every member whom the
-recall concerns. The newest note counts.
+It goes in a sealed note, since an entry under her pseudonym would show every member whom that
+concerns. The newest note counts.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError
 from p2pmed.kinds.fields import Code
-from p2pmed.medical.care.messages.rows import NOTED_CALL, POSITIONS
+from p2pmed.medical.care.messages.rows import NOTED_CALL, POSITIONS, Fate
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.record.shredding import is_erased
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 TOPIC: Final = "calls"
 NOTE_BYTES: Final = 160
+NOTED: Final = {Fate.CALLED: "told", Fate.QUEUED: "sent", Fate.SENT: "sent", Fate.FAILED: "failed"}
+"""What a note calls the fate of an appointment's reminder."""
 _TIME_BYTES: Final = 8
 
 
@@ -57,3 +59,10 @@ async def read_calls(node: Records, key: Callable[[str], bytes]) -> None:
 def noted_outcome(node: Records, patient: bytes, key: bytes) -> bytes:
     """What the newest note says of a call; empty without one."""
     return (NOTED_CALL.get(node.desk.disk, patient + key) or b"")[_TIME_BYTES:]
+
+
+def noted_fate(node: Records, patient: bytes, key: bytes) -> Fate | None:
+    """What the newest note says of an appointment's reminder."""
+    return {name.encode(): fate for fate, name in NOTED.items()}.get(
+        noted_outcome(node, patient, key)
+    )

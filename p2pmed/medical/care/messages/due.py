@@ -13,7 +13,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.functions.purposes import reads_to
 from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.messages.call_notes import noted_outcome, read_calls
+from p2pmed.medical.care.messages.call_notes import noted_fate, noted_outcome, read_calls
 from p2pmed.medical.care.messages.lots_apart import LotsApart
 from p2pmed.medical.care.messages.recipients import LotRecipient, recipients
 from p2pmed.medical.care.messages.resources import TEXTED
@@ -108,6 +108,11 @@ class Occasions:
         found = {fate for (fate,) in rows}
         return next((e for e in (Fate.CALLED, Fate.FAILED, Fate.SENT) if e in found), None)
 
+    def noted(self, due: Due) -> Fate | None:
+        """The same of an appointment's reminder, which notes tell in place of the record."""
+        is_noted = due.occasion in (Occasion.HOSPITAL, Occasion.CHANGED)
+        return noted_fate(self._node, due.patient, self.key(due.name)) if is_noted else None
+
     def agreed(self, patient: bytes) -> Agreed | None:
         """The last word of a person at this place, under any registration."""
         sql = (
@@ -195,7 +200,7 @@ class Occasions:
             key = self.key(each, occasion.value, which)
             name, same = (_name(e, occasion, which) for e in (each, names[0]))
             row = OUT.get(self._node.desk.disk, each + key)
-            fate = self.recorded(name)
+            fate = self.recorded(name) or self.noted(Due(each, occasion, key, name, same, None))
             if row and fate is not Fate.CALLED:  # the computer with the modem knows best
                 fate = Fate(row[0])
             found.append(Due(each, occasion, key, name, same, fate, day))
@@ -252,7 +257,7 @@ class Occasions:
         unread = 0
         if is_asked or self.has_recalls():
             unread = await self._apart.refresh(patience_s)
-            await read_calls(self._node, self.key)
+        await read_calls(self._node, self.key)
         return max(unread, await self._node.views.refresh(TEXTED, patience_s=patience_s))
 
     def of_lots(self, asked: tuple[str, str] | None = None) -> Iterator[Due]:

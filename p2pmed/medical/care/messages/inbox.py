@@ -1,7 +1,8 @@
 """Messages that come in: taken out of the spool at once, and filed when somebody is signed in.
 
 A message stays on this device until it is in a record, or a person has dropped it. It leaves this
-device's rows in the same commit in which it enters the record, so it is filed once.
+device's rows in the same commit in which it enters the record, so it is filed once. An urgent one
+that waits for a person is copied to the clinic's other computers, until anybody sorts it.
 """
 
 from __future__ import annotations
@@ -15,11 +16,12 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import ConfigError, Conflict, Denied, Invalid, InvalidTransaction
 from p2pmed.functions.local import LocalTable
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.messages import colleagues
 from p2pmed.medical.care.messages import resources as fhir
 from p2pmed.medical.care.messages.danger_words import is_about_the_frail, names_danger
 from p2pmed.medical.care.messages.due import AHEAD_DAYS, Occasions
 from p2pmed.medical.care.messages.resources import TEXTED
-from p2pmed.medical.care.messages.rows import BARE, ERASED, HEEDED, IN, NUMBER
+from p2pmed.medical.care.messages.rows import BARE, COPY, ERASED, HEEDED, IN, NUMBER, SHARED, TOLD
 from p2pmed.medical.care.messages.spool import Arrived, Spool
 from p2pmed.medical.care.messages.understanding import dialled, is_same_number, understand
 from p2pmed.medical.care.monitoring.service import Line
@@ -28,6 +30,7 @@ from p2pmed.medical.care.visits.facts import KEPT, What
 from p2pmed.medical.care.visits.lists import DayList, rows_of
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.record.access.shared_rows import read_rows
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.system.local_time import local
@@ -81,6 +84,17 @@ class Inbox:
             await desk.flush()
             await asyncio.to_thread(spool.delete, *(e for _, parts, _ in arrived for e in parts))
 
+    async def take_shared(self) -> None:
+        """Take in the colleagues' urgent messages, and drop those that a colleague has sorted."""
+        desk = self._node.desk
+        await read_rows(self._node)
+        for key, message in colleagues.new_urgent(self._node):
+            IN.put(desk.disk, key, self.sealed(codec.encode(message)))
+            SHARED.put(desk.disk, key, COPY)
+        for key, _ in [*SHARED.rows(desk.disk)]:
+            if colleagues.is_sorted(desk, key):
+                self._unstage(key)
+
     def sealed(self, raw: bytes) -> bytes:
         """``raw``, wrapped to this device."""
         return Envelope(DOMAIN, (self._node.network,)).wrap(self._node.keys.box_public, raw)
@@ -101,12 +115,14 @@ class Inbox:
 
     async def drop(self, key: bytes) -> None:
         """Delete a message."""
+        if SHARED.get(self._node.desk.disk, key):
+            colleagues.tell_sorted(self._node.desk, key)
         self._unstage(key)
         await self._node.desk.flush()
 
     def _unstage(self, key: bytes) -> None:
         self.urgent.discard(key)
-        for table in (IN, HEEDED, BARE):
+        for table in (IN, HEEDED, BARE, SHARED):
             table.put(self._node.desk.disk, key, None)
 
     async def forget_erased(self) -> None:
@@ -142,29 +158,38 @@ class Inbox:
         """File each new message whose number only one patient has; how many that were."""
         filed, desk = 0, self._node.desk
         for key, message in self.waiting(new=True).items():
-            senders, said = self.senders(message), understand(message.text)
-            with contextlib.suppress(ConfigError, Denied, InvalidTransaction):  # then it waits
-                if said.wrong_number:
-                    await self._suspend(key, message)
-                if said.stop and senders:
-                    await self._stop(senders)
-                    if said.is_whole:
-                        await self.drop(key)
-                        filed += 1
-                        continue
-                is_clear = len(senders) == 1 and not self.may_be_half(key, message)
-                if is_clear and (said.wrong_number or not await self.is_doubted(message)):
-                    await self.file(key, message, senders[0])
-                    filed += 1
-                    continue
+            senders, shared = self.senders(message), SHARED.get(desk.disk, key)
+            # Only the computer with the modem files by itself, or two would.
+            if shared != COPY and await self._files_itself(key, message, senders):
+                filed += 1
+                continue
             number = dialled(message.sender).encode()
             for patient in senders:
                 NUMBER.put(desk.disk, patient, self.sealed(number))
             await desk.flush()
-            if number and await self._may_be_urgent(message, senders):
+            if shared or (number and await self._may_be_urgent(message, senders)):
                 self.urgent.add(key)
+                if not shared and await colleagues.tell_urgent(self._node, key, message, senders):
+                    SHARED.put(desk.disk, key, TOLD)
             self._tried.add(key)
         return filed
+
+    async def _files_itself(self, key: bytes, message: Arrived, senders: list[bytes]) -> bool:
+        """Heed or file a message if no person must decide; whether it is gone from here."""
+        said = understand(message.text)
+        with contextlib.suppress(ConfigError, Denied, InvalidTransaction):  # then it waits
+            if said.wrong_number:
+                await self._suspend(key, message)
+            if said.stop and senders:
+                await self._stop(senders)
+                if said.is_whole:
+                    await self.drop(key)
+                    return True
+            is_clear = len(senders) == 1 and not self.may_be_half(key, message)
+            if is_clear and (said.wrong_number or not await self.is_doubted(message)):
+                await self.file(key, message, senders[0])
+                return True
+        return False
 
     async def _may_be_urgent(self, message: Arrived, patients: Sequence[bytes]) -> bool:
         """By its words and numbers, for any of these patients; without one, for anybody."""

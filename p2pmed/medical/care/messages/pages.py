@@ -21,12 +21,14 @@ def add_messages(site: Site) -> None:
     messages, handles = site.node.messages, site.handles
 
     async def listed(request: web.Request) -> web.StreamResponse:
+        await messages.receive()
         return site.show(
             request,
             "messages.html",
             unsorted=(await messages.unsorted()).messages if site.node.desk.reads_records() else (),
             due=await messages.due(),
             modem=messages.status(),
+            to_call_now=() if site.node.desk.reads_records() else await messages.to_call_now(),
             handle=handles.handle,
             occasions=OCCASIONS,
             whys=WHY,

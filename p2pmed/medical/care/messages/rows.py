@@ -9,9 +9,11 @@ sms.o   patient (16) + key (10)     its ``Fate`` (1), and since when (8). The ke
 sms.c   the same                    what came of the call after a recall; it is kept for good
 sms.k   patient (16) + key (10)     the same from the clinic's newest note, after its time (8)
 sms.p   a log                       how far its notes are read
+sms.t   a log                       the same for urgent texts
 sms.i   keyed hash (10)             a message that came and is in no record, wrapped to the device
 sms.w   the same hash               that this message has suspended the consents of its number
 sms.b   the same hash               that it came without the headers that show a missing part
+sms.s   the same hash               that the colleagues have it: ``TOLD`` from here, or a ``COPY``
 sms.n   patient (16)                the patient's number, wrapped to the device
 sms.x   hash (10)                   the same of an erased patient, until what came from it is gone
 ======  ==========================  ==========================================================
@@ -38,9 +40,12 @@ POSITIONS: Final = LocalTable(b"sms.p", erased="never")
 IN: Final = LocalTable(b"sms.i", erased="hook")
 HEEDED: Final = LocalTable(b"sms.w", erased="hook")
 BARE: Final = LocalTable(b"sms.b", erased="hook")
+SHARED: Final = LocalTable(b"sms.s", erased="hook")
+TEXT_POSITIONS: Final = LocalTable(b"sms.t", erased="never")
 NUMBER: Final = LocalTable(b"sms.n", erased="patient")
 ERASED: Final = LocalTable(b"sms.x", erased="hook")
 KEY_BYTES: Final = 10
+TOLD, COPY = b"told", b"copy"
 
 
 class Modem(Wire):

@@ -20,8 +20,8 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, DESK
 from p2pmed.functions.turns import Turn
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.messages import colleagues, rows, words
 from p2pmed.medical.care.messages import resources as fhir
-from p2pmed.medical.care.messages import rows, words
 from p2pmed.medical.care.messages.answers import (
     Exchanged,
     MessageConsent,
@@ -33,7 +33,7 @@ from p2pmed.medical.care.messages.answers import (
     UnsortedMessage,
     WhyCall,
 )
-from p2pmed.medical.care.messages.call_notes import tell_call
+from p2pmed.medical.care.messages.call_notes import NOTED, tell_call
 from p2pmed.medical.care.messages.due import MUST_SPEAK, TOLD, Agreed, Due, Occasions
 from p2pmed.medical.care.messages.inbox import NO_HEADERS, Inbox
 from p2pmed.medical.care.messages.recipients import (
@@ -52,6 +52,7 @@ from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.recall_contacts import contacts
+from p2pmed.medical.record.access.shared_rows import read_rows, shares_rows
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.implants import Implant
 from p2pmed.medical.record.keyring import Category
@@ -159,7 +160,21 @@ class Messages:
             failed=found.count(Fate.FAILED),
             unsorted=len(self._inbox.keys()),
             urgent=len(self._inbox.urgent),
+            is_elsewhere=colleagues.colleagues_modem(self._node.desk) is not None,
         )
+
+    @reads_to("list")
+    async def to_call_now(self) -> list[tuple[str, list[str]]]:
+        """Internal: the numbers of the urgent messages that wait, each with whose it may be.
+
+        It has none of their words, so reception may see it.
+        """
+        waiting = self._inbox.waiting() if self._inbox.urgent else {}
+        found = dict[str, list[str]]()
+        for message in (each for key, each in waiting.items() if key in self._inbox.urgent):
+            people = await self._node.visits.people(self._inbox.senders(message))
+            found[message.sender] = [each.name for each in people.values()]
+        return [*found.items()]
 
     async def keep(self) -> None:
         """Look at the spool for as long as the node runs."""
@@ -226,6 +241,9 @@ class Messages:
                 except OSError:  # a file that we cannot delete must not be filed again and again
                     self._is_failing = True
                     return 0
+            if node.sessions.unlocked:
+                colleagues.tell_modem(node.desk, modem)
+                await self._inbox.take_shared()
             if not (node.sessions.unlocked and self._inbox.has_work()):
                 return 0
             with node.sessions.unattended():
@@ -240,6 +258,8 @@ class Messages:
         """So that the timeline says so, and the other computers of this place list them."""
         for due in pending:
             has_failed = due.fate in (Fate.FAILED, Fate.WITHDRAWN)
+            if has_failed and self._occasions.noted(due) is Fate.SENT:
+                await self._tell_colleagues(due, Fate.FAILED)
             if has_failed and self._occasions.recorded(due.name) is Fate.SENT:
                 with contextlib.suppress(Denied, InvalidTransaction):
                     await self._entry(due, Fate.FAILED, self._text(due, Tongue.EN)).write()
@@ -338,10 +358,16 @@ class Messages:
             await tell_call(self._node, due.patient, due.name, TOLD)
         if due.occasion in NAMELESS:
             await self._set(key, row)
+            await self._tell_colleagues(due, fate)
             return
         written = self._entry(due, fate, text)
         written.local.append((key, row))
         await written.write()
+
+    async def _tell_colleagues(self, due: Due, fate: Fate) -> None:
+        """Of an appointment's reminder, which no record has. A recall's call has its own note."""
+        if due.occasion not in MUST_SPEAK and shares_rows(self._node.desk):
+            await tell_call(self._node, due.patient, due.name, NOTED[fate])
 
     def _entry(self, due: Due, fate: Fate, text: str) -> Together:
         written = Together(self._node, due.patient)
@@ -364,6 +390,7 @@ class Messages:
     async def due(self) -> Reminders:
         """List who is to be reminded or called back, and has got no message."""
         node = self._node
+        await read_rows(node)
         unread = await self._occasions.refresh(PATIENCE_S)
         unread = max(unread, await node.visits.agenda.refresh())
         pending = await self._pending(stays=MUST_SPEAK)
@@ -459,7 +486,7 @@ class Messages:
             return [*dict.fromkeys((*self._occasions.of_lots((code, lot)), *others))]
 
     def _why(self, due: Due) -> WhyCall:
-        if (modem := self._modem()) is None:
+        if (modem := self._modem() or colleagues.colleagues_modem(self._node.desk)) is None:
             return WhyCall.NO_MODEM
         if self._occasions.is_wrong(due.patient):
             return WhyCall.WRONG_NUMBER

@@ -303,6 +303,9 @@ class ClinicDay(NotedAnswer, Discreet, kw_only=True):
     clashes: tuple[Listed, ...] = ()
     """Medicines and registrations that clash with what another device wrote meanwhile. Marking the
     ``record`` as seen settles one, and so does linking the registrations."""
+    twice: tuple[Listed, ...] = ()
+    """Medicines and fees that two devices entered while they were apart. Answer with
+    ``visits.once`` or ``visits.twice``, and the ``record``."""
 
 
 class BeforeVisit(Person, NotedAnswer, kw_only=True):

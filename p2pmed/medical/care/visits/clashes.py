@@ -2,6 +2,7 @@
 
 A medicine that the other's allergy or medicine speaks against, and a patient whom both registered,
 are listed on *Today*. Marking the later entry as seen settles that on every laptop.
+``doubled.py`` adds what both have entered.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.prescriptions import prescribed_for
+from p2pmed.medical.care.visits.doubled import answer_name, doubled_rows
 from p2pmed.medical.care.visits.lists import DayList, Row
 from p2pmed.medical.care.visits.unseen_pairs import TimedRecord, UnseenPair, unseen_pairs
 from p2pmed.medical.patient.chart import ALLERGY, MEDICINES, Chart, Ended, Item, Listed, State
@@ -81,7 +83,7 @@ class Clashes:
         self._found = found
         rows = [(key[0], row) for key, some in found.items() for row in some]
         seen = node.inbox.seen() if rows else ()
-        return [e for e in rows if e[1].record.hex() not in seen and not self._is_linked(*e)]
+        return [e for e in rows if _answered_by(e[1]) not in seen and not self._is_linked(*e)]
 
     def _is_linked(self, patient: bytes, row: Row) -> bool:
         """A link decides it, even one that was undone."""
@@ -147,7 +149,8 @@ class Clashes:
         recent = (each for each in pairs if each.later.hlc >> 16 >= since)
         found = [each for each in recent if await self._is_clash(patient, opened, taken, each)]
         # One answer settles all of a patient's, so her one row names them all.
-        return [_row(found[-1].later, _clash_text(opened, names, found))] if found else []
+        rows = [_row(found[-1].later, _clash_text(opened, names, found))] if found else []
+        return [*rows, *doubled_rows(self._node, opened, since // DAY_MS)]
 
     async def as_directed(self, patient: bytes, opened: Opened, chart: Chart) -> Listed:
         """Return a chart's medicines for a paper: an allergy that their giver lacked ends them.
@@ -212,6 +215,10 @@ class Clashes:
         alike = [each.patient for each in await namesakes(self._node, raw)] if raw else []
         row = _row(written, say("Perhaps registered twice"))
         return [replace(row, other=each) for each in alike if each in others][:1]
+
+
+def _answered_by(row: Row) -> str:
+    return (answer_name(row.record) if row.on is DayList.TWICE else row.record).hex()
 
 
 def _with_barred(medicines: Listed, barred: list[bytes]) -> Listed:

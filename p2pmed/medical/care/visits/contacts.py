@@ -28,12 +28,14 @@ def message(about: About, words: str, *, answers: bytes = b"") -> bytes:
 def task(about: About, *, kind: str, result: str, record: bytes = b"", until: str = "") -> bytes:
     """Something that was done for a patient outside a visit: a call, a result that was seen."""
     words = {"call": "Call the patient", "seen": "Read a result"}
+    words["compared"] = "Entered on two computers"
+    code = "seen" if kind == "compared" else kind  # so that every laptop takes it as answered
     focus = record_named(record) if record else None
     return fhir_json(
         resourceType="Task",
         status="completed",
         intent="order",
-        code={**concept(Coding(kind, TASKS)), "text": words[kind]},
+        code={**concept(Coding(code, TASKS)), "text": words[kind]},
         focus=focus,
         **{"for": reference(about.patient)},
         authoredOn=about.at,

@@ -11,15 +11,17 @@ from typing import Final
 
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.ledger.state import Readable
+from p2pmed.medical.fhir.json import members_of
+from p2pmed.medical.record.attendance import is_joined
 from p2pmed.medical.record.records import first_version, record_row
 
 WATCHED_DAYS: Final = 31
 """So long after it was written, a version is checked for a withdrawal on another device."""
-TABLES: Final = {"day_amended": "first BLOB, written INT, day INT"}
+TABLES: Final = {"day_amended": "first BLOB, written INT, day INT, change BLOB"}
 INDEX: Final = "day_amended (first, written)"
 CANDIDATES: Final = """
     SELECT patient, record, day, versions FROM day_amended JOIN (
-        SELECT max(rowid) AS last, count(*) AS versions FROM day_amended
+        SELECT max(rowid) AS last, count(DISTINCT change) AS versions FROM day_amended
         GROUP BY first HAVING versions > 1 OR max(written) >= ?
     ) ON day_amended.rowid = last ORDER BY day, record
 """
@@ -29,7 +31,9 @@ CANDIDATES: Final = """
 def view_rows(record: OpenedRecord, day: int) -> Iterator[tuple[object, ...]]:
     """Yield an index row if the record is a corrected version of a finished visit."""
     if record.first != record.id:
-        yield "day_amended", record.first, record.written_ms, day
+        # Two laptops that both answer "once" make the same change.
+        change = b"" if is_joined(members_of(record.raw)) else record.id
+        yield "day_amended", record.first, record.written_ms, day, change
 
 
 def is_withdrawn_apart(state: Readable, record: bytes) -> bool:

@@ -83,16 +83,11 @@ class DayLists:
         """List today's work: the waiting room, missed follow-ups and new results."""
         unread = await self.agenda.refresh()
         today = self._node.desk.days.this_day()
-        lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
-        for patient, rows in (await self.agenda.rows(today)).items():
-            for row in rows:
-                if not self._came_as(patient, row, today):
-                    lists[row.on].append((patient, row))
+        lists = await self._by_list(today)
         lists["came"], lists["sent"] = self._referred(today)
         missed = dict(lists["missed"])
         lists["missed"] = [*(missed | await self.agenda.overdue_births(today)).items()]
         lists["apart"] = self.agenda.changed_apart(today)
-        lists["clashes"] = await self.agenda.clashes.unsettled()
         for several in lists.values():
             several.sort(key=lambda pair: order(pair[1]))
         unseen, count = await self._unseen(limit)
@@ -127,10 +122,19 @@ class DayLists:
             sent=told["sent"],
             apart=told["apart"],
             clashes=told["clashes"],
+            twice=told["twice"],
             counts={PLURAL.get(name, name): len(several) for name, several in lists.items()}
             | {"results": count},
             unread=unread,
         )
+
+    async def _by_list(self, today: int) -> dict[str, list[tuple[bytes, Row]]]:
+        rows = [(who, e) for who, some in (await self.agenda.rows(today)).items() for e in some]
+        lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
+        for patient, row in (*rows, *await self.agenda.clashes.unsettled()):
+            if not self._came_as(patient, row, today):
+                lists[row.on].append((patient, row))
+        return lists
 
     @reads_to("list")
     async def expected(self, day: ClinicDay, limit: int) -> tuple[tuple[Listed, ...], int]:

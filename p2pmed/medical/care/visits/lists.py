@@ -73,6 +73,8 @@ class DayList(StrEnum):
     """Two devices changed a visit without knowing of each other."""
     CLASH = "clashes"
     """What two devices wrote without knowing of each other does not fit together."""
+    TWICE = "twice"
+    """Two devices entered the same medicine, or a fee each, without knowing of each other."""
 
 
 class Row(Discreet, kw_only=True):

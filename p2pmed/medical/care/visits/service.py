@@ -61,6 +61,7 @@ from p2pmed.medical.care.visits.danger import (
     signs_of,
 )
 from p2pmed.medical.care.visits.day import DayLists
+from p2pmed.medical.care.visits.doubled import DoubledEntries
 from p2pmed.medical.care.visits.drafting import (
     draft_of,
     moment_of,
@@ -193,6 +194,7 @@ class Visits:
         self.unfinished = self._lists.unfinished
         self._withheld = WithheldEntries(node, self.unfinished)
         self._signing = OrderSigning(node)
+        self._doubled = DoubledEntries(node)
         self._whole = WholeVisits(
             node, self.agenda.is_ours, self._rejudge, partial(unsigned.move, node)
         )
@@ -201,6 +203,8 @@ class Visits:
     today = delegate("_lists", DayLists.today)
     withdraw = delegate("_whole", WholeVisits.withdraw)
     move = delegate("_whole", WholeVisits.move)
+    once = delegate("_doubled", DoubledEntries.once)
+    twice = delegate("_doubled", DoubledEntries.twice)
     to_sign = delegate("_signing", OrderSigning.to_sign)
     sign = delegate("_signing", OrderSigning.sign)
     left_to_do = delegate("_whole", WholeVisits.left_to_do)

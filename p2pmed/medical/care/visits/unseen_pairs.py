@@ -52,10 +52,15 @@ class UnseenPair(NamedTuple):
     """``False``: the later one's writer may have had the earlier after all."""
 
 
-def unseen_pairs(node: VisitsContext, records: Iterable[bytes]) -> list[UnseenPair]:
-    """List the pairs among these records, in the order of their later entries."""
+def unseen_pairs(
+    node: VisitsContext, records: Iterable[bytes], *, as_named: bool = False
+) -> list[UnseenPair]:
+    """List the pairs among these records, in the order of their later entries.
+
+    Their first versions are compared, unless ``as_named``.
+    """
     found, lacked = list[UnseenPair](), cache(partial(first_lacked, node.desk))
-    for earlier, later in combinations(sorted(_timed(node, records)), 2):
+    for earlier, later in combinations(sorted(_timed(node, records, as_named=as_named)), 2):
         if earlier.entry.author == later.entry.author:
             continue
         first, late_ms = (
@@ -76,10 +81,12 @@ def _was_closed(earlier: TimedRecord, later: TimedRecord) -> bool:
     return later.hlc < max(earlier.joined, later.joined, linked)
 
 
-def _timed(node: VisitsContext, records: Iterable[bytes]) -> Iterator[TimedRecord]:
+def _timed(
+    node: VisitsContext, records: Iterable[bytes], *, as_named: bool
+) -> Iterator[TimedRecord]:
     state, has_notes = node.state(), shares_rows(node.desk)
     for record in dict.fromkeys(records):
-        if entry := node.find(first_version(state, record)):
+        if entry := node.find(record if as_named else first_version(state, record)):
             wall, author = entry.envelope.wall, entry.author
             came = wall if author == node.key else node.arrivals.came_ms(entry)
             knew = node.arrivals.heard_before_ms(entry) if came - wall > LATE_MS else came

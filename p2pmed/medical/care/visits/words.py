@@ -117,6 +117,11 @@ def amended(answer: Mapping[str, Any]) -> list[str]:
     return [*removed, *recorded(answer)]
 
 
+def once(answer: Mapping[str, Any]) -> list[str]:
+    """Format the answer that something happened once, with what is left to do."""
+    return [say("the copy was withdrawn"), *answer["to_do"]]
+
+
 def stored(answer: Mapping[str, Any]) -> list[str]:
     """Format a saved visit as JSON input for the `visits amend` command, omitting empty fields."""
     return json.dumps(_filled(answer["visit"]), indent=2, ensure_ascii=False).splitlines()

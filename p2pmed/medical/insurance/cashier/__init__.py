@@ -5,6 +5,7 @@
 ``visit_bill.py`` sets them against each other. ``debts.py`` finds the open bills, and
 ``counter.py`` takes a sale's goods from the shelf. ``settlements.py`` and ``sale_matching.py`` keep
 a hand-over on one bill, and ``closed_bills.py`` a debt after its record has closed.
+``paid_apart.py`` is for laptops that were cut off.
 ``service.py`` is ``node.cashier``.
 """
 
@@ -24,7 +25,7 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.PHARMACY, Role.INSURER, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR),
     context="records",
     needs=("codes", "medicines", "scheme", "search"),
-    hooks=("bills_to_keep", "money_to_settle", "own_prices"),
+    hooks=("bills_to_keep", "has_claim", "money_to_settle", "own_prices"),
     kinds=("p2pmed.medical.insurance.cashier.rules",),
     views=(
         "p2pmed.medical.insurance.cashier.views:ISSUED",

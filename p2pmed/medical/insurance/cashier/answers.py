@@ -194,6 +194,9 @@ class VisitBill(Discreet, kw_only=True):
     """Whether it is only for medicines that were handed over without a visit."""
     paid_elsewhere: tuple[bytes, ...] = ()
     """The ids of other bills' receipts, and of sales, that have settled a hand-over on this one."""
+    second_receipt: PatientReceipt | None = None
+    """One of two receipts from laptops that were apart, by which it is overpaid. Cancel it if the
+    money was taken once; otherwise ``take`` gives the money back today."""
     methods: ClassVar = METHODS
 
     @property

@@ -24,6 +24,11 @@ from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.insurance.cashier.answers import BillLine, VisitBill
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.closed_bills import closed_bill
+from p2pmed.medical.insurance.cashier.paid_apart import (
+    paid_ahead,
+    second_receipt,
+    was_joined,
+)
 from p2pmed.medical.insurance.cashier.part_payments import BALANCES, balance_lines
 from p2pmed.medical.insurance.cashier.price_notes import Mistakes, changed_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
@@ -34,6 +39,7 @@ from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
 from p2pmed.medical.patient.chart import origins_of
 from p2pmed.medical.record.access.recall_contacts import declined_patients, kept_bills
+from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.operations import SURGERIES
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.records import first_version
@@ -107,7 +113,15 @@ class Bills:
             own += (e for e in _withdrawn(opened).values() if e[1] == visit.first_day)
             return [name for name, _ in own]
         insured = (e for _, day in own for e in self._drafts.counter_names(patient, day))
-        return [*(name for name, _ in own), *insured]
+        return [*(name for name, _ in own), *insured, *self._names_apart(patient, opened, visit)]
+
+    def _names_apart(self, patient: bytes, opened: Opened, visit: ChargedVisit) -> Iterator[bytes]:
+        """The names under which a laptop that lacked this visit has taken money for it."""
+        for record, members in visit.parts:
+            if members.get("resourceType") == "Encounter" and was_joined(opened, members):
+                yield from (*self._drafts.names_of(patient, record), event_in(members).encode())
+        if shares_rows(self._desk):
+            yield from paid_ahead(self._node, self._receipts, patient, opened, visit)
 
     def of(self, patient: bytes, opened: Opened, visit: ChargedVisit) -> VisitBill:
         """Build a visit's bill. Raises ``Denied`` if this device cannot decrypt a receipt."""
@@ -257,7 +271,8 @@ class Bills:
             *changed.values(),
             *self.mistakes.on_bill(charges, sold, currency),
         )
-        return replace(bill, left=sum(e.left for e in lines) - bill.void_paid, to_do=to_do)
+        bill = replace(bill, left=sum(e.left for e in lines) - bill.void_paid, to_do=to_do)
+        return replace(bill, second_receipt=second_receipt(self._desk, bill))
 
     def _as_shown(self, line: BillLine, named: set[str], handed: Sequence[HandOver]) -> BillLine:
         """What only a receipt names is shown as that receipt is."""

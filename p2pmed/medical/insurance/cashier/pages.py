@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import Conflict, Denied, Invalid
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.columns import INCOMPLETE, money, plain_money
 from p2pmed.functions.finding import calendar_day, day_text, own_place
 from p2pmed.functions.importing.vocabulary import vocabulary
@@ -28,6 +28,8 @@ from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room
+from p2pmed.medical.pages.today import picked_day
+from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.supply.behind import other_givers
 from p2pmed.medical.supply.medicines.listing import choices_at
 from p2pmed.medical.supply.medicines.quantities import Unit
@@ -83,6 +85,38 @@ def add_cashier(site: Site) -> None:
         does="cashier.take",
         readers="visits.before",
     )
+    add_form(site, "/p/{handle}/pay", _ask_amount, _pay_ahead, of="cashier", does="cashier.ahead")
+
+
+async def _ask_amount(page: FormPage) -> web.StreamResponse:
+    """An open bill that is here needs no payment ahead, so the page links to it."""
+    node, bill = page.node, None
+    with suppress(NotFound, Denied):
+        bill = await node.cashier.bill_of(page.named())
+    is_of_today = bill is not None and bill.day == day_text(node.desk.days.this_day())
+    return page.show(
+        "pay-ahead.html",
+        person=await page.site.person(page.request, strip=True),
+        bill=bill if bill and (bill.is_open or is_of_today) else None,
+        currency=(bill and bill.currency) or list_currency(node.state(), own_place(node.desk)),
+        methods=words.METHODS,
+        has_colleagues=shares_rows(node.desk),
+        today=day_text(node.desk.days.this_day()),
+    )
+
+
+async def _pay_ahead(page: FormPage) -> None:
+    typed, how = page.typed, _how(page.typed)
+    del how["over"]
+    paid = await page.node.cashier.ahead(
+        page.named(),
+        typed["amount"],
+        day=picked_day(typed["day"]),
+        currency=typed["currency"],
+        **how,
+    )
+    receipt, payer = page.site.handles.handle(paid.issued.id), page.request.match_info["handle"]
+    raise web.HTTPSeeOther(f"/cashier?receipt={receipt}&payer={payer}")
 
 
 async def _takings_file(site: Site, request: web.Request) -> web.StreamResponse:

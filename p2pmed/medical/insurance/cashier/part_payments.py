@@ -23,6 +23,7 @@ WAIVED: Final = "#waived"
 BALANCES: Final = (OWED, WAIVED)
 """The items of a receipt that are neither goods nor care."""
 NOT_PAID: Final = "Not paid yet"
+PAID_AHEAD: Final = "Paid for the visit"
 PAID_BEFORE: Final = PaidLine(OWED, "Paid before", 0, None, 0, None, 0)
 """Marks a receipt whose lines are at 0 because another receipt took their money."""
 

@@ -291,7 +291,9 @@ class History:
     def visits_named(self, day: int) -> dict[str, Fact]:
         """This facility's visits of a day, by their ids and by those of their later treatments."""
         named = {e.visit: e for e in self.of("visit") if e.day == day and e.here and e.visit}
-        return named | {e.visit: named[e.text] for e in self.of("later") if e.text in named}
+        for _ in range(2):  # what one follows may have been joined to another laptop's visit
+            named |= {e.visit: named[e.text] for e in self.of("later") if e.text in named}
+        return named
 
     def cases(self, period: Period) -> Iterator[Event]:
         """New episodes. One that is confirmed after it was suspected is not ``new`` again."""

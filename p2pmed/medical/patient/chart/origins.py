@@ -72,7 +72,9 @@ class Origins:
         standing = self._standing
         later = ((each.id, origin_in(self._members[each.id]).follows) for each in events)
         joined = {at: self.event[standing[name]] for at, name in later if name and name in standing}
-        joined |= {at: joined.get(visit, visit) for at, visit in self.check_ins.items()}
+        joined |= self.check_ins
+        # What they follow may have been joined to another laptop's visit.
+        joined = {at: joined.get(visit, visit) for at, visit in joined.items()}
         found = {record: joined.get(event, event) for record, event in self.event.items()}
         # An operation, or a medicine at the counter, has no Encounter of its own.
         alone = ((at, name) for at, name in self._stored("follows").items() if at not in found)

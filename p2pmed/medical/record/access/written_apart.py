@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
 CLINICAL: Final = frozenset(
-    {"record.add", "record.amend", "patient.register", "prescription.issue"}
+    {"record.add", "record.amend", "patient.register", "prescription.issue", "cashier.receipt"}
 )
 _LACKED: Final = b"lacked."
 LOOK_BACK: Final = 32

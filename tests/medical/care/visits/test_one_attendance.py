@@ -132,3 +132,114 @@ async def test_a_check_in_under_her_other_registration_joins_the_visit(clinic):
     assert await new_results(clinic) == [POSITIVE]
     assert (await doctor.visits.today()).waiting == ()
     assert await billed(doctor, patient) == ["fee", "test"]
+
+
+async def entered_apart(clinic, *, has_visit=True):
+    """The doctor saves a visit; the desk, cut off, enters its medicine again."""
+    desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
+    visit = ClinicVisit(diagnoses=("Diarrhoea",), orders=(TABLETS,))
+    saved = await doctor.visits.save(patient, visit)
+    clinic.ahead += 10 * MINUTE
+    if has_visit:
+        await desk.visits.save(patient, ClinicVisit(orders=(TABLETS,), note="From her sheet"))
+    else:
+        await desk.medicines.give(patient, ZINC, "1", times=1, days=10)
+    return saved.receipt.id
+
+
+async def take(node, patient, fee="5"):
+    prices = (f"{ZINC}:10", f"Consultation fee:{fee}")
+    return (await node.cashier.take(patient, prices=prices, currency="CNY")).issued
+
+
+@pytest.mark.parametrize("how", ["visit", "counter", "one check-in"])
+async def test_once_puts_chart_bill_and_stock_right(clinic, how):
+    desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
+    if how == "one check-in":
+        await desk.visits.arrive(patient)
+        await clinic.meet()
+    await entered_apart(clinic, has_visit=how != "counter")
+    await clinic.meet()
+    assert clinic.shelves() == {80}
+    for node in (desk, doctor):  # neither knows of the other's answer
+        async with pages_of(node, PASSPHRASE) as site:
+            row = (await site.get("/today")).partition('id="twice"')[2].partition("</section>")[0]
+            assert ("Zinc" in row, "Consultation fee" in row) == (True, how == "visit")
+            fields = dict(re.findall(r'name="(who|entered)" value="(\w+)"', row))
+            status, *_ = await site.post("/today", **fields, happened="once")
+            assert status == 200
+    await clinic.meet()
+    await clinic.book()
+    assert (clinic.shelves(), clinic.books()) == ({90}, {90})
+    for node in (desk, doctor):
+        day = await node.visits.today()
+        assert (day.twice, len(day.apart)) == ((), how == "one check-in")
+        assert await billed(node, patient) == ["fee", "medicine"]
+        assert len((await node.charts.read(patient)).given_today) == 1
+        assert len((await node.reports.register(str(today(node))[:7])).lines) == 1
+
+
+async def test_twice_keeps_both_and_a_dose_in_sight_asks_nothing(clinic):
+    desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
+    visit = await entered_apart(clinic)
+    await clinic.meet()
+    [row] = (await desk.visits.today()).twice
+    await desk.visits.twice(row.record)
+    await desk.visits.save(patient, ClinicVisit(orders=(TABLETS,)), follows=visit, happened=True)
+    await clinic.meet()
+    assert ((await doctor.visits.today()).twice, clinic.shelves()) == ((), {70})
+
+
+@pytest.mark.parametrize("answer", ["once", "twice"])
+@pytest.mark.parametrize("is_one_bill", [True, False])
+async def test_a_payment_on_two_laptops_is_asked_about(clinic, is_one_bill, answer):
+    desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
+    if is_one_bill:
+        await doctor.visits.save(patient, ClinicVisit(orders=(TABLETS,)))
+        await clinic.meet()
+    else:
+        await entered_apart(clinic)
+    for node in (doctor, desk):
+        await take(node, patient)
+    paid_on = today(desk)
+    clinic.ahead += 24 * 60 * MINUTE
+    await clinic.meet()
+    for row in (await desk.visits.today()).twice:
+        assert "back" in str((await desk.visits.once(row.record)).to_do)
+        await clinic.meet()
+    for node in (desk, doctor):
+        await node.visits.today()
+    [bill], [same] = [await each.cashier.paid_twice() for each in (desk, doctor)]
+    assert (bill.left, bill.second_receipt.id) == (-1_500, same.second_receipt.id)
+    async with pages_of(desk, PASSPHRASE) as site:
+        path = re.search(r'class="name" href="(/cashier[^"]+)', await site.get("/today"))[1]
+        page = await site.get(path := path.replace("&amp;", "&"))
+        if answer == "once":
+            receipt = re.search(r'name="receipt" value="(\w+)"', page)[1]
+            await site.post(path, act="cancel", receipt=receipt)
+    if answer == "twice":
+        await desk.cashier.take(patient)
+    await clinic.meet()
+    assert (await doctor.cashier.paid_twice(), (await doctor.cashier.unpaid()).bills) == ([], ())
+    taken = [sum(e.amount for e in doctor.cashier.day(day).takings) for day in (paid_on, None)]
+    assert taken == ([1_500, 0] if answer == "once" else [3_000, -1_500])
+
+
+async def test_a_cut_off_cashier_takes_a_payment_for_a_named_patient(clinic):
+    desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
+    await doctor.visits.save(patient, ClinicVisit(orders=(TABLETS,)))
+    await take(doctor, patient)
+    await clinic.meet()
+    clinic.ahead += 24 * 60 * MINUTE
+    await doctor.visits.save(patient, ClinicVisit(orders=(TABLETS,)), happened=True)
+    await desk.service("staff").add("Min", words=PASSPHRASE, roles=["reception"])
+    async with pages_of(desk, PASSPHRASE, "Min") as site:
+        path = await site.find("Khin")
+        assert f"{path}/pay" in await site.get(path)
+        assert "Take a payment" in await site.get(f"{path}/pay")
+        status, at, paper = await site.post(f"{path}/pay", amount="15", currency="CNY")
+        assert (status, at, "Khin" in paper) == (200, "/cashier", True)
+    await clinic.meet()
+    bill = await doctor.cashier.bill_of(patient)
+    assert (bill.left, [each.total for each in bill.receipts]) == (0, [1_500])
+    assert (await doctor.cashier.unpaid()).bills == ()

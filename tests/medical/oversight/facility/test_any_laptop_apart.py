@@ -2,7 +2,7 @@
 
 Three admitted laptops work through shuffled episodes, and meet only now and then. A plain model
 keeps what really happened. After the last sync each laptop must show the model's shelf, bills and
-lists to call, and its *Today* exactly the model's clashes.
+lists to call, and its *Today* exactly the model's clashes, new results and doubled entries.
 """
 
 import asyncio
@@ -23,6 +23,7 @@ from tests.medical.oversight.facility.test_any_laptop import answers, difference
 
 COUNTED, IN_LOTS, PACKED = "Zinc 20 mg tablet", "Loratadine 10 mg tablet", "Folic acid 5 mg tablet"
 WARFARIN, IBUPROFEN = "Warfarin 5 mg tablet", "Ibuprofen 200 mg tablet"
+TWICE = "Paracetamol 500 mg tablet"
 GTIN, LOTS, PACKS = "09506000134352", 6, 8
 
 
@@ -37,9 +38,12 @@ class Model:
 
     def __init__(self):
         self.loose, self.lots = 900, {f"L{at}": 10 for at in range(LOTS)}
+        self.doubled = 900
         self.packs = [f"A{at:04}" for at in range(1, PACKS + 1)]
         self.bills, self.calls, self.clashes = {}, {}, Counter()
-        self.waiting = []
+        self.waiting, self.results, self.twice = [], Counter(), Counter()
+        self.copies = {}
+        """By patient, the visit that only repeats another laptop's entry."""
 
     def take_oldest_lot(self, patient):
         lot = self.calls[patient] = min(self.lots)
@@ -61,6 +65,7 @@ class Story:
             await Laptops("", None, self.clinic.meet, None, None, None).admit(first, each)
         await first.medicines.adopt()
         await first.stock.receive(COUNTED, "900", lot="A", expiry="2090-01")
+        await first.stock.receive(TWICE, "900", lot="B", expiry="2090-01")
         for year, lot in enumerate(self.model.lots, 2090):
             await first.stock.receive(IN_LOTS, "10", lot=lot, expiry=f"{year}-01")
         await first.drugs.commission(GTIN, "P", "2099-12-31", count=PACKS, prefix="A")
@@ -131,15 +136,35 @@ class Story:
     async def clash(self, one, other, is_cut):
         patient = await self.known_to(one, other)
         allergy = AllergyIntolerance(patient=patient, substance="Ibuprofen")
-        against = self.dice.choice(
-            [lambda e: e.patients.add(allergy), lambda e: self.give(e, patient, WARFARIN)]
-        )
+        ways = [lambda e: e.patients.add(allergy), lambda e: self.give(e, patient, WARFARIN)]
+        against = self.dice.choice(ways)
         first, second = self.dice.sample([against, lambda e: self.give(e, patient, IBUPROFEN)], 2)
         await first(one)
         if not is_cut:
             await self.clinic.meet(one, other)
         await second(other)
         self.model.clashes[self.names[patient]] += is_cut
+        self.model.twice[self.names[patient]] += is_cut and against is ways[1]  # two fees
+
+    async def result_at_the_door(self, desk, doctor, is_cut):
+        """Cut off, the doctor's laptop lacks the whole check-in. It is on her bill all the same."""
+        patient = await self.known_to(desk, doctor)
+        await desk.visits.arrive(patient, tests=["Malaria test: positive"])
+        await self.later(desk, doctor, is_cut)
+        visit = await self.give(doctor, patient, COUNTED)
+        self.model.bills[patient, visit].insert(0, 1)
+        self.model.results[self.names[patient]] += 1
+
+    async def enter_twice(self, doctor, dispensary, is_cut):
+        """Cut off, the pharmacist enters her sheet again. Else he really gives more."""
+        patient = await self.known_to(doctor, dispensary)
+        await self.give(doctor, patient, TWICE)
+        await self.later(doctor, dispensary, is_cut)
+        copy = await self.give(dispensary, patient, TWICE)
+        self.model.doubled -= 20 if copy else 10
+        self.model.twice[self.names[patient]] += is_cut
+        if is_cut:
+            self.model.copies[patient] = copy
 
     async def register_twice(self, one, other, is_cut):
         """Connected, the second desk sees the first, and says that this is another man."""
@@ -205,6 +230,7 @@ class Story:
         await self.clinic.meet()
         await self.compare()
         await self.answer_clashes()
+        await self.answer_twice()
         await self.clinic.book()
         await self.compare()
         return sorted({*self.faults})
@@ -215,9 +241,19 @@ class Story:
             await node.visits.seen(each.record)
         self.model.clashes = Counter()
 
+    async def answer_twice(self):
+        """Two laptops answer, and do not know of each other's answer."""
+        model = self.model
+        for node in self.dice.sample([*self.clinic.nodes.values()], 2):
+            for each in (await node.visits.today()).twice:
+                is_copy = each.patient in model.copies
+                await (node.visits.once if is_copy else node.visits.twice)(each.record)
+        model.doubled += 10 * len(model.copies)  # and both visits have the one bill
+        model.twice = Counter()
+
     async def compare(self):
         self.model.packs.sort()
-        self.model.clashes = +self.model.clashes
+        self.model.clashes, self.model.twice = +self.model.clashes, +self.model.twice
         for node in self.clinic.nodes.values():
             for name, found in (await self.shown_by(node)).items():
                 wrong = differences(getattr(self.model, name), found)
@@ -236,26 +272,33 @@ class Story:
         }
         return {
             "loose": lots.pop("A"),
+            "doubled": lots.pop("B"),
             "lots": lots,
             "packs": packs,
             "calls": calls,
             "bills": {each: await billed(node, *each) for each in self.model.bills},
             "clashes": Counter(self.names[each.patient] for each in (*day.clashes, *day.apart)),
+            "results": Counter(self.names[each.patient] for each in day.results),
+            "twice": Counter(self.names[each.patient] for each in day.twice),
             "waiting": [*day.waiting, *day.open],
         }
 
 
 async def billed(node, patient, visit):
-    """The amounts of a bill's medicines."""
+    """The amounts of a bill's tests and medicines."""
     try:
         lines = (await node.cashier.bill_of(patient, visit)).lines
     except NotFound:
         return None
-    return [each.quantity for each in lines if each.kind != "fee"]
+    return sorted(each.quantity for each in lines if each.kind != "fee")
 
 
 ONCE = ("gather", "restore", "night")
-EPISODES = (*ONCE, "change_lots", "count", "press_left", "clash", "register_twice", "withdraw_pack")
+EPISODES = (
+    *ONCE,
+    *("change_lots", "count", "press_left", "clash", "register_twice", "withdraw_pack"),
+    *("result_at_the_door", "enter_twice"),
+)
 
 
 @pytest.mark.parametrize(
@@ -307,6 +350,18 @@ PLANTED = {
         "clash register_twice",
         {"clashes"},
     ),
+    "a check-in stays apart": (
+        "patient.chart.origins.Origins.check_ins",
+        {},
+        "result_at_the_door",
+        {"bills"},
+    ),
+    "nothing is doubled": (
+        "care.visits.clashes.doubled_rows",
+        lambda *_: [],
+        "enter_twice",
+        {"twice"},
+    ),
     "no turns": ("runtime.desk.turn_of", lambda *_: nullcontext(), "gather", {"gathered", "lots"}),
     "a restore forgets": (
         "supply.stockbook.shelf_notes._copy",
@@ -315,7 +370,7 @@ PLANTED = {
         {"loose", "packs"},
     ),
 }
-"""Faults of 0.7.0, which were mended before this judge was written: where each is planted, the
+"""Faults of earlier releases: where each is planted, the
 episodes that meet it, and what must then be wrong."""
 
 

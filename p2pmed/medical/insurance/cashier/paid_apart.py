@@ -1,0 +1,101 @@
+"""Payments at a laptop that is cut off: before the visit has come, or a second time.
+
+A receipt names no patient. One for a visit that has not come is named by her key and the visit's
+day, so that only her record's readers can tell whose it is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from itertools import permutations
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.functions.finding import day_at
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.visits import ChargedVisit, recorded_visits
+from p2pmed.medical.insurance.cashier.answers import PatientReceipt, VisitBill
+from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, visit_name
+from p2pmed.medical.record.access.medicine_names import open_keys
+from p2pmed.medical.record.access.written_apart import first_lacked, times_apart
+from p2pmed.medical.record.attendance import is_joined
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.origins import event_in
+
+if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
+    from p2pmed.medical.insurance.cashier.context import CashierContext
+    from p2pmed.medical.patient.chart.service import Opened
+
+VISITS_A_DAY: Final = 2
+WATCHED_DAYS: Final = 62
+SKEW_MS: Final = 3_600_000
+"""A receipt has its own laptop's time, which may differ so much from that of a cut."""
+
+
+def secrets_ahead(node: CashierContext, patient: bytes, day: int, number: int) -> Iterator[bytes]:
+    """The secret names of a day's visit with this ``number``, from 0; the current key's first."""
+    salt = day.to_bytes(4, signed=True) + number.to_bytes(2)
+    for name in dict.fromkeys((patient, *person_of(node.state(), patient))):
+        for key in open_keys(node, name, Category.GENERAL):
+            yield key.derive(salt=salt, info=b"p2pmed/1 paid ahead")[:16]
+
+
+def visits_on(node: CashierContext, patient: bytes, opened: Opened, day: int) -> list[bytes]:
+    """The records of this facility's visits of a day, the oldest first."""
+    visits = node.scheme.drafts.visits(patient, opened)[::-1]
+    return [each.record for each in visits if each.first_day == day and not each.at_counter]
+
+
+def paid_ahead(
+    node: CashierContext, book: ReceiptBook, patient: bytes, opened: Opened, visit: ChargedVisit
+) -> Iterator[bytes]:
+    """The secret names under which ``visit`` was paid for by a laptop that lacked it."""
+    for number in range(VISITS_A_DAY):
+        for secret in secrets_ahead(node, patient, visit.first_day, number):
+            if book.of_visit(visit_name(secret, place) for place in book.places()):
+                visits = visits_on(node, patient, opened, visit.first_day)
+                # It may have been meant for a second visit that there never was.
+                yield from [secret] if visits[: number + 1][-1:] == [visit.record] else ()
+
+
+def was_joined(opened: Opened, encounter: Mapping[str, Any]) -> bool:
+    """Whether a later treatment was a visit of its own before, and so may have receipts."""
+    versions = (each for each in opened.said.members.values() if is_joined(each))
+    return any(event_in(each) == event_in(encounter) for each in versions)
+
+
+def second_receipt(desk: Desk, bill: VisitBill) -> PatientReceipt | None:
+    """A receipt by which a bill is overpaid, and that was signed apart from another of the bill.
+
+    Every laptop takes the same one.
+    """
+    for second, first in permutations(sorted(bill.receipts, key=lambda each: each.id), 2):
+        if 0 < second.total == -bill.left and _were_apart(desk, first.id, second.id):
+            return second
+    return None
+
+
+def _were_apart(desk: Desk, *receipts: bytes) -> bool:
+    entries = sorted(filter(None, map(desk.find, receipts)), key=lambda each: each.envelope.hlc)
+    lacked = first_lacked(desk, entries[-1], entries[0].lane)
+    return lacked is not None and entries[0].seq >= lacked
+
+
+def paid_on_two(node: CashierContext, book: ReceiptBook) -> list[tuple[bytes, bytes]]:
+    """Patient and record of the visits of those who paid two laptops while some were apart."""
+    desk = node.desk
+    cuts = [*times_apart(node, desk.now_ms() - WATCHED_DAYS * DAY_MS)]
+    rows = {e for cut in cuts for e in book.between(cut.first_ms - SKEW_MS, cut.last_ms + SKEW_MS)}
+    takers = dict[bytes, set[bytes]]()
+    for row in (row for receipt, row in rows if not book.is_cancelled(receipt)):
+        takers.setdefault(row.body.visit, set()).add(row.author)
+    if len(set[bytes]().union(*takers.values())) < 2:
+        return []
+    since = day_at(desk.days, min(cut.first_ms for cut in cuts)) - WATCHED_DAYS
+    by_patient, paid = dict[bytes, set[bytes]](), list[tuple[bytes, bytes]]()
+    for visit in recorded_visits(desk.views, since=since):
+        for name in takers.keys() & book.names_of(visit.patient, visit.record, visit.id):
+            by_patient.setdefault(visit.patient, set()).update(takers[name])
+            paid.append((visit.patient, visit.record))
+    return [each for each in paid if len(by_patient[each[0]]) > 1]
