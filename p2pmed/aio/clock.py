@@ -7,6 +7,7 @@ import secrets
 import time
 
 from p2pmed.engine import Instant
+from p2pmed.system.sleep import slept_s
 
 
 class SystemClock:
@@ -19,6 +20,10 @@ class SystemClock:
     def wall_ms(self) -> int:
         """As the machine believes; may jump."""
         return time.time_ns() // 1_000_000
+
+    def slept_ms(self) -> int:
+        """How long the machine has been asleep since it started."""
+        return round(slept_s() * 1_000)
 
 
 class SystemEntropy:

@@ -14,6 +14,10 @@ from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.form_pages import named_visit
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.sheet import own_visits
+from p2pmed.medical.care.visits.lists import awaited_day
+from p2pmed.medical.care.visits.visit_form_pages import trends_of
+from p2pmed.functions.finding import day_text
+from typing import Any
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
@@ -123,12 +127,23 @@ async def _page(site: Site, request: web.Request, person: Person) -> web.StreamR
             (each, place_named(site.node, each.row.to), site.node.referrals.delivery(each))
             for each in referrals
         ],
+        **await _followed(site, person),
         answers=await site.node.referrals.answer_counts(referrals),
         due=await site.node.pathways.due_for(person.patient, person.opened),
         pathways=await site.node.pathways.followed(person.items),
         replacing=unsigned.waiting(site.node, person.patient, person.opened)[1],
         withheld=site.node.visits.withheld(patient=person.patient).entries,
     )
+
+
+async def _followed(site: Site, person: Person) -> dict[str, Any]:
+    """The last readings against their goals, and the next date, or the one that was missed."""
+    node = site.node
+    if person.died or "visits" not in site.frame.shown():
+        return {"trends": (), "next_day": ""}
+    facts = [e for n in node.linking.person(person.patient) for e in await node.visits.agenda.of(n)]
+    day = awaited_day(facts, node.desk.days.this_day())
+    return {"trends": trends_of(node, person), "next_day": day_text(day) if day else ""}
 
 
 async def _now_and_charts(person: Person) -> tuple[Now, list[Chart]]:

@@ -290,13 +290,13 @@ def _line(site: Site, row: Listed) -> Line:
 
 
 def coming(node: Node, visit: Recorded | None) -> list[tuple[int, str]]:
-    """Next visits to choose from, where numbers say that there should be one: after so many days,
+    """Next visits to choose from, where the visit says that there should be one: after so many days,
     on which day.
     """
-    if visit is None or not visit.again:
+    if visit is None or not (usual_days := visit.again or visit.usually):
         return []
     now = node.desk.days.this_day()
-    return [(days, day_text(now + days)) for days in offered(None, visit.again)]
+    return [(days, day_text(now + days)) for days in offered(None, usual_days)]
 
 
 def _numbers(visit: Recorded | None) -> list[str]:
@@ -331,7 +331,8 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
         case {"other": other}:
             await node.linking.link(patient, site.handles.patient(other), reason="same-person")
         case {"died": _}:
-            await node.patients.correct(patient, Correction(died=DIED), reason="died")
+            died = Correction(died=form.get("died_on") or DIED)
+            await node.patients.correct(patient, died, reason="died")
         case {"drop": "form"}:
             await _drop_forms(site, patient)
         case {"drop": _}:

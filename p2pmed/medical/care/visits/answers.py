@@ -134,6 +134,8 @@ class Recorded(Written, Discreet, kw_only=True):
     """The orders that were left out; ``visits.amend`` adds one, with the reason for it."""
     to_do: tuple[str, ...] = ()
     """What a person must still do, such as sign a prescription."""
+    usually: int = 0
+    """As ``again``, for the visit's lasting illnesses or pregnancy."""
 
 
 class VisitEntry(Discreet, kw_only=True):
@@ -202,6 +204,8 @@ class VisitCheck(Discreet, kw_only=True):
     questions: tuple[Question, ...]
     """The questions about measurements and dates that look mistyped."""
     danger: Danger
+    next_visit: str = ""
+    """The ISO date that its lasting illnesses, pregnancy and supplies call for; else empty."""
 
 
 class Undone(Written, Discreet, kw_only=True):

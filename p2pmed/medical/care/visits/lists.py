@@ -201,6 +201,16 @@ def last_plan(facts: Sequence[Fact]) -> Fact | None:
     return next((each for each in _of(facts, What.PLANNED) if each.mine and each.day), None)
 
 
+def awaited_day(facts: Sequence[Fact], today: int) -> int:
+    """The planned day that is still to come, or on which the patient has not come; else 0."""
+    facts = until(facts, today)
+    if (plan := last_plan(facts)) is None:
+        return 0
+    was_here = any(e.mine and e.day >= plan.day for e in _of(facts, What.VISIT))
+    is_over = plan.day <= today and (was_here or _has_come(plan, facts))
+    return 0 if is_over else plan.day
+
+
 def longest_grace() -> int:
     """The most days after a planned one on which anybody is not late yet."""
     return max(GRACE_DAYS, usual().pregnancy.late, *(each.late for each in usual().plans))

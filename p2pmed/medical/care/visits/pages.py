@@ -256,10 +256,12 @@ def onward(site: Site, handle: str, typed: Typed, visit: ClinicVisit, saved: Rec
 
 
 def _only_news(saved: Recorded, typed: Typed, before: Recorded | None) -> Recorded:
-    """Leave out an amber warning that was just answered, and that a pregnancy is open."""
+    """Leave out what was just answered or chosen, and that a pregnancy is open."""
     if before and before.held_orders and before.encounter == saved.encounter:
         # That saving came back to the form, and not to a sheet.
         saved = replace(saved, to_do=tuple(each for each in saved.to_do if each != PRINT_AGAIN))
+    if typed.get("next_proposed") != [one_of(typed, "next")]:  # she has chosen "No date"
+        saved = replace(saved, usually=0)
     is_answered = one_of(typed, "because") and not saved.is_grave
     seen = texts_of(typed, "seen") if is_answered else ()
     unseen = tuple(each for each in saved.allergies if not each.endswith(seen))
@@ -424,7 +426,7 @@ async def check_form(
     except (ConfigError, Denied, InvalidTransaction) as error:
         return FormCheck(fault=error.sentence)
     orders = tuple(each.parts for each in found.orders if each.parts)
-    return FormCheck(orders=orders, doubts=found.questions)
+    return FormCheck(orders=orders, doubts=found.questions, next_visit=found.next_visit)
 
 
 async def entered_visit(

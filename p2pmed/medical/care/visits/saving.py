@@ -46,6 +46,7 @@ from p2pmed.medical.care.visits.handing import (
     stops_of,
 )
 from p2pmed.medical.care.visits.inheriting import with_restrictions, without
+from p2pmed.medical.care.visits.next_visit import goal_on_page, proposed_days, sure_codes, supplies_end
 from p2pmed.medical.care.visits.numbers import (
     Reading,
 )
@@ -294,6 +295,7 @@ async def answer_of(
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
     orders = zip(draft.visit.orders, draft.ordered, strict=True)
+    is_open_ended = next_day is None and not now.coming
     return Recorded(
         receipt=receipts[-1],
         measured=as_measured(saved, measured, receipts, day_text(now.day)),
@@ -307,7 +309,8 @@ async def answer_of(
         encounter=now.about.visit,
         unchecked=(*giving.unchecked, *_unread_to_sign(draft)),
         short=_short(now, giving.given, next_day),
-        again=_days_until_again(node, draft) if next_day is None and not now.coming else 0,
+        again=_days_until_again(node, draft) if is_open_ended else 0,
+        usually=await proposed_days(node, draft, giving.given) if is_open_ended else 0,
         packs=handed.refused,
         allergies=giving.despite,
         is_grave=any(each.grave for each in giving.given),
@@ -368,19 +371,8 @@ def _is_open(written: VisitRecords, medicine: str) -> bool:
 
 def _short(now: Standing, given: Sequence[Judged], next_day: int | None) -> dict[str, str]:
     """Medicines given that do not last until the next visit."""
-    ends = {
-        each.text: max(now.day, day_of(each.order.start) or 0) + days
-        for each in given
-        if next_day and (days := each.amounts.days) and not _is_course(now, each)
-    }
+    ends = supplies_end(now, given) if next_day else {}
     return {drug: day_text(day) for drug, day in ends.items() if day < (next_day or 0)}
-
-
-def _is_course(now: Standing, given: Judged) -> bool:
-    """Whether it ends after its days, as the chart has it, and all of it was handed out."""
-    order, product = given.order, now.about.codes.medicine({"text": given.text})
-    is_whole = 0 < order.days <= (given.amounts.days or 0)
-    return is_whole and not may_last(order.lasting, order.days, product)
 
 
 def _before_the_stock(
@@ -439,13 +431,5 @@ def as_measured(
 
 def _days_until_again(node: VisitsContext, draft: VisitDraft) -> int:
     """A goal for older people holds once hypertension is diagnosed, and not for finding it."""
-    sure = (Certainty.DIAGNOSED, Certainty.CONFIRMED)
-    reasons = (typed_diagnosis(draft.now.about.catalogue, each) for each in draft.said.reasons)
-    problems = (e for e in (*reasons, *draft.said.diagnoses) if e.certainty in sure)
-    is_treated = "upper" in needs_of(code for each in problems for code in each.codes)
+    is_treated = "upper" in needs_of(sure_codes(draft))
     return days_until_again(draft.readings, goal_on_page(node, draft.now) if is_treated else 0)
-
-
-def goal_on_page(node: VisitsContext, now: Standing) -> int:
-    """A country's own systolic goal; programs get 0, and so keep the stricter, released advice."""
-    return systolic_goal(country_of(node.desk), now.age) if is_on_page() else 0

@@ -62,6 +62,7 @@ from p2pmed.medical.care.visits.danger import (
 )
 from p2pmed.medical.care.visits.day import DayLists
 from p2pmed.medical.care.visits.doubled import DoubledEntries
+from p2pmed.medical.care.visits.next_visit import goal_on_page, proposed_days
 from p2pmed.medical.care.visits.drafting import (
     draft_of,
     moment_of,
@@ -83,7 +84,7 @@ from p2pmed.medical.care.visits.known import danger_signs, known_of
 from p2pmed.medical.care.visits.later import as_treatment, visit_followed
 from p2pmed.medical.care.visits.own_records import open_visit
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.saving import as_measured, goal_on_page, must_fit, verdicts_of
+from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of
 from p2pmed.medical.care.visits.signing import OrderSigning
 from p2pmed.medical.care.visits.standing import (
     GROWTH,
@@ -675,7 +676,13 @@ class Visits:
         now = await standing_of(node, patient, moment_of(node, visit.at))
         draft = await draft_of(node, now, visit, readings_in(node, now, visit, sure=sure))
         orders = tuple(await verdicts_of(node, draft))
-        return VisitCheck(orders=orders, questions=draft.questions, danger=draft.danger)
+        days = await proposed_days(node, draft, [e for each in orders for e in each.parts])
+        return VisitCheck(
+            orders=orders,
+            questions=draft.questions,
+            danger=draft.danger,
+            next_visit=day_text(now.day + days) if days else "",
+        )
 
     @act(
         CARE,

@@ -21,7 +21,7 @@ from p2pmed.medical.care.inbox import is_result
 from p2pmed.medical.care.prescriptions import PaperLine
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.answers import BeforeVisit, StoredVisit
-from p2pmed.medical.care.visits.card import trends
+from p2pmed.medical.care.visits.card import Trend, trends
 from p2pmed.medical.care.visits.check_in import found_at_check_in
 from p2pmed.medical.care.visits.common_diagnoses import commonest, is_child
 from p2pmed.medical.care.visits.danger import CHILD_MONTHS, signs_for
@@ -108,6 +108,7 @@ class FormCheck(Discreet, kw_only=True):
     """Why nothing could be checked."""
     seal: str = ""
     """Stands for all findings, in a form that sends one ``seen`` in place of their texts."""
+    next_visit: str = ""
 
 
 class TakenMedicine(Discreet, kw_only=True):
@@ -246,19 +247,28 @@ async def show_visit_form(
         "last": {e.name: say("{0}?", e.text) if e.doubted else e.text for e in earlier},
         "offers": [(days, day_text(day + days)) for days in before.offers] * is_of_today,
         "contact": _contact(person.chart, day),
+        "chosen_day": _chosen_day(typed),
         "is_other_matter": _came_for_other_matter(person.chart, before),
         "fault": fault,
         "cards": await _taken(site, person, before, ordered, words) if is_of_today else (),
         "other_tests": tests_for(person, typed),
-        "trends": trends(
-            known_of(person.chart, today(node)).codes,
-            person.opened.records,
-            systolic_goal(country_of(node.desk), person.chart.age),
-        ),
+        "trends": trends_of(node, person),
         "replacing": unsigned.waiting(node, person.patient, person.opened)[1],
     }
     variables["handle_of"] = site.handles.handle
     return site.show(request, "visit.html", 400 if fault else status, **(variables | more))
+
+
+def trends_of(node: Node, person: Person) -> list[Trend]:
+    """The last readings of what is followed in a patient, against their goals."""
+    goal = systolic_goal(country_of(node.desk), person.chart.age)
+    return [*trends(known_of(person.chart, today(node)).codes, person.opened.records, goal)]
+
+
+def _chosen_day(typed: Typed) -> str:
+    with suppress(ConfigError):  # the next antenatal contact has no date yet
+        return day_text(day) if (day := picked_day(one_of(typed, "next"))) else ""
+    return ""
 
 
 def _contact(chart: Chart, day: int) -> dict[str, int]:

@@ -20,7 +20,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.names import named_in
 from p2pmed.medical.supply.stockbook import End
-from p2pmed.sentences import say
+from p2pmed.sentences import joined, say_as, say
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.service import Medicines
@@ -65,7 +65,8 @@ def _why_no_lot(medicines: Medicines, one: Judged, source: End) -> str:
         lying = medicines.loose.lying(source) if codes else {}
         rows = medicines.rows().values() if lying else ()
         if names := [e.name for e in rows if e.code in lying and codes == {*e.ingredients}]:
-            return say("stock, recall and expiry: is it {0}? Name it so", " or ".join(names)[:120])
+            named = joined(" or ", [say_as("medicine", each) for each in names[:3]])
+            return say("stock, recall and expiry: is it {0}? Name it so", named)
     return NO_LOT
 
 

@@ -4,12 +4,14 @@ A ledger's time does not go back by itself, and a lone machine cannot tell a lon
 clock. So a leap of more than ``STEP_MS`` needs a second witness: most neighbours' clocks, or a
 person who types the date. Until then time runs on from the last value that was accepted.
 
-A leap of up to ``REST_MS`` is probably a holiday. Each start then gains ``STEP_MS``, so a clinic
-that nobody answers for catches up within days.
+A machine that was off or asleep for up to ``PAUSE_MS`` needs none. A leap of up to ``REST_MS`` is
+probably a holiday. Each start then gains ``STEP_MS``, so a clinic that nobody answers for catches
+up within days.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from p2pmed.engine import Instant
@@ -18,7 +20,9 @@ from p2pmed.world import Clock, Disk, Space
 
 HOUR_MS: Final = 3_600_000
 STEP_MS: Final = 36 * HOUR_MS
-"""A night, or a Sunday, with the machine off or asleep."""
+"""So far may the clock of a running machine jump."""
+PAUSE_MS: Final = 84 * HOUR_MS
+"""Three days off, and the hours before them in which nothing was written."""
 REST_MS: Final = 14 * 24 * HOUR_MS
 SAVE_MS: Final = 60_000
 _ROW: Final = b"accepted time"
@@ -36,11 +40,13 @@ class TrustedTime:
         raw = disk.get(Space.LOCAL, _ROW)
         self._saved = None if raw is None else int.from_bytes(raw, "big", signed=True)
         start = clock.wall_ms() if self._saved is None else self._saved
-        if STEP_MS < clock.wall_ms() - start <= REST_MS:
-            start += STEP_MS
+        if STEP_MS < (off := clock.wall_ms() - start) <= REST_MS:
+            start += off if off <= PAUSE_MS else STEP_MS
         self._offset = start - clock.now()
         """The accepted time less the monotonic clock."""
         self._save_at = clock.now()
+        self._slept_ms: Callable[[], int] = getattr(clock, "slept_ms", lambda: 0)
+        self._slept = self._slept_ms()
 
     @property
     def accepted_ms(self) -> int:
@@ -55,8 +61,9 @@ class TrustedTime:
     @property
     def leap_ms(self) -> int:
         """How far the machine's clock is ahead without a witness; 0 if it is believed."""
+        before, self._slept = self._slept, self._slept_ms()
         ahead = self._clock.wall_ms() - self.accepted_ms
-        if ahead > STEP_MS:
+        if ahead > STEP_MS and not ahead - STEP_MS <= self._slept - before <= PAUSE_MS:
             return ahead
         self._offset += max(0, ahead)
         return 0

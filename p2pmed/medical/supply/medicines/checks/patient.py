@@ -228,7 +228,7 @@ def check_illnesses(rules: Rules, known: Known) -> Look:
     once = dict.fromkeys((each.words, code) for each in known.illnesses for code in each.codes)
     coded = [(words, code.replace(".", "")) for words, code in once]
     found = [
-        _speaks_against(words, rule)
+        _speaks_against(say_as("complaint", words), rule)
         for rule in rows
         for starts in [tuple(each.replace(".", "") for each in rule.others)]
         for words, code in coded

@@ -1,0 +1,95 @@
+"""Propose the next visit from what a visit says: its illnesses, readings, pregnancy and supplies."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date, timedelta
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_of
+from p2pmed.functions.function import is_on_page
+from p2pmed.functions.purposes import reads_to
+from p2pmed.medical.care.visits.drafting import VisitDraft
+from p2pmed.medical.care.visits.facts import facts_of
+from p2pmed.medical.care.visits.follow_up import (
+    days_until_next,
+    needs_of,
+    next_contact,
+    systolic_goal,
+)
+from p2pmed.medical.care.visits.known import known_of
+from p2pmed.medical.care.visits.standing import Standing
+from p2pmed.medical.catalogue import Certainty, typed_diagnosis
+from p2pmed.medical.countries import country_of
+from p2pmed.medical.patient.chart.treatments import may_last
+
+if TYPE_CHECKING:
+    from p2pmed.medical.care.visits.context import VisitsContext
+    from p2pmed.medical.supply.medicines.gate import Judged
+
+PREGNANCY: Final = ("Z32.1", "Z33", "Z34", "Z35")
+UNDATED_DAYS: Final = 14
+"""For a pregnancy whose week nobody knows: the shortest interval between two contacts."""
+
+
+def goal_on_page(node: VisitsContext, now: Standing) -> int:
+    """A country's own systolic goal; programs get 0, and so keep the stricter, released advice."""
+    return systolic_goal(country_of(node.desk), now.age) if is_on_page() else 0
+
+
+def sure_codes(draft: VisitDraft) -> list[str]:
+    """The codes of a visit's reasons and diagnoses, without what is suspected or ruled out."""
+    sure = (Certainty.DIAGNOSED, Certainty.CONFIRMED)
+    reasons = (typed_diagnosis(draft.now.about.catalogue, each) for each in draft.said.reasons)
+    problems = (each for each in (*reasons, *draft.said.diagnoses) if each.certainty in sure)
+    return [code for each in problems for code in each.codes]
+
+
+def supplies_end(now: Standing, given: Sequence[Judged]) -> dict[str, int]:
+    """By medicine that goes on, the day after the last dose of what is given."""
+    return {
+        each.text: max(now.day, day_of(each.order.start) or 0) + days
+        for each in given
+        if (days := each.amounts.days) and not _is_course(now, each)
+    }
+
+
+def _is_course(now: Standing, given: Judged) -> bool:
+    """Whether it ends after its days, as the chart has it, and all of it was handed out."""
+    order, product = given.order, now.about.codes.medicine({"text": given.text})
+    is_whole = 0 < order.days <= (given.amounts.days or 0)
+    return is_whole and not may_last(order.lasting, order.days, product)
+
+
+async def proposed_days(node: VisitsContext, draft: VisitDraft, given: Sequence[Judged]) -> int:
+    """Days until the next visit, if this one is about a lasting illness or a pregnancy; else 0.
+
+    It is also 0 if a date is planned, unless something newly found needs an earlier one.
+    """
+    now, codes = draft.now, sure_codes(draft)
+    is_pregnant = any(each.startswith(PREGNANCY) for each in codes) or bool(draft.said.period)
+    if not (is_pregnant or needs_of(codes)):
+        return 0
+    with reads_to("select"):
+        chart = await node.charts.read(now.about.patient)
+    known = known_of(chart, EPOCH + timedelta(now.day)).codes
+    typed = (facts_of(raw, record=b"", told=node.desk.now_ms(), mine=True) for raw in draft.facts)
+    facts = [*now.facts, *(fact for some in typed for fact in some)]
+    found = [days_until_next([*codes, *known], facts, goal_on_page(node, now))]
+    if is_pregnant or chart.pregnancy.begun:
+        found.append(_days_until_contact(draft.visit.last_period or chart.pregnancy.begun, now.day))
+    if not (days := min(filter(None, found), default=0)):
+        return 0
+    days = min([days, *(end - now.day for end in supplies_end(now, given).values())])
+    if now.coming:
+        is_new = not {*needs_of(codes)} <= {*needs_of(known)}
+        is_new |= is_pregnant and not chart.pregnancy.is_likely
+        return days if is_new and now.day + days < now.coming else 0
+    return days
+
+
+def _days_until_contact(begun: date | None, today: int) -> int:
+    if begun is None:
+        return UNDATED_DAYS
+    return (next_contact((begun - EPOCH).days, today) or today) - today
