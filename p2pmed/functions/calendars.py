@@ -63,6 +63,7 @@ CLOCK_HINT: Final = "set the machine's clock if that is wrong (--clock-behind if
 
 _YEAR_FIRST: Final = re.compile(r"\s*\d{4}[-/. \d年月日]*")
 _AGE: Final = re.compile(r"(\d{1,3})\s*(\w*)\.?")
+_YEARS_AND_MONTHS: Final = re.compile(r"(\d\d?)\s*([^\W\d半]+)\s*(?:半|(\d\d?)\s*([^\W\d]+))")
 _AGE_UNITS: Final = {
     word: unit
     for unit, words in {
@@ -293,13 +294,29 @@ def _age_unit(word: str) -> str:
     return _AGE_UNITS.get(word) or next(names, "")
 
 
+def _in_months(age: str) -> str:
+    """Respell ``2y3m``, ``2岁3个月`` or ``1岁半`` in months; any other age stays."""
+    match = _YEARS_AND_MONTHS.fullmatch(age.lower())
+    if not match or (_age_unit(match[2]), _age_unit(match[4] or "m")) != ("y", "m"):
+        return age
+    months = int(match[3] or 6)
+    return f"{int(match[1]) * 12 + months}m" if months < 12 else age
+
+
+def days_in(text: str) -> int | None:
+    """The days of a length with its unit, such as ``2 weeks`` or ``1个月``; a month has 30."""
+    match = _AGE.fullmatch(text.strip().lower())
+    days = {"d": 1, "w": 7, "m": 30}.get(_age_unit(match[2])) if match and match[2] else None
+    return int(match[1]) * days if match and days else None
+
+
 def age_date(text: str, today: date) -> str:
     """The birth date that an age tells, as exact as that is: a year, a month or a day.
 
     ``35``, ``8 months``, ``8 mo``, ``8个月``, ``3w``. Who is 35 was born in one of two
     years: the likelier one counts. Raises ``ConfigError``.
     """
-    match = _AGE.fullmatch(text.strip())
+    match = _AGE.fullmatch(_in_months(text.strip()))
     unit = _age_unit(match[2].lower() or "y") if match else ""
     count = int(match[1]) if match else 0
     if not unit or (unit == "y" and count > LIFE_YEARS):

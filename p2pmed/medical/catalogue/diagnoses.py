@@ -40,8 +40,8 @@ _CHOICE: Final = re.compile(
 """A code or a row's id, alone or behind words: ``Gout (M10)``, ``AWD (#cholera, suspected)``."""
 _VERTEBRA: Final = re.compile(r".+\([Tt]1[012]\)")
 """Behind words these are the last thoracic vertebrae, far more often than ICD-10's T10 to T12."""
-_SIDE: Final = re.compile("^[左右双]侧?")
-"""Left, right or both, before a Chinese name: ICD-10 has one code for them."""
+_SIDE: Final = re.compile(r"^[左右双]侧?|[ ,，(（]*(?:[很极]?高|中|低)危组?[)）]?$")
+"""The side before a Chinese name, or the risk group behind it: neither changes its code."""
 REASON: Final = "29299-5"
 CAUSE_OF_DEATH: Final = "79378-6"
 """LOINC: the code of an Observation, and the category of a Condition."""

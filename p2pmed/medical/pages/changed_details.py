@@ -10,6 +10,7 @@ from p2pmed.medical.fhir.display.parts import listed, objects, plain
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.pages.person import telephones
+from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.sentences import say, say_as
 from p2pmed.values import replace
 
@@ -42,5 +43,5 @@ def _details(patient: Mapping[str, Any]) -> dict[str, str]:
         say("Telephone"): ", ".join(telephones(patient)),
         say("Address"): ", ".join(map(data_text, objects(patient.get("address")))),
         say("Number"): ", ".join(numbers),
-        say("Died"): death_of(patient),
+        say("Died"): say("day unknown") if death_of(patient) == DIED else death_of(patient),
     }

@@ -24,6 +24,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.treat import ask_for_card, is_stranger
 from p2pmed.medical.patient.registration.pages import blank
 from p2pmed.medical.patient.search.naming import begins_so, has_words
+from p2pmed.medical.record.asking import PHONE_END
 from p2pmed.medical.record.beginnings import asked_beginnings, begins, written_names
 from p2pmed.medical.record.cards import CARD_PREFIX
 from p2pmed.medical.record.romanise import is_han
@@ -82,7 +83,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
             return _form(site, request, card=typed)
     people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     more, closed, unread = False, 0, 0
-    is_sure = bool(people) or not is_name
+    is_sure = bool(people) or not (is_name or len(typed) == PHONE_END)  # others may end so too
     if not people:
         answer = await search(node, **{"name" if is_name else "number": typed})
         people = [(each.patient, each.demographics) for each in answer.patients]

@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import Any
 
 from aiohttp import web
 
 from p2pmed.aio.threads import by_count
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Conflict, P2pmedError
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.form_pages import named_visit
+from p2pmed.medical.care.visits.lists import awaited_day
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.sheet import own_visits
-from p2pmed.medical.care.visits.lists import awaited_day
 from p2pmed.medical.care.visits.visit_form_pages import trends_of
-from p2pmed.functions.finding import day_text
-from typing import Any
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day

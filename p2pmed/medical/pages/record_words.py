@@ -19,6 +19,7 @@ from markupsafe import escape
 
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.importing.vocabulary import file_name
+from p2pmed.medical.care.episodes.resources import OUTCOMES
 from p2pmed.medical.care.visits.typed_words import is_suspected
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue import starter
@@ -319,8 +320,10 @@ def language_in(country: str) -> Callable[[str, Calendar], ClinicLanguage]:
 def _doubt_said_once(entry: Described) -> Described:
     """Drop the mark *provisional* from a diagnosis whose words say that it is suspected.
 
-    A question mark is easily overlooked, so the mark stays beside it.
+    A question mark is easily overlooked, so the mark stays beside it. Nor is a birth *resolved*.
     """
+    if any(entry.what == words for words, _ in OUTCOMES.values()):
+        return replace(entry, marks=tuple(each for each in entry.marks if each != "resolved"))
     if "provisional" not in entry.marks or not {*"?¿？؟"}.isdisjoint(entry.what):
         return entry
     others = tuple(each for each in entry.marks if each != "provisional")

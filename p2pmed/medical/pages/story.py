@@ -221,8 +221,9 @@ def moment_of(item: TimelineItem) -> int:
 
 
 def is_aside(item: TimelineItem) -> bool:
-    """Whether it is a bill, or the address of a clinic or a colleague: read last."""
-    return CATEGORY_OF.get(item.kind) is Category.INSURANCE or item.kind in OTHERS
+    """Whether it is a bill, or the address of a clinic, a colleague or a relative: read last."""
+    is_other = item.kind in OTHERS or item.kind == "RelatedPerson"
+    return is_other or CATEGORY_OF.get(item.kind) is Category.INSURANCE
 
 
 def is_shown(item: TimelineItem) -> bool:

@@ -61,6 +61,7 @@ from p2pmed.values import Discreet
 from p2pmed.web.pages.rights import is_of_here, may_write
 from p2pmed.web.pages.seen_notices import unseen
 from p2pmed.web.pages.site import SIGNED_IN
+from p2pmed.web.pages.visitors import UNATTENDED
 
 ChoiceT = TypeVar("ChoiceT", bound=Enum)
 ALARMS_SHOWN: Final = 10
@@ -135,7 +136,8 @@ def add_today(site: Site, saved: Saved) -> None:
         from_home = await _from_home(site)  # first: a message may be a question
         limit = SHOWN_MAX if "all" in request.query else SHOWN
         day = await visits.today(limit=limit)
-        news = saved.news() if site.node.desk.reads_records() else b""
+        is_asked = site.node.desk.reads_records() and UNATTENDED not in request.headers
+        news = saved.news() if is_asked else b""
         waiting = visits.withheld().entries if site.may("visits.withheld") else ()
         withheld = dict.fromkeys(each.patient for each in waiting)
         people = await visits.people([*withheld, *filter(None, [news])])
@@ -290,9 +292,7 @@ def _line(site: Site, row: Listed) -> Line:
 
 
 def coming(node: Node, visit: Recorded | None) -> list[tuple[int, str]]:
-    """Next visits to choose from, where the visit says that there should be one: after so many days,
-    on which day.
-    """
+    """Next visits to choose from, if a visit calls for one: after so many days, on which day."""
     if visit is None or not (usual_days := visit.again or visit.usually):
         return []
     now = node.desk.days.this_day()

@@ -49,6 +49,7 @@ BEGUN: Final = 50
 """For who asks for the first letters: after whatever is alike."""
 BIRTH_POINTS: Final = (30, 24)
 """For the date itself, and with day and month changed over or where one is an estimate."""
+PHONE_END: Final = 4
 NUMBER_POINTS: Final = 60
 
 Fit: TypeAlias = tuple[int, tuple[str, ...]]
@@ -142,6 +143,11 @@ class PersonQuery(Discreet, kw_only=True):
         return bool(self.name) and not (self.births or self.number or self.phones)
 
     @property
+    def phone_end(self) -> str | None:
+        """The last digits of a telephone number, if only these were typed."""
+        return next((each for each in self.phones if len(each) == PHONE_END), None)
+
+    @property
     def whole(self) -> list[Term]:
         """Terms that say much."""
         terms = [(Field.IDENTIFIER, self.number)] if self.number else []
@@ -189,7 +195,7 @@ class PersonQuery(Discreet, kw_only=True):
         ):
             if asked:
                 possible += NUMBER_POINTS
-                if asked in known:
+                if asked in known or (code == "phone" and self.phone_end in map(end_of, known)):
                     points += NUMBER_POINTS
                     reasons.append(code)
         return _fit(points, possible, reasons)
@@ -230,6 +236,11 @@ def _fit(points: int, possible: int, reasons: list[str]) -> Fit:
 
 def _number(text: str) -> str:
     return identifier(text) if text.strip() else ""
+
+
+def end_of(phone: str) -> str:
+    """The last digits of a telephone number, by which people know theirs."""
+    return phone[-PHONE_END:]
 
 
 def _phones(text: str) -> tuple[str, ...]:

@@ -24,6 +24,8 @@ from p2pmed.node.access.sessions import SignedIn
 from p2pmed.node.node import Node
 from p2pmed.world import Space, rows_under
 
+UNATTENDED: Final = "P2pmed-Unattended"
+"""The header of a request that a page makes by itself."""
 BROWSERS: Final = b"browser."
 """Rows of ``Space.LOCAL``: the digest of a cookie -> when it signed in (8), and who (32)."""
 KEPT_MS: Final = 86_400_000
@@ -68,8 +70,8 @@ class Visitors:
         return browser.who if (browser := self._open(request)) else None
 
     def touch(self, request: web.Request) -> None:
-        """Somebody uses this browser, which postpones its lock."""
-        if browser := self._open(request):
+        """Somebody uses this browser, which postpones its lock. A page's own timer does not."""
+        if (browser := self._open(request)) and UNATTENDED not in request.headers:
             browser.touched = browser.who.touched = time.monotonic()
 
     def _open(self, request: web.Request) -> _Browser | None:

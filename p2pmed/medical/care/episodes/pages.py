@@ -13,7 +13,7 @@ from p2pmed.medical.care.episodes.answers import EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.counts_as import with_choice
-from p2pmed.medical.pages.form_page import FormPage, add_form
+from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import choice, picked_day
@@ -32,10 +32,18 @@ async def _pressed(page: FormPage) -> None:
         judged = await page.node.episodes.preview(patient, typed["change"], typed["to"])
         page.results["judged"] = judged
         return
-    answer = await _end(page.site, patient, typed)
+    named = {"name": await _babys_name(page)} if typed["how"] == "birth" else {}
+    answer = await _end(page.site, patient, Fields({**typed, **named}))
     if answer is None or not (answer.still_open or answer.still_read):
         raise web.HTTPSeeOther(page.request.path.removesuffix("/end"))
     page.done(answer=answer)
+
+
+async def _babys_name(page: FormPage) -> str:
+    """The typed name, or else the mother's in the words of the page."""
+    mother = await page.site.person(page.request, strip=True)
+    words = page.site.language(page.request).gettext("Baby of %(name)s")
+    return page.typed["name"].strip() or words % {"name": mother.name}
 
 
 async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeEnded | None:

@@ -1,4 +1,4 @@
-"""Share with a clinic's other computers an urgent text that nobody has sorted, and the modem's hours.
+"""Share with a clinic's other computers an unsorted urgent text, and the modem's hours.
 
 A note stays in the log for good. So a text from a patient's number is sealed once more under her
 key, and her erasure makes it unreadable.

@@ -22,6 +22,8 @@ from p2pmed.medical.care.prescriptions import prescribed_for
 from p2pmed.medical.care.visits.doubled import answer_name, doubled_rows
 from p2pmed.medical.care.visits.lists import DayList, Row
 from p2pmed.medical.care.visits.unseen_pairs import TimedRecord, UnseenPair, unseen_pairs
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.display.sections import CERTIFICATES, is_certificate
 from p2pmed.medical.patient.chart import ALLERGY, MEDICINES, Chart, Ended, Item, Listed, State
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.search.namesakes import namesakes
@@ -39,6 +41,7 @@ if TYPE_CHECKING:
 WATCHED_DAYS: Final = 62
 ENTRIES_MAX: Final = 200
 """The newest of one patient, or the newest registrations, that are compared."""
+NOTICES: Final = ("Notification of a birth", "Notification of a death")
 TABLES: Final = {"day_written": "is_person INT, author BLOB, written INT"}
 INDEX: Final = "day_written (written)"
 _REGISTERED: Final = """SELECT patient, author FROM day_written
@@ -54,7 +57,8 @@ _TREATED_BETWEEN: Final = """SELECT DISTINCT patient FROM day_written
 
 def view_rows(record: OpenedRecord) -> Iterator[tuple[object, ...]]:
     """Yield an index row of a record that can clash. An Encounter stands for its prescriptions."""
-    if record.ours and record.type in ("Patient", "Encounter", ALLERGY, *MEDICINES):
+    is_notice = record.type == "DocumentReference" and CERTIFICATES.encode() in record.raw
+    if record.ours and (is_notice or record.type in ("Patient", "Encounter", ALLERGY, *MEDICINES)):
         yield "day_written", record.type == "Patient", record.author, record.written_ms
 
 
@@ -150,7 +154,21 @@ class Clashes:
         found = [each for each in recent if await self._is_clash(patient, opened, taken, each)]
         # One answer settles all of a patient's, so her one row names them all.
         rows = [_row(found[-1].later, _clash_text(opened, names, found))] if found else []
+        rows += self._notices(opened)
         return [*rows, *doubled_rows(self._node, opened, since // DAY_MS)]
+
+    def _notices(self, opened: Opened) -> list[Row]:
+        """A birth or a death that two laptops have notified: each paper has its own number."""
+        papers = {at: concept_text(e.get("type")) for at, e in opened.records if is_certificate(e)}
+        pairs = unseen_pairs(self._node, (at for at in papers if papers[at] in NOTICES))
+        text = say(
+            "Two papers for the registrar. If they tell of one birth or death, withdraw one."
+        )
+        return [
+            _row(each.later, text)
+            for each in pairs
+            if papers.get(each.earlier.record) == papers.get(each.later.record)
+        ]
 
     async def as_directed(self, patient: bytes, opened: Opened, chart: Chart) -> Listed:
         """Return a chart's medicines for a paper: an allergy that their giver lacked ends them.

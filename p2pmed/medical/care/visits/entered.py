@@ -30,6 +30,7 @@ _PAIR: Final = re.compile(r"(\d{2,3})(?:[ /\\-]+|([.,\u066b]))(\d{2,3})(?: ?mmhg
 """A keypad without a slash parts the numbers of a pressure by its decimal mark."""
 _MEANS: Final = re.compile(r"(\d{2,3}(?:\.\d+)?) ?/() ?(\d{2,3}(?:\.\d+)?)(?i: ?mmhg)?")
 """158.67/112.33, in the groups of ``_PAIR``."""
+_DEGREES_AND_TENTHS: Final = re.compile(r"(\d\d)度(\d)")
 
 
 class Unitless(Decimal):
@@ -119,6 +120,8 @@ def _parsed(name: str, typed: str, *, is_alone: bool) -> Entered:
         return Entered(
             name=name, text=plain, typed=typed, pair=(Decimal(pair[1]), Decimal(pair[3]))
         )
+    if name == "temperature" and (spoken := _DEGREES_AND_TENTHS.fullmatch(plain)):
+        typed = f"{spoken[1]}.{spoken[2]}"
     return _number(name, typed) or Entered(name=name, text=plain, typed=typed)
 
 

@@ -1,4 +1,4 @@
-"""Propose the next visit from what a visit says: its illnesses, readings, pregnancy and supplies."""
+"""Propose the next visit from a visit's illnesses, readings, pregnancy and supplies."""
 
 from __future__ import annotations
 

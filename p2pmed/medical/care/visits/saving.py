@@ -16,7 +16,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Invalid, InvalidArgument
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.finding import day_of, day_text
+from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.prescriptions import VisitOrder
@@ -34,7 +34,6 @@ from p2pmed.medical.care.visits.findings import Findings, doubtful_lines
 from p2pmed.medical.care.visits.follow_up import (
     days_until_again,
     needs_of,
-    systolic_goal,
 )
 from p2pmed.medical.care.visits.handing import (
     Handed,
@@ -46,7 +45,12 @@ from p2pmed.medical.care.visits.handing import (
     stops_of,
 )
 from p2pmed.medical.care.visits.inheriting import with_restrictions, without
-from p2pmed.medical.care.visits.next_visit import goal_on_page, proposed_days, sure_codes, supplies_end
+from p2pmed.medical.care.visits.next_visit import (
+    goal_on_page,
+    proposed_days,
+    supplies_end,
+    sure_codes,
+)
 from p2pmed.medical.care.visits.numbers import (
     Reading,
 )
@@ -59,14 +63,11 @@ from p2pmed.medical.care.visits.urgency import mark
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.care.visits.value import ClinicVisit
 from p2pmed.medical.care.visits.withheld import VisitRecords
-from p2pmed.medical.catalogue import Certainty, typed_diagnosis
 from p2pmed.medical.catalogue.choices import Meaning, as_written, meaning_in
 from p2pmed.medical.catalogue.suitability import Who
-from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.medicines import MEDICINE, is_stop
-from p2pmed.medical.patient.chart.treatments import may_last
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.attendance import with_attendance
 from p2pmed.medical.record.origins import Origin, with_origin

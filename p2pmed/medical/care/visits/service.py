@@ -62,7 +62,6 @@ from p2pmed.medical.care.visits.danger import (
 )
 from p2pmed.medical.care.visits.day import DayLists
 from p2pmed.medical.care.visits.doubled import DoubledEntries
-from p2pmed.medical.care.visits.next_visit import goal_on_page, proposed_days
 from p2pmed.medical.care.visits.drafting import (
     draft_of,
     moment_of,
@@ -82,6 +81,7 @@ from p2pmed.medical.care.visits.handing import Overrides
 from p2pmed.medical.care.visits.inheriting import restricted_at_door
 from p2pmed.medical.care.visits.known import danger_signs, known_of
 from p2pmed.medical.care.visits.later import as_treatment, visit_followed
+from p2pmed.medical.care.visits.next_visit import goal_on_page, proposed_days
 from p2pmed.medical.care.visits.own_records import open_visit
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.saving import as_measured, must_fit, verdicts_of

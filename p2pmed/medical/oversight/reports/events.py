@@ -113,10 +113,10 @@ class History:
         """The diagnoses that were not ruled out, and facts of the kinds ``also``."""
         return [each for each in self.of("illness", *also) if not each.is_ruled_out]
 
-    def uncounted(self, period: Period) -> Iterator[Fact]:
+    def uncounted(self, period: Period, illness: Sequence[str] = ()) -> Iterator[Fact]:
         """What may be a case and counts as none: a test here that is not known to be negative, for
         an illness that nobody has diagnosed, and an imported diagnosis or positive test that nobody
-        has called our own.
+        has called our own. With the codes of an ``illness``, tests for others are left out.
         """
         for fact in (each for each in self.illnesses("test") if period.has(each.day)):
             is_positive = fact.what == "test" and fact.mark == "positive"
@@ -126,7 +126,8 @@ class History:
                 fact.here and (is_positive or fact.is_unclear) and (codes := self._tested_for(fact))
             ):
                 said = (e for e in self.of("illness", "denial") if has_illness(codes, e.codes))
-                if not (any(self._explains(e, fact) for e in said) or self._was_repeated(fact)):
+                is_clear = any(self._explains(e, fact) for e in said) or self._was_repeated(fact)
+                if not is_clear and (has_illness(illness, codes) or has_illness(codes, illness)):
                     yield fact
 
     def _was_repeated(self, test: Fact) -> bool:

@@ -81,7 +81,7 @@ _OF_PERSON: Final = "FROM registration CROSS JOIN {} USING (patient) WHERE perso
 
 
 async def not_counted(
-    node: _ReadingContext, period: Period, patience_s: float | None
+    node: _ReadingContext, period: Period, patience_s: float | None, illness: Sequence[str] = ()
 ) -> NotCounted:
     """Bring the view up to date, and say what it lacks."""
     await node.catch_up()
@@ -96,7 +96,7 @@ async def not_counted(
     out = sum(each.made < until and each.until >= since for each in lists)
     waiting = sum(since <= each.at < until for each in (await node.phones.waiting()).waiting)
     closed = node.views.closed(FACTS, since_ms=since, ours=True)
-    left_out = [fact async for _, fact in uncounted(node, period) if not fact.is_unclear]
+    left_out = [fact async for _, fact in uncounted(node, period, illness) if not fact.is_unclear]
     answers = await returned_uncoded(node, _written_for(node, period))
     returned = [fact for _, fact in answers if fact.here and period.has(fact.day)]
     return NotCounted(
@@ -110,7 +110,9 @@ async def not_counted(
     )
 
 
-async def uncounted(node: _ReadingContext, period: Period) -> AsyncIterator[tuple[Person, Fact]]:
+async def uncounted(
+    node: _ReadingContext, period: Period, illness: Sequence[str] = ()
+) -> AsyncIterator[tuple[Person, Fact]]:
     """What may be a case of the period and counts as none, each with its person."""
     sql = """SELECT person FROM report_imported CROSS JOIN registration USING (patient)
         WHERE day BETWEEN ?1 AND ?2 UNION
@@ -120,7 +122,7 @@ async def uncounted(node: _ReadingContext, period: Period) -> AsyncIterator[tupl
     people: dict[bytes, list[Fact]] = {who: [] for (who,) in node.views.query(FACTS, sql, asked)}
     returned = await _returned(node, period)
     async for history in _histories(node, _joined(people, returned), ()):
-        for fact in history.uncounted(period):
+        for fact in history.uncounted(period, illness):
             yield history.person, fact
 
 

@@ -30,7 +30,7 @@ from p2pmed.functions.views import OpenedRecord, Row, View, Views
 from p2pmed.medical.fhir.display.names import name_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.copies import Copy, copy_of
-from p2pmed.medical.record.asking import KnownNames
+from p2pmed.medical.record.asking import KnownNames, end_of
 from p2pmed.medical.record.beginnings import begins
 from p2pmed.medical.record.matching import BLOCK_MAX, Person, blocks_of
 from p2pmed.medical.record.romanise import is_han
@@ -80,6 +80,7 @@ def _rows(records: Sequence[OpenedRecord]) -> Iterator[Row]:
         *(f"w{word}" for name in names for word in sorted(words_of(name))),
         *(f"j{joined(name)}" for name in names),
         *(f"={sound}" for _, sound in word_terms(tuple(words))),
+        *(f"t{end_of(phone)}" for phone in sorted(person.phones)),
         *(f"~{block}" for block in blocks_of(person)),
     ]
     copy = (raw, source) if source and len(raw) <= COPIED_BYTES_MAX else (None, None)
@@ -98,7 +99,7 @@ def _starts(word: str) -> range:
 
 NAMES: Final = View(
     name="names",
-    version=7,
+    version=8,
     tables={
         "name_written": "written TEXT, birth TEXT, names BLOB, details BLOB, source BLOB",
         "name_key": "part INT, key TEXT",
@@ -143,6 +144,12 @@ def sounding_so(views: Views, sound: str) -> list[bytes]:
     """Patients in whose names a word has this sound."""
     sql = f"SELECT patient FROM {_KEYS} key = ?"
     return [patient for (patient,) in views.query(NAMES, sql, (f"={sound}",))]
+
+
+def ending_so(views: Views, digits: str) -> list[bytes]:
+    """Patients with a telephone number that ends in these digits."""
+    sql = f"SELECT patient FROM {_KEYS} key = ? LIMIT ?"
+    return [patient for (patient,) in views.query(NAMES, sql, (f"t{digits}", COUNTED_MAX))]
 
 
 def names_of(views: Views, patients: Sequence[bytes]) -> dict[bytes, KnownNames]:

@@ -43,6 +43,7 @@ from p2pmed.medical.patient.search.names import (
     born_since,
     called,
     copies_of,
+    ending_so,
     names_of,
     sounding_so,
 )
@@ -339,6 +340,9 @@ class Search:
         same as these, unless some patients are closed here.
         """
         views, votes = self._node.views, dict[bytes, int]()
+        if asked.phone_end and self._is_admitted():
+            await views.refresh(NAMES, patience_s=PATIENCE_S)
+            votes = dict.fromkeys(ending_so(views, asked.phone_end), WEIGHT[Field.PHONE])
         for terms in (asked.whole, asked.words):
             if len(votes) >= ENOUGH:
                 break

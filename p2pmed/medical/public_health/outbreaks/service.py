@@ -170,7 +170,8 @@ class Outbreaks:
         if not self._node.desk.reads_records():
             raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
         recent = counting.span(max(min(weeks), self._weeks()[0]), max(weeks) + 6)
-        gaps = await reading.not_counted(self._node, recent, patience_s)
+        illness = rows[0].codes if len(rows) == 1 and rows[0].count == "cases" else ()
+        gaps = await reading.not_counted(self._node, recent, patience_s, illness)
         cases = await counting.cases_in(self._node, rows, weeks)
         dead = {e.person.patient for e in cases if e.no_cause and recent.has(e.fact.day)}
         proposed = sum(

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import days_in
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.medicines.notations import ONCE_ONLY
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
@@ -48,9 +49,13 @@ def order_of_row(typed: Mapping[str, str], infusion: str = "") -> MedicationOrde
 
 def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
     counts = {name: _count(said[name], most) for name, most in _MOST.items()}
+    if counts["days"] is None and (days := days_in(said["days"])):
+        counts["days"] = _count(str(days), _MOST["days"])
     unread = [said[name] for name, count in counts.items() if count is None and name != "times"]
     frequency = _frequency(said["frequency"], counts["days"])
-    if counts["times"] is None:  # such as "bd", which the reader may know
+    if counts["times"] is None and frequency == Frequency.AS_NEEDED:  # such as "q6h"
+        frequency = f"{said['times']} as needed"
+    elif counts["times"] is None:  # such as "bd", which the reader may know
         unread += [said["times"]] * bool(frequency)
         frequency = frequency or said["times"]
     return {

@@ -20,7 +20,7 @@ from p2pmed.medical.supply.medicines.checks.findings import (
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.names import named_in
 from p2pmed.medical.supply.stockbook import End
-from p2pmed.sentences import joined, say_as, say
+from p2pmed.sentences import joined, say, say_as
 
 if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.service import Medicines

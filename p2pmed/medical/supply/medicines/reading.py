@@ -101,6 +101,7 @@ _LITRES: Final = "l|lit(?:re|er|ro)s?|升|لتر"
 _ANY_ONE: Final = re.compile(r"each|ea|doses?|unit|pcs?|nos?", re.IGNORECASE)
 """One of whatever a product is counted in."""
 _NUMBER_WORD: Final = re.compile(rf"^({'|'.join(NUMBER_WORDS)})(?![a-z一二三四五六七八九十])")
+_AND_A_HALF: Final = re.compile(r"^(\d) ?([片粒支袋包丸])半$")
 _FIGURE: Final = re.compile(r"([\d¼-¾⅐-⅞](?:[\d¼-¾⅐-⅞.,/⁄．／ ]*[\d¼-¾⅐-⅞])?) ?(万)?")
 _BY_WEIGHT: Final = re.compile("kg|公斤|千克", re.IGNORECASE)
 _VOLUME: Final = re.compile(r"(?<![a-z])ml\b|毫升", re.IGNORECASE)
@@ -684,6 +685,7 @@ def _dose(
     """The dose, or else the largest that the words may mean."""
     text = " ".join(in_symbols(words).casefold().split())
     text = _NUMBER_WORD.sub(lambda word: NUMBER_WORDS[word[1]], text)
+    text = _AND_A_HALF.sub(r"\1½\2", text)
     usual, figure = picked or product.dose_units[0], _FIGURE.match(text)
     if figure and (number := _number(figure[1])):
         rest = text[figure.end() :].strip(" .。")

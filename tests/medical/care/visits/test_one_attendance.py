@@ -1,6 +1,8 @@
 """A patient's day is one attendance, and its doctor sees each result, also after work apart."""
 
+import os
 import re
+import time
 
 import pytest
 from cut_laptops import MINUTE, ZINC, clinic_of
@@ -243,3 +245,44 @@ async def test_a_cut_off_cashier_takes_a_payment_for_a_named_patient(clinic):
     bill = await doctor.cashier.bill_of(patient)
     assert (bill.left, [each.total for each in bill.receipts]) == (0, [1_500])
     assert (await doctor.cashier.unpaid()).bills == ()
+
+
+async def test_a_death_that_two_laptops_notified_is_listed(clinic):
+    for node in (clinic.desk, clinic.doctor):
+        await node.certificates.died(clinic.patient, node.desk.days.this_day(), "Mu")
+        clinic.ahead += 10 * MINUTE
+    await clinic.meet()
+    [row] = (await clinic.desk.visits.today()).clashes
+    assert "Two papers" in row.text
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+async def test_an_urgent_text_reaches_every_laptop(clinic, tmp_path, is_known):
+    """Reception sees whom to call, and not the words. Whoever sorts it does so for all."""
+    desk, doctor, number = clinic.desk, clinic.doctor, "09450003333"
+    for name in ("Thida", "Lwin") if is_known else ():
+        await desk.registration.receive(family=name, birth_date="1990", phones=[number])
+    for each in ("inbox", "outbox", "sent", "error"):
+        (tmp_path / "spool" / each).mkdir(parents=True)
+    await desk.messages.modem(tmp_path / "spool")
+    for at, text in enumerate(("my child has fits and cannot wake", "thank you")):
+        file = tmp_path / "spool" / "inbox" / f"IN20000101_00000{at}_00_{number}_00.txt"
+        file.write_text(
+            "; This file format was designed for Gammu\n[SMSBackup000]\n"
+            f"Text00 = {text.encode('utf-16-be').hex()}\nCoding = Unicode\n"
+        )
+        os.utime(file, (time.time() - 600,) * 2)
+    await desk.service("staff").add("Min", words=PASSPHRASE, roles=["reception"])
+    async with pages_of(desk, PASSPHRASE, "Min") as site:
+        for page in (await site.get("/today"), await site.get("/messages")):
+            assert (number in page, "Thida" in page, "fits" in page) == (True, is_known, False)
+    await clinic.meet()
+    async with pages_of(doctor, PASSPHRASE) as site:
+        assert number in await site.get("/today")
+        page = await site.get("/messages")
+        assert ("cannot wake" in page, "thank you" in page) == (True, False)
+        [message] = (await doctor.messages.unsorted()).messages
+        await doctor.messages.sort(message.message.hex(), drop=True)
+    await clinic.meet()
+    async with pages_of(desk, PASSPHRASE, "Min") as site:
+        assert "may be urgent" not in await site.get("/today")
