@@ -83,7 +83,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
             return _form(site, request, card=typed)
     people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     more, closed, unread = False, 0, 0
-    is_sure = bool(people) or not (is_name or len(typed) == PHONE_END)  # others may end so too
+    is_sure = bool(people) or _is_whole_number(typed, is_name=is_name)
     if not people:
         answer = await search(node, **{"name" if is_name else "number": typed})
         people = [(each.patient, each.demographics) for each in answer.patients]
@@ -120,6 +120,11 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
         faults=faults,
         is_own_part=bool(node.desk.scope.held),
     )
+
+
+def _is_whole_number(typed: str, *, is_name: bool) -> bool:
+    """A telephone's last digits are not: they may find somebody else."""
+    return not is_name and len(typed) != PHONE_END
 
 
 def _is_written_so(row: Row, typed: str) -> bool:

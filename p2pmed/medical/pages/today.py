@@ -136,8 +136,7 @@ def add_today(site: Site, saved: Saved) -> None:
         from_home = await _from_home(site)  # first: a message may be a question
         limit = SHOWN_MAX if "all" in request.query else SHOWN
         day = await visits.today(limit=limit)
-        is_asked = site.node.desk.reads_records() and UNATTENDED not in request.headers
-        news = saved.news() if is_asked else b""
+        news = _news(site, request, saved)
         waiting = visits.withheld().entries if site.may("visits.withheld") else ()
         withheld = dict.fromkeys(each.patient for each in waiting)
         people = await visits.people([*withheld, *filter(None, [news])])
@@ -191,6 +190,12 @@ def add_today(site: Site, saved: Saved) -> None:
         readers="visits.today",
     )
     site.add("/awake", _awake, readers=SIGNED_IN)
+
+
+def _news(site: Site, request: web.Request, saved: Saved) -> bytes:
+    """Whose visit was just saved. A page that renews itself must not use that up."""
+    is_asked = site.node.desk.reads_records() and UNATTENDED not in request.headers
+    return saved.news() if is_asked else b""
 
 
 async def _decided(site: Site, request: web.Request) -> web.StreamResponse:
@@ -331,14 +336,17 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
         case {"other": other}:
             await node.linking.link(patient, site.handles.patient(other), reason="same-person")
         case {"died": _}:
-            died = Correction(died=form.get("died_on") or DIED)
-            await node.patients.correct(patient, died, reason="died")
+            await node.patients.correct(patient, _death(form), reason="died")
         case {"drop": "form"}:
             await _drop_forms(site, patient)
         case {"drop": _}:
             await visits.unfinished.drop(patient)
         case _:
             raise ConfigError("nothing was chosen", hint="choose one of the answers")
+
+
+def _death(form: Mapping[str, str]) -> Correction:
+    return Correction(died=form.get("died_on") or DIED)
 
 
 async def _settle(site: Site, patient: bytes, done: Ended) -> None:

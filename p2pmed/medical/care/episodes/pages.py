@@ -19,6 +19,7 @@ from p2pmed.medical.pages.storeroom import second_person, staff_of
 from p2pmed.medical.pages.today import choice, picked_day
 from p2pmed.medical.patient.chart import Ended, could_bear
 from p2pmed.medical.supply.medicines.listing import without_supplies
+from p2pmed.web.pages.languages import Language
 
 
 def add_episodes(site: Site) -> None:
@@ -42,7 +43,7 @@ async def _pressed(page: FormPage) -> None:
 async def _babys_name(page: FormPage) -> str:
     """The typed name, or else the mother's in the words of the page."""
     mother = await page.site.person(page.request, strip=True)
-    words = page.site.language(page.request).gettext("Baby of %(name)s")
+    words = Language(page.site.language(page.request)).gettext("Baby of %(name)s")
     return page.typed["name"].strip() or words % {"name": mother.name}
 
 

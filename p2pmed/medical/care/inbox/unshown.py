@@ -58,7 +58,7 @@ def is_result(members: Mapping[str, Any]) -> bool:
 
 def view_rows(record: OpenedRecord) -> Iterator[Row]:
     """Yield the index row of one of this clinic's results, check-ins or visits."""
-    if record.type != "Encounter" and b'"laboratory"' not in record.raw:
+    if not record.ours or (record.type != "Encounter" and b'"laboratory"' not in record.raw):
         return
     members, writer = members_of(record.raw), writer_name(record.writer)
     day, status = occurred_day(members), status_of(members)

@@ -28,8 +28,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     is_own, written = record.ours or record.taken_over, record.written_ms
     if is_own and record.type in ("Patient", "Encounter"):
         yield "inbox_care", written
-    if record.ours:
-        yield from unshown.view_rows(record)
+    yield from unshown.view_rows(record)
     if record.type == "Patient":
         if record.earlier or record.corrected_ms > written:
             yield "inbox_corrected", record.corrected_ms

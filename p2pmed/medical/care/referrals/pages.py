@@ -432,9 +432,6 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
     notes = _notes(told)
     doses, sent = dict(doses_given(chart)), _sent_for(told)
     apart = {*reactions, *notes, *doses, *sent}
-    dated = [(e[0], occurred_day(e[1]), e[1]) for at, e in told.items() if at not in apart]
-    times = iter(repeat_times([members for *_, members in dated]))
-    lines = [(said, day, next(times), members) for said, day, members in dated]
     return {
         "notes": [*notes.values()],
         "allergies": allergies(chart.must_not_have, lambda item: told[item.record][0]),
@@ -443,6 +440,15 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
         "sent_for": [*sent.values()],
         "pregnancy": chart.pregnancy,
         "reactions": [(each.name, told[at][0], each.day) for at, each in reactions.items()],
+        **_findings([each for at, each in told.items() if at not in apart]),
+    }
+
+
+def _findings(along: Sequence[Said]) -> dict[str, Any]:
+    """A letter's tests and measurements, each with its day, and its time if it was repeated."""
+    times = repeat_times([members for _, members in along])
+    lines = [(said, occurred_day(e), at, e) for (said, e), at in zip(along, times, strict=True)]
+    return {
         "done": [
             (described, day, at_ms)
             for described, day, at_ms, members in lines

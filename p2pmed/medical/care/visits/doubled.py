@@ -93,7 +93,10 @@ def doubled_in(node: VisitsContext, opened: Opened) -> Iterator[Doubled]:
             yield found
 
 
-def _savings(node: VisitsContext, opened: Opened) -> Iterator[_Saving]:
+def _by_event(
+    node: VisitsContext, opened: Opened
+) -> dict[tuple[bytes, str], list[tuple[bytes, Source]]]:
+    """By laptop and event, this clinic's visits and medicines, each after its first record."""
     origins, items = origins_of(opened), {each.id: each for each in opened.items}
     groups = dict[tuple[bytes, str], list[tuple[bytes, Source]]]()
     for record, members in opened.records:
@@ -101,8 +104,13 @@ def _savings(node: VisitsContext, opened: Opened) -> Iterator[_Saving]:
         if _counts(members) and first in items and node.visits.is_own(opened, items[record]):
             key = items[first].author, event_in(members) or occurred_day(members)
             groups.setdefault(key, []).append((first, (record, members)))
+    return groups
+
+
+def _savings(node: VisitsContext, opened: Opened) -> Iterator[_Saving]:
+    items = {each.id: each for each in opened.items}
     told = {event_in(e) for _, e in opened.records if e.get("resourceType") == "Condition"}
-    for (_, event), some in groups.items():
+    for (_, event), some in _by_event(node, opened).items():
         visit = next((each for _, each in some if each[1]["resourceType"] == "Encounter"), None)
         first = min((items[first].recorded_ms, first) for first, _ in some)
         is_examined = bool(visit and (visit[1].get("reasonCode") or event in told))
@@ -134,7 +142,11 @@ def _orders(node: VisitsContext, given: Sequence[Source]) -> list[tuple[set[str]
     return found
 
 
-def _compared(node: VisitsContext, kept: _Saving, copy: _Saving) -> Doubled | None:
+def _in_both(
+    node: VisitsContext, kept: _Saving, copy: _Saving
+) -> list[tuple[list[Source], list[Source]]]:
+    """``Doubled.medicines``."""
+
     def has_pack(order: list[Source]) -> bool:
         return any(node.drugs.pack_in(members) for _, members in order)
 
@@ -145,6 +157,11 @@ def _compared(node: VisitsContext, kept: _Saving, copy: _Saving) -> Doubled | No
         # A scanned pack has really left. The same one twice is a discrepancy of its own.
         if first and not (has_pack(first) and has_pack(second)):
             medicines.append((second, first) if has_pack(second) else (first, second))
+    return medicines
+
+
+def _compared(node: VisitsContext, kept: _Saving, copy: _Saving) -> Doubled | None:
+    medicines = _in_both(node, kept, copy)
     visits = (kept.visit, copy.visit) if kept.visit and copy.visit else None
     if visits and event_in(visits[0][1]) == event_in(visits[1][1]):  # both ended one check-in
         visits = None

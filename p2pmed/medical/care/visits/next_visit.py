@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import date, timedelta
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.calendars import EPOCH
@@ -11,7 +12,7 @@ from p2pmed.functions.finding import day_of
 from p2pmed.functions.function import is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.medical.care.visits.drafting import VisitDraft
-from p2pmed.medical.care.visits.facts import facts_of
+from p2pmed.medical.care.visits.facts import Fact, facts_of
 from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
     needs_of,
@@ -68,25 +69,31 @@ async def proposed_days(node: VisitsContext, draft: VisitDraft, given: Sequence[
     It is also 0 if a date is planned, unless something newly found needs an earlier one.
     """
     now, codes = draft.now, sure_codes(draft)
-    is_pregnant = any(each.startswith(PREGNANCY) for each in codes) or bool(draft.said.period)
+    is_pregnant = _tells_pregnancy(draft, codes)
     if not (is_pregnant or needs_of(codes)):
         return 0
     with reads_to("select"):
         chart = await node.charts.read(now.about.patient)
     known = known_of(chart, EPOCH + timedelta(now.day)).codes
-    typed = (facts_of(raw, record=b"", told=node.desk.now_ms(), mine=True) for raw in draft.facts)
-    facts = [*now.facts, *(fact for some in typed for fact in some)]
-    found = [days_until_next([*codes, *known], facts, goal_on_page(node, now))]
+    found = [days_until_next([*codes, *known], _with_typed(node, draft), goal_on_page(node, now))]
     if is_pregnant or chart.pregnancy.begun:
         found.append(_days_until_contact(draft.visit.last_period or chart.pregnancy.begun, now.day))
     if not (days := min(filter(None, found), default=0)):
         return 0
     days = min([days, *(end - now.day for end in supplies_end(now, given).values())])
-    if now.coming:
-        is_new = not {*needs_of(codes)} <= {*needs_of(known)}
-        is_new |= is_pregnant and not chart.pregnancy.is_likely
-        return days if is_new and now.day + days < now.coming else 0
-    return days
+    is_new = not {*needs_of(codes)} <= {*needs_of(known)}
+    is_new |= is_pregnant and not chart.pregnancy.is_likely
+    return days if not now.coming or (is_new and now.day + days < now.coming) else 0
+
+
+def _tells_pregnancy(draft: VisitDraft, codes: Sequence[str]) -> bool:
+    return any(each.startswith(PREGNANCY) for each in codes) or bool(draft.said.period)
+
+
+def _with_typed(node: VisitsContext, draft: VisitDraft) -> list[Fact]:
+    """The patient's facts, and those of the unsaved visit."""
+    typed = (facts_of(raw, record=b"", told=node.desk.now_ms(), mine=True) for raw in draft.facts)
+    return [*draft.now.facts, *chain.from_iterable(typed)]
 
 
 def _days_until_contact(begun: date | None, today: int) -> int:

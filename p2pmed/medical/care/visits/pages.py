@@ -305,7 +305,7 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     if await _is_over(site, typed, now):
         return await _check_in_form(site, request, await site.person(request), typed, is_over=True)
     reasons, clashes = _merged_reason(site, typed, now)
-    numbers = {e.name: text for e in usual().measurements if (text := one_of(typed, e.name))}
+    numbers = _numbers_in(typed)
     (tests, unsaved), meal = _tests_at_door(site, typed), one_of(typed, "meal")
     doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
     wrong = _records_in(site, typed, "replaces")
@@ -322,6 +322,10 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
         again = {**_still_asked(typed, {each.name for each in asked["doubts"]}), **unsaved}
         return await _check_in_form(site, request, await site.person(request), again, **asked)
     raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
+
+
+def _numbers_in(typed: Typed) -> dict[str, str]:
+    return {each.name: text for each in usual().measurements if (text := one_of(typed, each.name))}
 
 
 def _still_asked(typed: Typed, doubted: set[str]) -> Typed:

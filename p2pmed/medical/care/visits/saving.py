@@ -296,7 +296,7 @@ async def answer_of(
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
     orders = zip(draft.visit.orders, draft.ordered, strict=True)
-    is_open_ended = next_day is None and not now.coming
+    again, usually = await _if_unplanned(node, draft, giving.given)
     return Recorded(
         receipt=receipts[-1],
         measured=as_measured(saved, measured, receipts, day_text(now.day)),
@@ -310,8 +310,8 @@ async def answer_of(
         encounter=now.about.visit,
         unchecked=(*giving.unchecked, *_unread_to_sign(draft)),
         short=_short(now, giving.given, next_day),
-        again=_days_until_again(node, draft) if is_open_ended else 0,
-        usually=await proposed_days(node, draft, giving.given) if is_open_ended else 0,
+        again=again,
+        usually=usually,
         packs=handed.refused,
         allergies=giving.despite,
         is_grave=any(each.grave for each in giving.given),
@@ -428,6 +428,15 @@ def as_measured(
         )
         for each in readings
     )
+
+
+async def _if_unplanned(
+    node: VisitsContext, draft: VisitDraft, given: Sequence[Judged]
+) -> tuple[int, int]:
+    """``Recorded.again`` and ``Recorded.usually``."""
+    if draft.next_day is not None or draft.now.coming:
+        return 0, 0
+    return _days_until_again(node, draft), await proposed_days(node, draft, given)
 
 
 def _days_until_again(node: VisitsContext, draft: VisitDraft) -> int:

@@ -202,6 +202,12 @@ def _diagnoses(diagnoses: Sequence[tuple[Item, Diagnosis]]) -> Iterator[str]:
             yield name if item.state is State.KNOWN or says_doubt else say("{0}?", name)
 
 
+def _by_label(texts: Mapping[str, str]) -> dict[str, str]:
+    if texts.keys() == {"upper", "lower"}:
+        return {"Blood pressure": f"{texts['upper'].split()[0]}/{texts['lower']}"}
+    return {usual().measurement(name).label: text for name, text in texts.items()}
+
+
 def _measured(resources: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
     """Both numbers of a pressure as one. A number that is still in question has a question mark;
     such a weight is left out, since it may be twice the true one and others dose by it.
@@ -211,10 +217,7 @@ def _measured(resources: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str
     firsts = [readings[0].name for _, readings in taken]
     for members, readings in sorted(taken, key=lambda each: moment_of(each[0])):
         texts = {each.name: each.text for each in readings}
-        if texts.keys() == {"upper", "lower"}:
-            found = {"Blood pressure": f"{texts['upper'].split()[0]}/{texts['lower']}"}
-        else:
-            found = {usual().measurement(name).label: text for name, text in texts.items()}
+        found = _by_label(texts)
         if status_of(members) == "preliminary":
             found = {e: say("{0}?", text) for e, text in found.items() if "weight" not in texts}
         time = clock_time(moment_of(members)) if firsts.count(readings[0].name) > 1 else ""

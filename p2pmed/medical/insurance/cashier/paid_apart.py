@@ -6,21 +6,35 @@ day, so that only her record's readers can tell whose it is.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import suppress
 from itertools import permutations
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
-from p2pmed.functions.finding import day_at
+from p2pmed.errors import Conflict, Denied, Invalid, NotFound
+from p2pmed.functions.asked import Day, Patient
+from p2pmed.functions.finding import built, day_at, own_place
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.roles import BILLING
+from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import ChargedVisit, recorded_visits
-from p2pmed.medical.insurance.cashier.answers import PatientReceipt, VisitBill
-from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, visit_name
+from p2pmed.medical.insurance.cashier import words
+from p2pmed.medical.insurance.cashier.answers import Issued, PatientReceipt, VisitBill
+from p2pmed.medical.insurance.cashier.asked import Currency, PaymentMethod, Reference
+from p2pmed.medical.insurance.cashier.part_payments import OWED, PAID_AHEAD, balance
+from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, UnsignedReceipt, visit_name
+from p2pmed.medical.insurance.cashier.rules import Method, Paid
 from p2pmed.medical.record.access.medicine_names import open_keys
+from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.access.written_apart import first_lacked, times_apart
 from p2pmed.medical.record.attendance import is_joined
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.origins import event_in
+from p2pmed.medical.supply.prices import list_currency
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
@@ -86,7 +100,7 @@ def paid_on_two(node: CashierContext, book: ReceiptBook) -> list[tuple[bytes, by
     """Patient and record of the visits of those who paid two laptops while some were apart."""
     desk = node.desk
     cuts = [*times_apart(node, desk.now_ms() - WATCHED_DAYS * DAY_MS)]
-    rows = {e for cut in cuts for e in book.between(cut.first_ms - SKEW_MS, cut.last_ms + SKEW_MS)}
+    rows = [e for cut in cuts for e in book.between(cut.first_ms - SKEW_MS, cut.last_ms + SKEW_MS)]
     takers = dict[bytes, set[bytes]]()
     for row in (row for receipt, row in rows if not book.is_cancelled(receipt)):
         takers.setdefault(row.body.visit, set()).add(row.author)
@@ -99,3 +113,66 @@ def paid_on_two(node: CashierContext, book: ReceiptBook) -> list[tuple[bytes, by
             by_patient.setdefault(visit.patient, set()).update(takers[name])
             paid.append((visit.patient, visit.record))
     return [each for each in paid if len(by_patient[each[0]]) > 1]
+
+
+class PaymentsApart:
+    """The part of ``node.cashier`` for laptops that are, or were, cut off."""
+
+    def __init__(
+        self,
+        node: CashierContext,
+        receipts: ReceiptBook,
+        bill_of: Callable[[bytes, bytes], Awaitable[VisitBill]],
+        signed: Callable[[bytes], PatientReceipt],
+    ) -> None:
+        self._node, self._desk, self._receipts = node, node.desk, receipts
+        self._bill_of, self._signed = bill_of, signed
+
+    def has_claim(self, patient: bytes, record: bytes) -> bool:
+        """Hook: whether a visit has an insurance claim that stands."""
+        return self._node.scheme.drafts.is_claimed(patient, record)
+
+    async def paid_twice(self) -> list[VisitBill]:
+        """Internal: the bills that have a ``second_receipt``."""
+        found = dict[bytes, VisitBill]()
+        await self._desk.catch_up()
+        for patient, visit in paid_on_two(self._node, self._receipts):
+            with suppress(Denied, NotFound), reads_to("select"):
+                if (bill := await self._bill_of(patient, visit)).second_receipt:
+                    found[bill.visit] = bill
+        return [*found.values()]
+
+    @act(
+        BILLING,
+        example="3f2a 12.00 --currency CNY",
+        words=words.issued,
+        partly=True,
+        reads_to="show",
+    )
+    async def ahead(
+        self,
+        patient: Patient,
+        amount: Annotated[str, Says(help="as on her sheet", limit=24)],
+        *,
+        day: Annotated[Day | None, Says(help="of the visit; else today")] = None,
+        currency: Currency = "",
+        method: PaymentMethod = Method.CASH,
+        reference: Reference = "",
+    ) -> Issued:
+        """Take a payment for a visit that this computer lacks; its bill will count it."""
+        desk, place = self._desk, own_place(self._desk)
+        if not shares_rows(desk):
+            raise Conflict(say("this clinic has no other computer"), hint="`p2pmed cashier take`")
+        if not (currency := currency.strip().upper() or list_currency(desk.state(), place)):
+            raise Invalid.of("currency", "which?", hint="such as --currency CNY")
+        if (money_taken := minor_units(amount.strip(), currency)) <= 0:
+            raise Invalid.of("amount", say("a number is needed"))
+        today, line = desk.days.this_day(), balance(OWED, PAID_AHEAD, money_taken)
+        paid = built(lambda: Paid(today, currency, method, reference, 0, True, (line,)))
+        day, opened = today if day is None else day, await self._node.scheme.drafts.open(patient)
+        number = min(len(visits_on(self._node, patient, opened, day)), VISITS_A_DAY - 1)
+        if (secret := next(secrets_ahead(self._node, patient, day, number), None)) is None:
+            raise Denied("this record is closed to this place")
+        name = visit_name(secret, place)
+        [receipt] = await self._receipts.issue([UnsignedReceipt(paid=paid, visit=name)], over=False)
+        return Issued(receipt=receipt, issued=self._signed(receipt.id), rest=None)

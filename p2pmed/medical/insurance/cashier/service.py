@@ -18,7 +18,6 @@ from p2pmed.functions.finding import built, day_text, find_row, own_place
 from p2pmed.functions.function import Says, act, counts_as, is_on_page
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
-from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.care.prescriptions import (
     Fill,
     fill_of,
@@ -43,6 +42,7 @@ from p2pmed.medical.insurance.cashier.answers import (
     Verified,
     VisitBill,
 )
+from p2pmed.medical.insurance.cashier.asked import Currency, PaymentMethod, Reference, signed_amount
 from p2pmed.medical.insurance.cashier.bills import Bills, money_to_do
 from p2pmed.medical.insurance.cashier.charge_prices import ChargePrices
 from p2pmed.medical.insurance.cashier.closed_bills import VOID, as_kept
@@ -51,17 +51,9 @@ from p2pmed.medical.insurance.cashier.debts import RECENT_DAYS, Debts
 from p2pmed.medical.insurance.cashier.drawer import Drawer
 from p2pmed.medical.insurance.cashier.follow_ups import kind_of
 from p2pmed.medical.insurance.cashier.medicines_bill import MedicinesBill, medicines_bill
-from p2pmed.medical.insurance.cashier.paid_apart import (
-    VISITS_A_DAY,
-    paid_on_two,
-    secrets_ahead,
-    visits_on,
-)
+from p2pmed.medical.insurance.cashier.paid_apart import PaymentsApart
 from p2pmed.medical.insurance.cashier.part_payments import (
-    OWED,
-    PAID_AHEAD,
     PAID_BEFORE,
-    balance,
     deferred,
     rest_after,
     without_discounts,
@@ -102,12 +94,11 @@ from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.access.recall_contacts import KeptBill, kept_bills
-from p2pmed.medical.record.access.shared_rows import shares_rows
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.drugs import is_customer
 from p2pmed.medical.supply.medicines.listing import medicines_at
-from p2pmed.medical.supply.prices import PRICES_SET, TEST_LANGUAGES, list_currency
+from p2pmed.medical.supply.prices import PRICES_SET, TEST_LANGUAGES
 from p2pmed.mesh.asks import Thing
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say
@@ -187,13 +178,8 @@ Charged: TypeAlias = Annotated[
 ]
 ClaimId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the claim", find=_claim)]
 ReceiptId: TypeAlias = Annotated[IdOrHex, Says(help="first digits of the receipt", find=_receipt)]
-Reference: TypeAlias = Annotated[
-    str, Says(help="the bank's or mobile-money reference", limit=40, seen_by="here")
-]
-PaymentMethod: TypeAlias = Annotated[Method, Says(help="how the patient pays")]
 Over: TypeAlias = Annotated[bool, Says(help="the patient really pays more than the list")]
 Part: TypeAlias = Annotated[str, Says(help="else all that is left; -5.00 gives back", limit=24)]
-Currency: TypeAlias = Annotated[str, Says(help="such as CNY; else that of the list", limit=3)]
 Prices: TypeAlias = Annotated[
     OneOrMore[str],
     Says(
@@ -208,12 +194,6 @@ Prices: TypeAlias = Annotated[
 
 def _visit(claim: Judged) -> bytes:
     return visit_name(claim.visit, claim.provider)
-
-
-def _signed_amount(text: str, currency: str) -> int | None:
-    if not (text := text.strip()):
-        return None
-    return minor_units(text.removeprefix("-"), currency) * (-1 if text[0] == "-" else 1)
 
 
 def _paid_of(bill: VisitBill | None) -> int | None:
@@ -267,6 +247,7 @@ class Cashier:
         self._node, self._desk, self._scheme = node, node.desk, node.scheme
         self._book, self._receipts = node.scheme.book, ReceiptBook(node)
         self._drawer = Drawer(node, self._receipts)
+        self._apart = PaymentsApart(node, self._receipts, self.bill_of, self.receipt)
 
     # --- a visit's bill --------------------------------------------------------------------
 
@@ -347,53 +328,9 @@ class Cashier:
         found = [as_kept(self._receipts, each) for each in await debts.with_amounts(patient)]
         return found or kept_bills(self._node, patient)
 
-    def has_claim(self, patient: bytes, record: bytes) -> bool:
-        """Hook: whether a visit has an insurance claim that stands."""
-        return self._scheme.drafts.is_claimed(patient, record)
-
-    async def paid_twice(self) -> list[VisitBill]:
-        """Internal: the bills that have a ``second_receipt``."""
-        found = dict[bytes, VisitBill]()
-        await self._desk.catch_up()
-        for patient, visit in paid_on_two(self._node, self._receipts):
-            with suppress(Denied, NotFound), reads_to("select"):
-                if (bill := await self.bill_of(patient, visit)).second_receipt:
-                    found[bill.visit] = bill
-        return [*found.values()]
-
-    @act(
-        BILLING,
-        example="3f2a 12.00 --currency CNY",
-        words=words.issued,
-        partly=True,
-        reads_to="show",
-    )
-    async def ahead(
-        self,
-        patient: Patient,
-        amount: Annotated[str, Says(help="as on her sheet", limit=24)],
-        *,
-        day: Annotated[Day | None, Says(help="of the visit; else today")] = None,
-        currency: Currency = "",
-        method: PaymentMethod = Method.CASH,
-        reference: Reference = "",
-    ) -> Issued:
-        """Take a payment for a visit that this computer lacks; its bill will count it."""
-        desk, place = self._desk, own_place(self._desk)
-        if not shares_rows(desk):
-            raise Conflict(say("this clinic has no other computer"), hint="`p2pmed cashier take`")
-        if not (currency := currency.strip().upper() or list_currency(desk.state(), place)):
-            raise Invalid.of("currency", "which?", hint="such as --currency CNY")
-        if (money_taken := minor_units(amount.strip(), currency)) <= 0:
-            raise Invalid.of("amount", say("a number is needed"))
-        today, line = desk.days.this_day(), balance(OWED, PAID_AHEAD, money_taken)
-        paid = built(lambda: Paid(today, currency, method, reference, 0, True, (line,)))
-        day, opened = today if day is None else day, await self._scheme.drafts.open(patient)
-        number = min(len(visits_on(self._node, patient, opened, day)), VISITS_A_DAY - 1)
-        if (secret := next(secrets_ahead(self._node, patient, day, number), None)) is None:
-            raise Denied("this record is closed to this place")
-        name = visit_name(secret, place)
-        return await self._issue([UnsignedReceipt(paid=paid, visit=name)], over=False)
+    has_claim = delegate("_apart", PaymentsApart.has_claim)
+    paid_twice = delegate("_apart", PaymentsApart.paid_twice)
+    ahead = delegate("_apart", PaymentsApart.ahead)
 
     def own_prices(
         self, visit: ChargedVisit, charges: Sequence[ListedCharge], currency: str
@@ -639,7 +576,7 @@ class Cashier:
         judged = self._judged(claim)
         if not is_own_place(self._desk, judged.provider):
             raise Invalid("this claim is of another facility")
-        given, bills = _signed_amount(amount, judged.currency), Bills(self._node, self._receipts)
+        given, bills = signed_amount(amount, judged.currency), Bills(self._node, self._receipts)
         bill = await self._bill_of_claim(bills, claim)
         differs = bill.to_do[:1] if bill and bill.claim_differs else ()
         if differs and given is None and is_on_page():

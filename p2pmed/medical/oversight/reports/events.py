@@ -125,10 +125,14 @@ class History:
             elif (
                 fact.here and (is_positive or fact.is_unclear) and (codes := self._tested_for(fact))
             ):
-                said = (e for e in self.of("illness", "denial") if has_illness(codes, e.codes))
-                is_clear = any(self._explains(e, fact) for e in said) or self._was_repeated(fact)
-                if not is_clear and (has_illness(illness, codes) or has_illness(codes, illness)):
+                is_asked = has_illness(illness, codes) or has_illness(codes, illness)
+                if is_asked and not self._is_cleared(fact, codes):
                     yield fact
+
+    def _is_cleared(self, test: Fact, codes: Sequence[str]) -> bool:
+        """Whether a diagnosis, a denial or a repeat answers a test for these codes."""
+        said = (each for each in self.of("illness", "denial") if has_illness(codes, each.codes))
+        return any(self._explains(each, test) for each in said) or self._was_repeated(test)
 
     def _was_repeated(self, test: Fact) -> bool:
         """Whether an unclear test was done again with a clear result."""

@@ -518,18 +518,22 @@ def _reason(visit: Fact | None, diagnoses: str) -> str:
 def _measured(said: Sequence[Fact], visit: Fact | None, *parts: str) -> str:
     """The visit's own readings. The last that was taken apart from it only fills a gap."""
     found = [each for each in said if each.what in parts and not each.is_closed]
-    own = [each for each in found if visit and each.visit == visit.visit]
-    # A check-in that was written apart has an id of its own.
-    own += (e for e in found if visit and e.visit not in ("", visit.visit) and e.at <= visit.at)
+    own = [each for each in found if visit and _is_of(each, visit)]
     readings = dict[bytes, dict[str, Fact]]()
     for each in sorted(own or found, key=lambda each: each.at):
         readings.setdefault(each.record if own else b"", {})[each.what] = each
-    texts = list[str]()
-    for numbers in readings.values():
-        text = "/".join(f"{numbers[e].numbers[0]:g}" if e in numbers else "" for e in parts)
-        time = clock_time(max(e.at for e in numbers.values())) if len(readings) > 1 else ""
-        texts.append(text.removesuffix("/") + (f" ({time})" if time else ""))
-    return "; ".join(texts)
+    return "; ".join(_reading(e, parts, is_repeated=len(readings) > 1) for e in readings.values())
+
+
+def _is_of(fact: Fact, visit: Fact) -> bool:
+    """A check-in that was written apart has an id of its own."""
+    return fact.visit == visit.visit or (bool(fact.visit) and fact.at <= visit.at)
+
+
+def _reading(numbers: dict[str, Fact], parts: Sequence[str], *, is_repeated: bool) -> str:
+    text = "/".join(f"{numbers[e].numbers[0]:g}" if e in numbers else "" for e in parts)
+    time = clock_time(max(each.at for each in numbers.values())) if is_repeated else ""
+    return text.removesuffix("/") + (f" ({time})" if time else "")
 
 
 def _tests(said: Sequence[Fact]) -> str:

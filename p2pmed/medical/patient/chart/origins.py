@@ -83,19 +83,27 @@ class Origins:
     @cached_property
     def check_ins(self) -> dict[bytes, bytes]:
         """By check-in that was written apart from its visit: the first later visit of its day."""
-        own = {e.id: e for e in self._items if e.author in self._opened.own_devices}
-        events = {self.event[e] for e in self._standing.values() if e in own}
+        events = self._own_events()
         came = [e for e in events if e not in self.first_saved and attendance_in(self._members[e])]
         if not came:
             return {}
+        begun = self._begun_ms()
+        visits = sorted(self.first_saved.keys() & events, key=lambda each: (begun[each], each))
+        day = {each: occurred_day(self._members[each]) for each in events}
+        pairs = ((at, e) for e in visits[::-1] for at in came if day[at] == day[e])
+        return {at: visit for at, visit in pairs if begun[at] < begun[visit]}
+
+    def _own_events(self) -> list[bytes]:
+        own = {each.id for each in self._items if each.author in self._opened.own_devices}
+        return sorted({self.event[each] for each in self._standing.values() if each in own})
+
+    def _begun_ms(self) -> dict[bytes, int]:
+        """By version of an Encounter, when its visit was first saved, or else its check-in."""
         begun = dict[bytes, int]()
         for each in (e for e in self._items if e.kind == "Encounter"):
             is_saving = self.first_saved.get(each.id) == each.id
             begun[each.id] = (not is_saving and begun.get(each.replaces)) or each.recorded_ms
-        visits = sorted(events & self.first_saved.keys(), key=lambda each: (begun[each], each))
-        day = {each: occurred_day(self._members[each]) for each in events}
-        pairs = ((at, e) for e in visits[::-1] for at in came if day[at] == day[e])
-        return {at: visit for at, visit in pairs if begun[at] < begun[visit]}
+        return begun
 
     @cached_property
     def first_saved(self) -> dict[bytes, bytes]:

@@ -80,7 +80,7 @@ def _rows(records: Sequence[OpenedRecord]) -> Iterator[Row]:
         *(f"w{word}" for name in names for word in sorted(words_of(name))),
         *(f"j{joined(name)}" for name in names),
         *(f"={sound}" for _, sound in word_terms(tuple(words))),
-        *(f"t{end_of(phone)}" for phone in sorted(person.phones)),
+        *map(_phone_key, sorted(person.phones)),
         *(f"~{block}" for block in blocks_of(person)),
     ]
     copy = (raw, source) if source and len(raw) <= COPIED_BYTES_MAX else (None, None)
@@ -90,6 +90,10 @@ def _rows(records: Sequence[OpenedRecord]) -> Iterator[Row]:
     yield from (
         ("name_key", records[0].patient[0] * PARTS // 256, key) for key in dict.fromkeys(keys)
     )
+
+
+def _phone_key(phone: str) -> str:
+    return f"t{end_of(phone)}"
 
 
 def _starts(word: str) -> range:
@@ -149,7 +153,7 @@ def sounding_so(views: Views, sound: str) -> list[bytes]:
 def ending_so(views: Views, digits: str) -> list[bytes]:
     """Patients with a telephone number that ends in these digits."""
     sql = f"SELECT patient FROM {_KEYS} key = ? LIMIT ?"
-    return [patient for (patient,) in views.query(NAMES, sql, (f"t{digits}", COUNTED_MAX))]
+    return [patient for (patient,) in views.query(NAMES, sql, (_phone_key(digits), COUNTED_MAX))]
 
 
 def names_of(views: Views, patients: Sequence[bytes]) -> dict[bytes, KnownNames]:

@@ -48,9 +48,7 @@ def order_of_row(typed: Mapping[str, str], infusion: str = "") -> MedicationOrde
 
 
 def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
-    counts = {name: _count(said[name], most) for name, most in _MOST.items()}
-    if counts["days"] is None and (days := days_in(said["days"])):
-        counts["days"] = _count(str(days), _MOST["days"])
+    counts = _counts(said)
     unread = [said[name] for name, count in counts.items() if count is None and name != "times"]
     frequency = _frequency(said["frequency"], counts["days"])
     if counts["times"] is None and frequency == Frequency.AS_NEEDED:  # such as "q6h"
@@ -66,6 +64,11 @@ def _numbers(said: Mapping[str, str]) -> dict[str, Any]:
         "amount": counts["quantity"] if said["quantity"] else None,
         "unread": tuple(unread),
     }
+
+
+def _counts(said: Mapping[str, str]) -> dict[str, int | None]:
+    texts = {**said, "days": str(days_in(said["days"]) or said["days"])}
+    return {name: _count(texts[name], most) for name, most in _MOST.items()}
 
 
 def _frequency(picked: str, days: int | None) -> str:

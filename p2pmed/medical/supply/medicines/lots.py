@@ -64,8 +64,12 @@ def _why_no_lot(medicines: Medicines, one: Judged, source: End) -> str:
         codes = {each.code for each in named_in(one.text, starter.substances())}
         lying = medicines.loose.lying(source) if codes else {}
         rows = medicines.rows().values() if lying else ()
-        if names := [e.name for e in rows if e.code in lying and codes == {*e.ingredients}]:
-            named = joined(" or ", [say_as("medicine", each) for each in names[:3]])
+        if names := [
+            say_as("medicine", e.name)
+            for e in rows
+            if e.code in lying and codes == {*e.ingredients}
+        ]:
+            named = joined(" or ", names[:3])
             return say("stock, recall and expiry: is it {0}? Name it so", named)
     return NO_LOT
 
