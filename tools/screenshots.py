@@ -1,8 +1,8 @@
 """Take the manual's pictures of the pages, of people who do not exist.
 
 ``python tools/screenshots.py`` starts a practice clinic and then a small county in temporary
-folders, and writes the pictures into ``docs/_static``. With ``clinic`` or ``county`` it takes only
-those. It needs Debian's chromium, chromium-driver and fonts-noto-cjk.
+folders, and writes the pictures into ``docs/_static``. With ``clinic``, ``county`` or ``staff`` it
+takes only those. It needs Debian's chromium, chromium-driver and fonts-noto-cjk.
 """
 
 from __future__ import annotations
@@ -342,19 +342,36 @@ async def photograph_county() -> None:
         await go(it.office, "/kits")
         await take(window, "kits")
 
-        await go(it.clinic, "/today")
-        for person, role in (("Ma Aye", "nurse"), ("Dr Hla", "prescriber")):
-            await it.clinic.sessions.add(person, WORDS)
-            await _ask(it.clinic, "staff.role", name=person, roles=[role])
-        await window.go((await window.address()).replace("/today", "/staff"))
-        await take(window, "staff")
+
+async def photograph_staff() -> None:
+    """Take the page *Staff* of a clinic with two laptops."""
+    async with testing.local_network() as network, chromium(network.folder / "browser") as window:
+        homes = (network.home("clinic", name=e, place="shan/mu") for e in ("Mu clinic", "Desk"))
+        first, desk = [await network.open(each) for each in homes]
+        await network.found_mesh(first, desk, engine="raft")
+        await first.facility.admit((await first.facility.applicant()).device)
+        await desk.facility.admitted()
+        await first.service("staff").add("Dr Hla", words=WORDS)
+        await desk.service("staff").add("Ma Aye", words=WORDS, roles=["nurse"])
+        await testing.until(lambda: first.service("staff").list().elsewhere, "Ma Aye is known")
+        await testing.until(
+            lambda: first.service("staff").list().laptops[0]["has_heard"], "the desk has heard"
+        )
+        async with serve_http(first, 0) as port:
+            await window.size(1100, 820)
+            await window.go(f"http://127.0.0.1:{port}/signin?to=/staff")
+            await window.enter("[name=words]", WORDS)
+            await take(window, "staff")
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] != ["county"]:
+    chosen = sys.argv[1:] or ["clinic", "county", "staff"]
+    if "clinic" in chosen:
         with TemporaryDirectory() as folder:
             asyncio.run(photograph(practice_clinic(Path(folder), "general")))
         with TemporaryDirectory() as folder:
             asyncio.run(photograph_china(practice_clinic(Path(folder), "cn")))
-    if sys.argv[1:] != ["clinic"]:
+    if "county" in chosen:
         asyncio.run(photograph_county())
+    if "staff" in chosen:
+        asyncio.run(photograph_staff())
