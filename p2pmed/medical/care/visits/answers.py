@@ -173,8 +173,8 @@ class StoredVisit(NotedAnswer, Discreet, kw_only=True):
     is_changed_apart: bool = False
     """Two devices changed it without knowing of each other, so it has the orders of both."""
     other_versions: tuple[VisitEntry, ...] = ()
-    """Of ``others``, another device's version of a measurement or the note. A correction withdraws
-    them."""
+    """Of ``others``, the second versions of a measurement or note that two devices corrected
+    apart. A correction withdraws them."""
 
 
 class OrderVerdict(Discreet, kw_only=True):
