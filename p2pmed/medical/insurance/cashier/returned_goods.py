@@ -95,6 +95,8 @@ class ReturnedGoods:
         return not why
 
     def _move(self, shelf: End, item: str, lot: str, units: int, *, is_good: bool) -> None:
+        if shelf.place != self._loose.store.place:  # a shop and its clinic take back to their own
+            shelf = self._loose.store
         moves = moves_of(
             self._desk.state(),
             item=item,

@@ -93,10 +93,14 @@ def add_supplies(site: Site) -> None:
         Button("stock.move", partial(_answer_twice, e == "one"), value=e) for e in ("one", "two")
     ]
     receiving += twice
+    shop = [
+        Button("stock.shop", value=each, fixed={"dispensary": each == "dispensary"})
+        for each in ("shop", "dispensary")
+    ]
     missing = Button("stock.move", value="missing", fixed={"to": "lost", "reason": "lost"})
     receiving.append(_while_on_its_way(missing))
     for path, template, buttons, shows, scan in (
-        ("/stock", "stock.html", [undo, name, *twice], table_shown, "item"),
+        ("/stock", "stock.html", [undo, name, *twice, *shop], table_shown, "item"),
         ("/stock/item", "stock-item.html", of_lots, _item_shown, "item"),
         ("/stock/receive", "stock-receive.html", receiving, delivery_shown, "item0"),
     ):

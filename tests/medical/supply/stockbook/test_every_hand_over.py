@@ -7,10 +7,12 @@ way has a product of its own, so that a fault names its way. The clinic has two 
 import html
 import json
 import re
+import time
 from collections import Counter
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from fractions import Fraction
 from random import Random
+from unittest.mock import AsyncMock
 
 import pytest
 from homes import PASSPHRASE
@@ -20,10 +22,17 @@ from served_pages import pages_of
 from touched_pages import open_touched_pages, sign_past_reports
 
 from p2pmed.functions.finding import day_text
+from p2pmed.medical.care.vaccines import dose_stock, vial_service
+from p2pmed.medical.care.vaccines import service as vaccines
 from p2pmed.medical.insurance.cashier.counter import BelongsInRecord
 from p2pmed.medical.insurance.cashier.rules import Method
+from p2pmed.medical.insurance.cashier.service import Cashier
 from p2pmed.medical.supply.drugs.queries import left_in
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.stockbook import waiting
+from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
+from p2pmed.medical.supply.stockbook.service import Stockbook
 
 WAYS = {
     "old visit": "Gliclazide 80 mg tablet",
@@ -81,6 +90,11 @@ def taken_from_packs(node, way):
         e for e in packs if UNITS.get(state, unit_key(e.gtin, e.serial)).state is UnitState.HELD
     )
     return 2 * size_of(way) - sum(left_in(state, each) for each in held)
+
+
+def closed_figures(node, day):
+    changes, _ = stock_changes(node.desk, node.medicines.loose.pending(), day, day)
+    return node.cashier.day(day).takings, {e: measures(changes[e], day, day) for e in changes}
 
 
 class Model:
@@ -189,16 +203,30 @@ class Model:
         return await self.sale(*sold)
 
     async def sale_with_a_return(self, node, _, name, days):
-        """Two come back. The sale's own receipt, and so its day and month, stay as they were."""
+        """Two come back, perhaps at the other laptop."""
         sale = (await node.cashier.sell(lines=(f"{name}:{days + 2}:",), from_stock=True)).issued
         price = Fraction(self.prices["sale with a return"], PACK)
         refund = sale.total - int(price * days + Fraction(1, 2))
         await self.sync()
         other = self.dice.choice(self.laptops)
         await other.cashier.take_back(sale.id, lines=(f"1:2:{refund / 100:.2f}",), restock=True)
-        if other.cashier.receipt(sale.id) != sale:
-            self.wrong.add("closed day: a return")
         return days
+
+    async def return_next_day(self, monkeypatch):
+        """One of a recalled lot comes back. The sale's day keeps its money and its goods."""
+        node, real = self.laptops[0], time.time_ns
+        before, lying = closed_figures(node, self.today), node.stock.show().lying
+        sales = (e for e in node.cashier.day().receipts if e.lines[0].name == WAYS["sale"])
+        sale = next(sales)
+        monkeypatch.setattr(time, "time_ns", lambda: real() + 86_400 * 10**9)
+        await node.clock.confirm(node.desk.days.this_day())
+        await node.cashier.take_back(sale.id, lines=("1:1:0.02",), restock=True)
+        if closed_figures(node, self.today) != before:
+            self.wrong.add("closed day: a return")
+        if [each.amount for each in node.cashier.day().takings] != [-2]:
+            self.wrong.add("drawer: a return")
+        if [e.quantity for e in node.stock.show().lying] != [e.quantity for e in lying]:
+            self.wrong.add("stock: a recalled return")
 
     async def sale_after_a_count(self, node, _, name, days):
         """It was paid by phone, which the cashier notices after the evening's count."""
@@ -230,12 +258,12 @@ class Model:
         await shop.stock.shop()
         await self.sync()
         await shop.stock.receive(name, "48", lot=LOTS["sale"])
-        await shop.cashier.sell(lines=(f"{name}:8:1.00",), currency="CNY", from_stock=True)
+        await shop.cashier.sell(lines=(f"{name}:8:0.10",), currency="CNY", from_stock=True)
         if [each.quantity for each in shop.stock.show().lying] != [40]:
             self.wrong.add("stock: the shop's")
         await shop.stock.count(name, "39")
         await self.sync()
-        if [each.amount for each in shop.cashier.day().takings] != [100]:
+        if [each.amount for each in shop.cashier.day().takings] != [10]:
             self.wrong.add("drawer: the shop's")
 
     async def own_prescription(self, node, patient, name, days):
@@ -337,7 +365,7 @@ class Model:
                 yield f"call: {way}"
 
 
-async def faults_of(seed, opened_at, meet):
+async def faults_of(seed, opened_at, meet, monkeypatch):
     dice, clinic = Random(seed), Laptops("one place", opened_at, meet, None, None, None)
     county = await opened_at("c", ("county", "insurer"), "shan")
     laptops = [await clinic.open(name) for name in "AB"]
@@ -361,12 +389,40 @@ async def faults_of(seed, opened_at, meet):
         await model.recall()
     found = {each for node in (*laptops, model.pharmacy) async for each in model.faults(node)}
     await open_touched_pages(laptops[0], briefly=seed == 1)
+    await model.return_next_day(monkeypatch)
     return found | model.wrong
 
 
 @pytest.mark.parametrize(
     "seed", [1, *(pytest.param(e, marks=pytest.mark.slow) for e in range(2, 9))]
 )
-async def test_shelves_bills_and_calls_equal_the_models(opened_at, meet, seed):
-    found = await faults_of(seed, opened_at, meet)
+async def test_shelves_bills_and_calls_equal_the_models(opened_at, meet, monkeypatch, seed):
+    found = await faults_of(seed, opened_at, meet, monkeypatch)
     assert not found, str(sorted(found))
+
+
+async def cancel_and_sell(cashier, receipt, *, lines=("1:0:0",), method=Method.CASH, restock=False):
+    """A return or a correction as version 0.8.0 had them."""
+    [sold], (_, back, refund) = cashier.receipt(receipt).lines, lines[0].split(":")
+    await cashier.cancel(receipt, "typing-error")
+    kept = f"{sold.name}:{sold.quantity - int(back)}:{sold.paid / 100 - float(refund):.2f}"
+    with suppress(Against):  # its lot is recalled
+        await cashier.sell(lines=(kept,), method=method, from_stock=True)
+
+
+@pytest.mark.slow
+async def test_the_model_finds_the_faults_of_version_0_8(opened_at, meet, monkeypatch):
+    monkeypatch.setattr(waiting, "boxed_lots", lambda *_: {})
+    monkeypatch.setattr(Cashier, "take_back", cancel_and_sell)
+    monkeypatch.setattr(Cashier, "correct", cancel_and_sell)
+    monkeypatch.setattr(Stockbook, "shop", AsyncMock())
+    for module in (dose_stock, vaccines, vial_service):
+        monkeypatch.setattr(module, "deducts_each_dose", lambda _: False)
+    assert await faults_of(2, opened_at, meet, monkeypatch) >= {
+        "stock: boxes in a visit",
+        "call: boxes in a visit",
+        "closed day: a return",
+        "stock: sale after a count",
+        "stock: vaccines",
+        "stock: the shop's",
+    }

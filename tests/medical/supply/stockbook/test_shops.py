@@ -83,9 +83,12 @@ async def test_a_shared_shelf_is_parted_by_counts_or_by_sending_goods(village):
     await clinic.stock.count(NAME, "205")
     await clinic.stock.move(NAME, "15", "shop")
     await village.sync()
+    assert [e.quantity for e in shop.stock.show().lying if e.at == "on its way"] == [15]
     await shop.stock.receive(NAME, "15", sent=True)
     await village.sync()
     assert (lying(clinic), lying(shop)) == (190, 35)
+    await shop.cashier.take_back(earlier.id, lines=("1:2:",), restock=True)
+    assert lying(shop) == 37
     assert earlier.id in [each.id for each in shop.cashier.day().receipts]
     with pytest.raises(Conflict, match="still has goods"):
         await shop.stock.shop(dispensary=True)
@@ -97,7 +100,7 @@ async def test_the_first_page_asks_once_and_a_dispensary_shares(village):
     async with pages_of(village.shop, PASSPHRASE) as pages:
         assert QUESTION in await pages.get("/dispense")
         assert QUESTION in await pages.get("/stock")
-        await pages.post("/acts/stock.shop", dispensary="on")
+        await pages.post("/stock", act="dispensary")
         assert QUESTION not in await pages.get("/dispense")
     await sell(village.shop, 5, "0.50")
     await village.shop.medicines.book()
@@ -108,7 +111,7 @@ async def test_the_first_page_asks_once_and_a_dispensary_shares(village):
 async def test_a_shops_scanned_boxes_are_not_the_clinics(village):
     clinic, shop = village.clinic, village.shop
     async with pages_of(shop, PASSPHRASE) as pages:
-        await pages.post("/acts/stock.shop", press="")
+        await pages.post("/stock", act="shop")
         await scan_in(pages, NAME, "8123450", "B1", 2)
         await sell(shop, 30, "3.00")
         assert "170" in await pages.get("/stock/count")
@@ -117,6 +120,22 @@ async def test_a_shops_scanned_boxes_are_not_the_clinics(village):
     code = clinic.stock.show().lying[0].code
     loose = clinic.medicines.loose
     assert {lot: e[0] for lot, e in loose.lying(loose.store)[code].items()} == {"A1": 230}
+
+
+async def test_a_shop_fills_the_clinics_prescription_from_its_own_shelf(village):
+    clinic, shop = village.clinic, village.shop
+    await shop.stock.shop()
+    await shop.stock.receive(NAME, "48", lot="A1")
+    patient = (await clinic.patients.receive(family="Sun", age="60")).patient
+    paper = await clinic.prescriptions.issue(patient, NAME, "1", times=2, days=3)
+    await village.sync()
+    await shop.prescriptions.give(paper.code)
+    for _ in range(2):
+        assert (lying(clinic), lying(shop)) == (230, 42)
+        await shop.medicines.book()
+        await village.sync()
+    await shop.prescriptions.undo(paper.code)
+    assert lying(shop) == 48
 
 
 def test_only_its_own_place_writes_for_a_shop(hamlet):
