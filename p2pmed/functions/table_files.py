@@ -21,6 +21,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.importing.cells import Cells, line_named
 from p2pmed.functions.importing.choices import Choices
 from p2pmed.functions.importing.fields import SKIP, Field, Fields, folded
+from p2pmed.functions.importing.grids import TITLES_MAX
 from p2pmed.functions.importing.mapping import Mapped, table_in
 from p2pmed.functions.importing.spellings import read_blanks, read_thousands
 from p2pmed.functions.importing.vocabulary import Vocabulary
@@ -155,7 +156,7 @@ def find_table(
     needs = _needs(needed, instead, choices)
     kind = ",".join(columns).removesuffix(",per_units")  # layouts from before that column hold
     fields = Fields(
-        kind=kind, fields=declared, needs=needs, lines_max=LINES_MAX, rows_max=2 * lines_max
+        kind=kind, fields=declared, needs=needs, lines_max=LINES_MAX, rows_max=_read_max(lines_max)
     )
     try:
         table = _table_within(normalize("NFC", text).translate(_SAME), fields, choices, lines_max)
@@ -193,6 +194,11 @@ def find_table(
 def past_limit(lines_max: int) -> Invalid:
     """The refusal of a table that is empty, or has too many lines."""
     return Invalid.of("table", "1 to {0} lines at a time", lines_max)
+
+
+def _read_max(lines_max: int) -> int:
+    """How many lines are read before a table is refused: totals are only left out later."""
+    return 2 * lines_max + TITLES_MAX if lines_max else LINES_MAX
 
 
 def _table_within(text: str, fields: Fields, choices: Choices, lines_max: int) -> Mapped:

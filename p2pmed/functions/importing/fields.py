@@ -72,7 +72,7 @@ class Fields(Value, kw_only=True):
     needs: tuple[tuple[str, ...], ...]
     """Of each group, one field must have a column."""
     lines_max: int
-    rows_max: int = 0
+    rows_max: int = 2**62
     """A lower limit for the one sheet that is read, if there is one."""
     rest: str = SKIP
     """The field of columns that nothing is known about."""

@@ -109,7 +109,7 @@ class Mapped:
         )
         body = "\n" * start + "\n".join(grid.lines[start:])
         lines = grids.lines_of(body, grid.separator, singly=fields.is_report)
-        most = fields.rows_max or fields.lines_max
+        most = min(fields.rows_max, fields.lines_max)
         self.rows = [Row(*each) for each in islice(lines, most + 1)]
         self._written = self.above.pop()[1] if self.above else []
         if len(self.rows) > most:

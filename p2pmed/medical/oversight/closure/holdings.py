@@ -22,6 +22,7 @@ from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs.queries import shelf_of, stock
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.shops import facility_of, store_of
 from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, Shelf, shelves_now
 from p2pmed.mesh.membership import MEMBERS, member
 
@@ -107,6 +108,14 @@ def is_last_at_place(desk: NodeDesk, leaving: Collection[bytes], place: str) -> 
     )
 
 
+def shelf_left(desk: NodeDesk, device: bytes, leaving: Collection[bytes]) -> str:
+    """The place in the stock book of a device's shelf, if nobody stays to keep it; else empty."""
+    state = desk.state()
+    own = store_of(state, device)
+    apart = (each for each, _ in MEMBERS.scan(state) if store_of(state, each) != own)
+    return own if is_last_at_place(desk, {*leaving, *apart}, facility_of(own)) else ""
+
+
 def packs_in(desk: NodeDesk, devices: Collection[bytes], wanted: UnitState) -> list[Pack]:
     """The packs of ``devices`` that are in one state."""
     state = desk.state()
@@ -132,7 +141,7 @@ async def medical_holdings(node: Ledger, device: bytes) -> dict[str, int]:
     desk, only, shared = node.desk, 0, 0
     async for _, _, others in Readership(desk, (device,)).patients():
         only, shared = only + (not others), shared + bool(others)
-    state, place = desk.state(), desk.describe(device).place or ""
+    state, place = desk.state(), shelf_left(desk, device, (device,))
     shelf = shelf_of(state, device)
     stays = any(
         each != device and (row := member(state, each)) and not row.revoked for each in shelf
@@ -143,6 +152,6 @@ async def medical_holdings(node: Ledger, device: bytes) -> dict[str, int]:
         "shared_patients": shared,
         "packs": 0 if stays else sum(len(packs_in(desk, shelf, each)) for each in on_shelf),
         "packs_sent": len(packs_in(desk, (device,), UnitState.IN_TRANSIT)),
-        "lots": len(loose_goods(desk, place)) if is_last_at_place(desk, (device,), place) else 0,
+        "lots": len(loose_goods(desk, place)) if place else 0,
         "claims": open_claims(desk, (device,)),
     }

@@ -38,7 +38,7 @@ from p2pmed.medical.oversight.closure.answers import (
     Withheld,
 )
 from p2pmed.medical.oversight.closure.goods import REASON, loose_moves, pack_moves
-from p2pmed.medical.oversight.closure.holdings import is_last_at_place, open_claims, packs_in
+from p2pmed.medical.oversight.closure.holdings import open_claims, packs_in, shelf_left
 from p2pmed.medical.oversight.closure.patients import WITHHELD, Patients, reader_key, sort_patients
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.referrals import REFERRALS, as_it_stands
@@ -46,6 +46,7 @@ from p2pmed.medical.supply.drugs.custody import Ship
 from p2pmed.medical.supply.drugs.ending import DestroyPacks
 from p2pmed.medical.supply.drugs.queries import shelf_of
 from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UnitState, unit_key
+from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook import Kept, StockMove, cite_deliveries, shelves
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.membership import MEMBERS, member
@@ -81,6 +82,11 @@ class _Closing:
     place: str
     """Empty unless nobody stays at this place."""
     write_off: bool
+
+    @property
+    def is_facility(self) -> bool:
+        """Whether a whole facility closes. A shop beside a clinic leaves only its goods."""
+        return bool(self.place) and self.place == facility_of(self.place)
 
 
 class Closure:
@@ -182,7 +188,7 @@ class Closure:
         shelf = shelf_of(state, me)
         revoked = tuple(each for each in shelf if (row := member(state, each)) and row.revoked)
         leaving = (me, *revoked) if alone or to in shelf else shelf
-        place = own.place if is_last_at_place(self._desk, leaving, own.place) else ""
+        place = shelf_left(self._desk, me, leaving)
         return _Closing(to=to, leaving=leaving, place=place, write_off=write_off)
 
     async def _patients(self, closing: _Closing) -> Patients:
@@ -289,7 +295,7 @@ class Closure:
         returned = packs_in(self._desk, leaving, UnitState.RETURNED)
         if returned and not closing.write_off:
             yield say("destroy the packs that patients returned (--write-off): {0}", len(returned))
-        for function in (*functions(), *self._node.functions) if place else ():
+        for function in (*functions(), *self._node.functions) if closing.is_facility else ():
             yield from load(function.unfinished)(self._desk) if function.unfinished else ()
 
     def _mesh_to_do(self, closing: _Closing) -> Iterator[str]:
@@ -326,7 +332,7 @@ class Closure:
             yield say("referrals from here, whose results will not reach the successor: {0}", sent)
         if packs := packs_in(self._desk, leaving, UnitState.IN_TRANSIT):
             yield say("packs that were sent, and not received yet: {0}", len(packs))
-        if not closing.place:
+        if not closing.is_facility:
             yield say("another device stays at this place, and keeps its loose goods")
         elif devices := self._node.equipment.devices().devices:
             yield say("equipment stays until `p2pmed equipment send` moves it: {0}", len(devices))

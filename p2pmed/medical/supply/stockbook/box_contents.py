@@ -31,15 +31,14 @@ class BoxContents(NamedTuple):
 
 def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> BoxContents:
     """``is_box`` says that it is no bottle. Raises ``Invalid`` for what can mean two things."""
-    is_liquid = row is not None and row.unit is MedicineUnit.ML
-    for pattern in _WRITTEN if is_liquid else ():
+    liquid = row.code if row and row.unit is MedicineUnit.ML else ""
+    for pattern in _WRITTEN if liquid else ():
         if found := re.fullmatch(pattern, text.strip(), re.IGNORECASE):
             ml, count = int(found["ml"]), int(found["count"] or 1)
             return BoxContents(ml * count, ml if count > 1 else 0)
     if (size := whole_number(text or "0", "pack")) is None:
         raise Invalid(say("{0}: not a whole number", "pack"), code="not-a-number")
-    is_small = is_liquid and is_box and 0 < size <= VIALS_MAX
-    if row and is_small and size != own_size(desk, row.code, "box"):
+    if liquid and is_box and 0 < size <= VIALS_MAX and size != own_size(desk, liquid, "box"):
         hint = say("write {0} ml, or the size of a vial too, such as 10 ml x {0}", size)
         raise Invalid(say("are those millilitres in a box, or vials?"), hint=hint)
     return BoxContents(size)

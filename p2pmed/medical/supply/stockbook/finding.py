@@ -16,6 +16,7 @@ from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typ
 from p2pmed.medical.supply.medicines.listing import medicines_at
 from p2pmed.medical.supply.medicines.old_items import code_for
 from p2pmed.medical.supply.shops import (
+    facility_of,
     shop_of,
     shops_at,
 )
@@ -165,10 +166,9 @@ def find_end(desk: Desk, text: str, place: str) -> End:
     if within is not None:
         kind = Kept.WARD if within[1].casefold() in ("ward", "病区") else Kept.TEAM
         return End(place=place, kind=kind, name=within[2].strip()[:60])
-    if typed.casefold() in ("shop", "药店", shop_of(place).casefold()) and shops_at(
-        desk.state(), place
-    ):
-        return End(place=shop_of(place), kind=Kept.WAY)
+    shop = shop_of(place) if typed.casefold() in ("shop", "药店") else typed
+    if shop not in (place, facility_of(shop)) and shops_at(desk.state(), facility_of(shop)):
+        return End(place=shop, kind=Kept.WAY)
     to = desk.facility(typed)
     if to in desk.adopted():
         return End(place=place, kind=Kept.OUTSIDE, name=to[-60:])

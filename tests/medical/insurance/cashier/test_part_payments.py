@@ -102,6 +102,18 @@ async def test_a_claims_share_and_the_rest_are_still_owed_after_a_no(shop, insur
     assert (cash(shop), await debts(shop), (await shop.cashier.due(claim)).total) == (360, [], 0)
 
 
+async def test_a_debt_from_before_the_claim_shows_by_how_much_it_fell(shop, insured):  # noqa: F811
+    await shop.scheme.pay(patient := insured[1], "80.00", "R1")
+    await shop.cashier.take(patient, amount="1")
+    await shop.scheme.claim(patient)
+    [debt] = (e.left for e in (await shop.cashier.bill_of(patient)).lines if e.item == "#owed")
+    async with pages_of(shop) as pages:
+        link = re.search(r'/cashier\?payer=[^"]+', await pages.get("/cashier?unpaid="))[0]
+        page = words_of(await pages.get(link.replace("&amp;", "&")))
+    fallen = re.search(r"Less to pay since the claim\W+([\d.]+)", page)[1]
+    assert debt - round(100 * float(fallen)) == 260
+
+
 async def test_a_closed_line_without_a_price_is_named_by_no_code(shop):  # noqa: F811
     patient = await person(shop)
     gives = ["Dolutegravir 50 mg tablet, 30 tablets"]

@@ -59,7 +59,7 @@ async def test_the_count_sheet_guards_a_name_and_loads_back(clinic):
     assert [(e.item, e.lot, e.quantity) for e in stock.show().lying] == [("=1+1", "-A", 4)]
 
 
-@pytest.mark.parametrize("count", [4, 50])
+@pytest.mark.parametrize("count", [4, 500])
 def test_a_long_table_is_refused_before_its_lines_are_matched(count):
     matched = []
     sheet = Sheet(columns=("code", "name"), needed=("code",), lines_max=3, prepare=matched.append)

@@ -10,6 +10,7 @@ from scanned_boxes import scan_in
 from served_pages import pages_of
 
 from p2pmed.errors import Conflict
+from p2pmed.medical.oversight.closure.holdings import medical_holdings
 from p2pmed.medical.supply.shops import shop_of
 from p2pmed.medical.supply.stockbook import End, Kept, Move, StockMove
 from p2pmed.mesh.membership import MEMBERS
@@ -58,6 +59,7 @@ async def test_a_shop_has_its_own_shelf_and_drawer(village):
     await village.sync()
     assert (lying(clinic), lying(shop), shop.stock.show().behind) == (200, 42, False)
     assert (await takings(clinic), await takings(shop)) == (500, 150)
+    assert [(await medical_holdings(e, e.key))["lots"] for e in (clinic, shop)] == [1, 1]
     await shop.stock.count(NAME, "41")
     await shop.stock.least(NAME, "100")
     await clinic.medicines.book()
@@ -81,9 +83,10 @@ async def test_a_shared_shelf_is_parted_by_counts_or_by_sending_goods(village):
     await shop.medicines.book()
     await village.sync()
     await clinic.stock.count(NAME, "205")
-    await clinic.stock.move(NAME, "15", "shop")
+    await clinic.stock.move(NAME, "10", "shop")
+    await clinic.stock.move(NAME, "5", "shan/mu/(shop)")
     await village.sync()
-    assert [e.quantity for e in shop.stock.show().lying if e.at == "on its way"] == [15]
+    assert [e.quantity for e in shop.stock.show().lying if e.at != "store"] == [15]
     await shop.stock.receive(NAME, "15", sent=True)
     await village.sync()
     assert (lying(clinic), lying(shop)) == (190, 35)
@@ -129,7 +132,7 @@ async def test_a_shop_fills_the_clinics_prescription_from_its_own_shelf(village)
     patient = (await clinic.patients.receive(family="Sun", age="60")).patient
     paper = await clinic.prescriptions.issue(patient, NAME, "1", times=2, days=3)
     await village.sync()
-    await shop.prescriptions.give(paper.code)
+    await shop.prescriptions.give(paper.code, box_empty=True)
     for _ in range(2):
         assert (lying(clinic), lying(shop)) == (230, 42)
         await shop.medicines.book()
