@@ -104,7 +104,7 @@ lint: $(VENV)/.installed
 types: $(VENV)/.installed
 	$(PIP) --group types
 	$(BIN)/mypy p2pmed
-	$(BIN)/mypy examples --exclude web/clinic.py --exclude hospital_system.py
+	$(BIN)/mypy examples --exclude web/clinic.py  # tests/test_misspelt_names.py checks that
 	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 p2pmed
 	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin p2pmed
 

@@ -72,8 +72,6 @@ from p2pmed.node.core.maintenance.findings import Finding, Level
 from p2pmed.node.core.network.attachments import AttachmentDriver
 from p2pmed.node.core.network.gossip import GossipDriver
 from p2pmed.node.core.ordering.block_time import REST_MS
-from p2pmed.node.core.partial.answering import final_verdict
-from p2pmed.node.core.partial.filters import county_seats
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.hosting.bundled import (
     FACILITY_KEYS,
@@ -678,15 +676,11 @@ class NodeDesk:
 
     def is_taken_by_county(self, entry: Entry) -> bool:
         """Whether a county is known to count an entry; an anchor alone does not say so."""
-        core = self._node.inner.core
-        if core.home is not None and core.home.ledger in core.watches:
-            return (verdict := final_verdict(core, entry)) is not None and verdict.applied
-        is_judged = core.verdicts.is_known(entry) or entry.id in core.logs.copies
-        return is_judged and not self.is_refused_by_county(entry.id)
+        return self._node.inner.core.verdicts.is_taken(entry)
 
     def county_places(self) -> set[str]:
         """The places of the counties' validators, which have whatever their ledger has."""
-        return {self.describe(each).place or "" for each in county_seats(self._node.inner.core)}
+        return {self.describe(each).place or "" for each in self._node.inner.core.verdicts.judges()}
 
     def told_by_county(self) -> list[tuple[bytes, bytes, str]]:
         """Discrepancies that a county has reported: both transactions' ids, and the reason."""

@@ -154,7 +154,7 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
         gravity=found.gravity,
         seen=found.seen,
         type="",
-        place=node.desk.describe(letter.author).place,
+        place=node.desk.describe(letter.author).place or "",
         on_paper=False,
         written=Moment(found.written_ms),
         day="",

@@ -23,8 +23,8 @@ from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
 from p2pmed.mesh.colleagues import is_at
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Unread
     from p2pmed.medical.care.referrals.context import ReferralsContext
+    from p2pmed.node.life.news import Unread
 
 SENT: Final = "referral.send"
 VOID: Final = "prescription.void"

@@ -21,6 +21,7 @@ from p2pmed.mesh.questions import RESULT, Lookup
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.node.core.partial.answering import CountyLookup, final_verdict
 from p2pmed.node.core.partial.answers import Content
+from p2pmed.node.core.partial.filters import county_seats
 from p2pmed.node.core.partial.kept_answers import slot_of
 from p2pmed.wire import cbor
 from p2pmed.world import Disk, Space, rows_under
@@ -143,6 +144,18 @@ class CountyVerdicts:
                 self._node.anchoring.note_revived(name)
             if len(name) == 32:  # kept timelines mark what the county refuses
                 self._node.logs.note_changed()
+
+    def is_taken(self, entry: Entry) -> bool:
+        """Whether a county is known to count an entry, also if this node is that county."""
+        node = self._node
+        if node.home is not None and node.home.ledger in node.watches:
+            return (verdict := final_verdict(node, entry)) is not None and verdict.applied
+        is_judged = self.is_known(entry) or entry.id in node.logs.copies
+        return is_judged and self.refusal(entry.id) is None
+
+    def judges(self) -> list[bytes]:
+        """The validators of the counties whose verdicts count here."""
+        return list(county_seats(self._node))
 
     def refusal(self, entry_id: bytes) -> Verdict | None:
         """The county's verdict, if it is a refusal."""
