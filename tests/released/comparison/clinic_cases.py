@@ -83,6 +83,7 @@ def shelves(_):
             ),
             *(_load("stocktake", f"{ZINC},2,box,A,2029-01-31"), given),
         ],
+        "goods are sent away": [_receive("30"), _move("5", "shan/tam"), given],
         "two names are joined": [
             do("stock.item", "zn", "Zinc tabs", unit="tablet"),
             do("stock.receive", "zn", "25", lot="C", expiry="2029-01-31"),
@@ -234,6 +235,36 @@ def _payments(days):
     )
 
 
+def _open_bills(days):
+    def ordered():
+        return seen(order(ZINC, next(days)))
+
+    stamp = do("cashier.bill_of", "@patient")
+    as_seen = attempt("cashier.take", "@patient", seen="@bill_of.stamp", see=RECEIPT)
+    yield "a bill is paid as it was shown", [ordered(), stamp, as_seen]
+    changed = _later(order(AMLODIPINE, 2))
+    yield "a bill changes after it was shown", [ordered(), stamp, changed, as_seen, take()]
+    lower = take(prices=["Earlier debt:0.10"])
+    yield "a debt is lowered", [ordered(), take(amount="0.40"), lower, BILL]
+    to_do = do("cashier.bill_of", "@patient", see="left to_do")
+    unpriced = _later(order("Cough syrup", 3))
+    yield "a paid bill gets a line without a price", [ordered(), take(), unpriced, to_do]
+    typed = attempt("cashier.take", "@patient", prices=[ZINC])
+    more = attempt("cashier.take", "@patient", sold=[f"{ZINC}:1"])
+    part = attempt("cashier.sell", lines=["Zinc:1"], currency="CNY")
+    yield "lines that are typed wrongly", [ordered(), typed, more, part, take()]
+    secret = "Fluoxetine 20 mg capsule"
+    price = _at_county("prices.set", secret, "0.50", currency="CNY")
+    given = do("medicines.give", "@patient", secret, "1", times=1, days=30)
+    sale = do("cashier.sell", lines=[f"{secret}:30"], see=RECEIPT)
+    yield "a restricted hand-over is sold", [price, given, sale]
+    name = "Ibuprofen 400 mg tablet"
+    price = "at_county", *do("prices.set", name, "0.20")
+    no = "end_grants", "", {"own": True}
+    yield "a patient with a debt says no", [ordered(), take(amount="0.40"), no]
+    yield "a price has no currency", [price, seen(order(name, 5)), BILL]
+
+
 def _packs():
     for serial, then in (("S1", []), ("S2", [("withdraw",)])):
         taken_in = do("drugs.commission", GTIN, "P1", "2029-01-31", [serial])
@@ -246,7 +277,7 @@ def counter(_):
     """Money at one clinic. Each case has an amount of its own."""
     days = count(4)
     begun = ("with_county", {ZINC: "0.10", AMLODIPINE: "0.20"}), ADULT, ("clean_slate", ["clinic"])
-    for name, steps in (*_sales(days), *_payments(days), *_packs()):
+    for name, steps in (*_sales(days), *_payments(days), *_packs(), *_open_bills(days)):
         yield name, [*begun, *steps, ("owed",), ("used",)]
 
 
@@ -296,6 +327,7 @@ def claims(_):
             do("scheme.withdraw", named),
             claim,
         ],
+        "claimed, corrected and paid": [claim, *shorten, pay, due],
         "claimed, paid and cut": [
             *(claim, pay, ("at", "insurer")),
             *(attempt("scheme.cut", named, 2, 5, "not-needed"), *settle, due),

@@ -1,10 +1,12 @@
 """Every family of cases, by its name."""
 
 from tests.released.comparison import (
+    access_cases,
     cases,
     clinic_cases,
     hospital_cases,
     manual_cases,
+    record_cases,
     village_cases,
 )
 
@@ -29,6 +31,9 @@ FAMILIES = {
         clinic_cases.counter,
         clinic_cases.laptops,
         clinic_cases.claims,
+        access_cases.access,
+        record_cases.corrections,
+        record_cases.endings,
         manual_cases.manual,
     )
 }

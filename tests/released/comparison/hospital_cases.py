@@ -82,6 +82,17 @@ def _orders():
         "no length, and an expired validity",
         _order(antibiotic, 20, _dosage(), validityPeriod=_period(20, 5)),
     )
+    done = _order(warfarin, 10, _dosage()) | {"status": "completed"}
+    yield "completed, without a length", done
+    first = _dosage(boundsPeriod=_period(12, 6))
+    yield "a step with a last day, and a week", _order(steroid, 12, first, _dosage(**week))
+    hours = (_dosage(timeOfDay=[each], **week) for each in ("08:00:00", "20:00:00"))
+    yield "a week at two hours of the day", _order(antibiotic, 3, *hours)
+    endless = _dosage(boundsDuration=_days(99_999, "a"))
+    yield "an endless length", _order(warfarin, 10, endless)
+    two = _dosage(**week) | {"doseAndRate": [{"doseQuantity": {"value": 2, "unit": "tablet"}}]}
+    yield "two tablets for a week", _order(antibiotic, 3, two)
+    yield "a cancelled month", _order(warfarin, 10, month) | {"status": "cancelled"}
     taken = {"effectivePeriod": _period(10, -10), "dosage": [_dosage(**week)]}
     yield "a statement with a last day", _record("MedicationStatement", warfarin, **taken)
 

@@ -14,7 +14,7 @@ import re
 import sys
 import traceback
 from collections import Counter
-from contextlib import AsyncExitStack, chdir, redirect_stdout
+from contextlib import AsyncExitStack, chdir, redirect_stdout, suppress
 from datetime import date
 from decimal import Decimal
 from itertools import count, permutations
@@ -288,6 +288,67 @@ class Facility:
             text = b"".join(each.resource or b"" for each in items).decode()
             facts[name] = [each for each in words if each in text]
         return facts
+
+    async def settle(self):
+        """Let all devices of ``meet`` exchange their entries, and share the keys that are due."""
+        for _ in range(2):
+            await self.meet()
+            for node in (self.node, *self._others.values()):
+                await node.facility.settle()
+
+    async def end_grants(self, device, named):
+        """Revoke each grant to a device of ``meet``, or else to this one."""
+        keys = self._others.get(device, self.node).opener.secrets()
+        for each in self.node.consent.readers(self.patient):
+            if each.grantee in keys:
+                await self.node.consent.withdraw(self.patient, each.grant, **named)
+
+    async def renew_for(self, *devices):
+        keys = self.node.key, *(self._others[each].key for each in devices)
+        await self.node.consent.renew(devices=keys)
+
+    async def revoke(self, device, by):
+        await self._others[by].service("itself").revoke(self._others[device].key)
+        del self._others[device]
+
+    async def views(self, words):
+        """Which of these words each device finds in the record, the search and prescriptions."""
+        await self.settle()
+        facts = {}
+        for name, node in {"first": self.node, **self._others}.items():
+            texts = dict.fromkeys(("record", "search", "prescriptions"), "")
+            with suppress(p2pmed.P2pmedError):
+                items = await node.patients.timeline(self.patient)
+                texts["record"] = b"".join(each.resource or b"" for each in items).decode()
+            with suppress(p2pmed.P2pmedError):
+                texts["search"] = str(plain(await node.search.find_people(name=self.name)))
+            with suppress(p2pmed.P2pmedError):
+                texts["prescriptions"] = str(plain(await node.prescriptions.listed()))
+            facts[name] = {where: [e for e in words if e in text] for where, text in texts.items()}
+        return facts
+
+    # --- records as typed values ------------------------------------------------------------------
+
+    async def _last(self, kind):
+        items = await self.node.patients.timeline(self.patient)
+        return [each for each in items if each.kind == kind and not each.superseded][-1]
+
+    async def retype(self, kind, changes):
+        """Correct the last record of a kind by its typed value. The facts are the new version's."""
+        item = await self._last(kind)
+        only_read = {e: () for e in ("modifiers", "remarks") if getattr(item.typed, e)}
+        value = medical.replace(item.typed, **only_read | changes)
+        if kind == "Patient":
+            await self.node.patients.correct(self.patient, value)
+        else:
+            await self.node.patients.amend(item.id, value, reason="typing-error")
+        item = await self._last(kind)
+        fields = {k: e for k, e in plain(item.typed).items() if k not in ("patient", "remarks")}
+        flags = json.loads(item.resource).get("interpretation", ())
+        return fields | {"flags": [e.get("text") or e["coding"][0]["code"] for e in flags]}
+
+    async def retract(self, kind):
+        await self.node.patients.retract((await self._last(kind)).id, reason="typing-error")
 
     # --- any operation, at any device of a village ------------------------------------------------
 

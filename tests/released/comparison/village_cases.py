@@ -98,6 +98,7 @@ def _shared_bills(days):
     stories = {
         "paid in part at the pharmacy": lambda _: [supply, part],
         "paid in part at the clinic": lambda _: [("at", "clinic"), take(amount="1.00")],
+        "looked up at the clinic": lambda _: [("at", "clinic"), supply, take()],
         "paid at the clinic, and undone": lambda _: [("at", "clinic"), take(), *undo],
         "paid at the pharmacy, and undone": lambda _: [("pay_all",), *undo],
         "paid by a sale, and undone": lambda many: [sell(f"{AMOXICILLIN}:{many}"), *undo],

@@ -1,0 +1,83 @@
+"""Who reads a patient after her no, a policy, a referral, or a laptop's leaving."""
+
+from tests.released.comparison.cases import ADULT, ago, visit
+from tests.released.comparison.village_cases import METFORMIN, ZINC, attempt, do, issue, order, seen
+
+DESK, FAR = "clinic shan/mu", "clinic shan/tam"
+HOSPITAL, COUNTY = "hospital shan", "county shan"
+ORDINARY = ["DEMOGRAPHICS", "GENERAL", "MEDICATION", "LABORATORY"]
+VIEWS = "views", ["Wang", "HIV infection", "Before", "After", "Metformin", "Dolutegravir"]
+FIRST = [
+    ADULT,
+    ("save", visit(diagnoses=["HIV infection"], note="Before", at=ago(1)), True),
+    issue(METFORMIN, 30),
+    issue("Dolutegravir 50 mg tablet", 30),
+]
+AFTER = seen(note="After")
+ADMIT = "about", DESK, "facility.admit"
+NO = "end_grants", "", {"own": True}
+
+
+def _at(device, *steps):
+    return [("switch", device), *steps, ("switch", device)]
+
+
+def _refusals():
+    grant = "grant", FAR, ORDINARY
+    yield "a grant is ended", [FAR], [grant, ("meet",), ("end_grants", FAR, {}), AFTER]
+    yield "the own grant is ended without saying so", [], [("end_grants", "", {})]
+    renewed = [("renew_for", DESK), ("settle",), ADULT, ("meet",), NO]
+    yield "a new patient of two laptops says no", [DESK], renewed
+    calls = attempt("medicines.recall", ZINC, "L1", "quality"), do("messages.due", see="people.lot")
+    for name, more in (("", {}), (", also to calls", {"no_recall_calls": True})):
+        no = "end_grants", "", {"own": True} | more
+        yield f"a patient says no{name}", [], [seen(order(ZINC, 5)), no, *calls]
+    yield "a patient says no to two laptops", [DESK], [ADMIT, ("settle",), NO]
+    yield "a patient says no at the second laptop", [DESK], [ADMIT, ("settle",), *_at(DESK, NO)]
+    yield "a patient says no before an admission", [DESK], [NO, ADMIT]
+    yield "a patient says no after a grant", [FAR], [grant, ("meet",), NO]
+
+
+def _policy(category, *to):
+    audiences = [{"$": "Audience", "value": each} for each in to]
+    return do(
+        "consent.hand_out", category={"$": "Category", "value": category}, audiences=audiences
+    )
+
+
+def _policies():
+    alone, wide = _policy("hiv_sti", "device"), _policy("hiv_sti", "device", "facility")
+    unshared = do("consent.unshared", see="patients categories")
+    share = do("consent.share_restricted", see="patients")
+    yield "a policy keeps records on one laptop", [DESK], [ADMIT, alone, *FIRST]
+    yield "a policy comes before an admission", [DESK], [alone, *FIRST, ADMIT]
+    yield "a waiting laptop has a policy", [DESK], [*_at(DESK, alone), ("meet",), ADMIT, *FIRST]
+    steps = [("renew_for", DESK), ("settle",), wide, unshared, share]
+    yield "restricted entries are shared later", [DESK], steps
+
+
+def _leavers():
+    renew = attempt("consent.renew", see="patients")
+    yield "a key is renewed without a laptop", [DESK], [ADMIT, ("renew_for",), ("settle",), AFTER]
+    apart = [ADMIT, renew, *_at(DESK, renew), ("settle",), AFTER]
+    yield "both laptops renew the key while apart", [DESK], apart
+    yield "a waiting laptop renews the key", [DESK], [*_at(DESK, renew), ("settle",), AFTER]
+    stolen = [ADMIT, ("revoke", DESK, COUNTY), ("settle",), AFTER]
+    yield "a laptop is revoked", [DESK, COUNTY], stolen
+    refuse = "about", DESK, "facility.refuse"
+    yield "a refused laptop gets the key by name", [DESK], [refuse, ("renew_for", DESK), AFTER]
+    search = [VIEWS, ("about", DESK, "search.admit"), VIEWS, ("about", DESK, "search.expel")]
+    yield "a laptop comes into the search, and leaves it", [DESK], search
+
+
+def _referrals():
+    send = do("referrals.send", "@patient", "shan", reason="Back pain", records=["@visit"])
+    show = attempt("referrals.show", "@send.receipt.id", see="reason records.#")
+    there = [("meet",), *_at(HOSPITAL, show), show]
+    yield "a visit is referred", [HOSPITAL], [AFTER, send, *there]
+    yield "a referred patient says no", [HOSPITAL], [AFTER, send, NO, *there]
+
+
+def access(_):
+    for name, devices, steps in (*_refusals(), *_policies(), *_leavers(), *_referrals()):
+        yield name, [("open", "clinic", [ZINC]), *FIRST, ("meet", *devices), *steps, VIEWS]

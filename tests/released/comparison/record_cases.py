@@ -1,0 +1,118 @@
+"""Another program's records are corrected by their typed values; illnesses and medicines end."""
+
+from decimal import Decimal
+
+from tests.released.comparison.cases import ADULT, PEOPLE, ago, visit
+from tests.released.comparison.village_cases import attempt, do, order
+
+DAY = str(ago(3))
+HL7 = "http://terminology.hl7.org/CodeSystem/"
+WARFARIN, IBUPROFEN = "Warfarin 5 mg tablet", "Ibuprofen 400 mg tablet"
+
+
+def _coded(system, code):
+    return {"coding": [{"system": system, "code": code}]}
+
+
+def _record(kind, **fields):
+    about = "patient" if kind in ("AllergyIntolerance", "Immunization") else "subject"
+    return {"resourceType": kind, about: {"reference": "Patient/"}} | fields
+
+
+def _amount(value, unit):
+    return {"value": value, "unit": unit, "system": "http://unitsofmeasure.org", "code": unit}
+
+
+def _typed(value, unit):
+    return {"$": "Quantity", "value": Decimal(value), "unit": unit}
+
+
+def _potassium():
+    return _record(
+        "Observation",
+        status="final",
+        category=[_coded(f"{HL7}observation-category", "laboratory")],
+        code=_coded("http://loinc.org", "2823-3"),
+        effectiveDateTime=DAY,
+        valueQuantity=_amount(6.8, "mmol/L"),
+        interpretation=[_coded(f"{HL7}v3-ObservationInterpretation", "HH")],
+        referenceRange=[{"low": _amount(3.5, "mmol/L"), "high": _amount(5.1, "mmol/L")}],
+    )
+
+
+def _records():
+    """Each with the changes that are made to it, one at a time."""
+    values = ({"value": _typed(each, "mmol/L")} for each in ("4.1", "5.6", "7.2", "2.9"))
+    yield _potassium(), [*values, {"value": "haemolysed"}, {"effective": str(ago(4))}, {}]
+    parts = [
+        {"code": _coded("http://loinc.org", code), "valueQuantity": _amount(value, "mm[Hg]")}
+        for code, value in (("8480-6", 190), ("8462-4", 95))
+    ]
+    pressure = {"code": _coded("http://loinc.org", "85354-9"), "component": parts}
+    pressure["category"] = [_coded(f"{HL7}observation-category", "exam")]
+    parts = [
+        {"$": "Component", "code": code, "value": _typed(value, "mm[Hg]")}
+        for code, value in (("8480-6", "130"), ("8462-4", "95"))
+    ]
+    yield (
+        _record("Observation", status="final", effectiveDateTime=DAY, **pressure),
+        [{"components": parts}, {"category": "vital-signs"}],
+    )
+    ulcer = {"code": {"text": "Peptic ulcer"}, "onsetPeriod": {"start": DAY, "end": str(ago(1))}}
+    ulcer["clinicalStatus"] = _coded(f"{HL7}condition-clinical", "active")
+    ulcer["verificationStatus"] = _coded(f"{HL7}condition-ver-status", "confirmed")
+    changes = {"clinical_status": "resolved"}, {"certainty": "refuted"}, {"code": "Asthma"}
+    yield _record("Condition", **ulcer), [*changes, {"onset": str(ago(9))}]
+    over = {"clinicalStatus": _coded(f"{HL7}condition-clinical", "resolved")}
+    over |= {"abatementDateTime": str(ago(1))}
+    yield _record("Condition", **ulcer | over), [{"clinical_status": "active"}]
+    allergy = {"code": {"text": "Ibuprofen"}, "reaction": [{"manifestation": [{"text": "Rash"}]}]}
+    allergy["clinicalStatus"] = _coded(f"{HL7}allergyintolerance-clinical", "active")
+    changes = {"substance": "Penicillin"}, {"reaction": "Hives"}, {"clinical_status": "resolved"}
+    yield _record("AllergyIntolerance", criticality="high", **allergy), changes
+    taken = {"medicationCodeableConcept": {"text": WARFARIN}, "status": "active"}
+    changes = {"medication": "Amlodipine 5 mg"}, {"status": "stopped"}
+    yield _record("MedicationStatement", effectiveDateTime=DAY, **taken), changes
+    yield _record("MedicationRequest", intent="order", authoredOn=DAY, **taken), changes
+    shot = {"vaccineCode": {"text": "Hepatitis B"}, "occurrenceDateTime": DAY, "lotNumber": "A"}
+    yield _record("Immunization", status="completed", **shot), [{"lot": "B"}, {"vial": "V7"}]
+
+
+def corrections(_):
+    seen = ("chart",), ("check", IBUPROFEN)
+    for number, (record, changes) in enumerate(_records(), 1):
+        begun, kind = [ADULT, ("add", record)], record["resourceType"]
+        for at, each in enumerate(changes, 1):
+            name = f"{kind} {number}, change {at}: {' '.join(each) or 'nothing'}"
+            yield name, [*begun, ("retype", kind, each), *seen]
+        yield f"{kind} {number} is withdrawn", [*begun, ("retract", kind), *seen]
+    for each in ({"phone": "555 0100"}, {"birth_date": "2020-04-02"}, {"died": DAY}):
+        yield f"Patient: {' '.join(each)}", [ADULT, ("retype", "Patient", each), *seen]
+
+
+def endings(_):
+    def ill(name, days):
+        return "save", visit(diagnoses=[name], at=ago(days)), True
+
+    def stop(name):
+        return attempt("episodes.stop", "@patient", name)
+
+    taken = "save", visit(order(WARFARIN, 30), at=ago(5)), True
+    allergy = "add", _record("AllergyIntolerance", code={"text": "Warfarin"}, recordedDate=DAY)
+    week = {"timing": {"repeat": {"boundsDuration": _amount(7, "d")}}}
+    ordered = {"status": "active", "intent": "order", "dosageInstruction": [week]}
+    ordered |= {"authoredOn": str(ago(10)), "medicationCodeableConcept": {"text": "Erythromycin"}}
+    guessed = "add", _record("MedicationRequest", **ordered)
+    stories = {
+        "an illness is cured": [ill("Peptic ulcer", 9), do("episodes.cure", "@patient", "ulcer")],
+        "a cold passes": [ill("Common cold", 60)],
+        "a pregnancy of last year": [ill("Pregnancy", 400)],
+        "a medicine is stopped": [taken, stop("Warfarin")],
+        "an allergy comes after its medicine": [taken, allergy],
+        "a barred medicine is stopped": [taken, allergy, stop("Warfarin")],
+        "a guessed end passes": [guessed],
+        "a guessed end is confirmed": [guessed, stop("Erythromycin")],
+    }
+    summary = do("summaries.make", "@patient", see="headings.title+lines")
+    for name, steps in stories.items():
+        yield name, [PEOPLE["woman"], *steps, ("chart",), ("check", IBUPROFEN), summary]
