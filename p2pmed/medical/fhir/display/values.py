@@ -185,12 +185,23 @@ def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:
         rest = {name: each for name, each in repeat_in(dosage).items() if name not in RATE}
         dosage = {**dosage, "doseAndRate": None, "timing": {"repeat": rest}}
     phrases = _phrases(text)
+    dosage = _without_said_rate(dosage, phrases)
     coded = [each for each in _dosage(dosage) if not _phrases(each) <= phrases]
     return _with_limit(coded, dosage) if text else coded
 
 
+def _without_said_rate(dosage: Mapping[str, Any], phrases: set[str]) -> Mapping[str, Any]:
+    """Of a plain rate and its length, keep only the length if ``phrases`` have the rate."""
+    rate = dict(repeat_in(dosage))
+    length = {"boundsDuration": rate.pop("boundsDuration", None)}
+    is_plain = rate.keys() == {*RATE} and inner(dosage, "timing").keys() == {"repeat"}
+    if is_plain and _phrases(timing_text({"repeat": rate})) <= phrases:
+        return {**dosage, "timing": {"repeat": length}}
+    return dosage
+
+
 def _phrases(text: str) -> set[str]:
-    """The parts of a dosage's words, with one spelling of a rate. The NHS parts them by dashes."""
+    """The parts of a dosage's words, with one spelling of a rate. A dash separates them too."""
     same = text.casefold().replace(" every day", " a day").replace("twice", "2 times")
     return {*re.split(", | - ", same)}
 

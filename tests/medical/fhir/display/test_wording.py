@@ -406,4 +406,8 @@ def test_a_dosage_has_plurals_and_does_not_repeat_its_text():
     assert dosage_text(dosage) == "8 tablets, 4 times every day, for 2 days, Oral"
     said = "4 times a day - oral - for 2 days"
     assert dosage_text(dosage | {"text": said}) == f"{said}, 8 tablets"
+    said = "4 times a day - Oral"
+    assert dosage_text(dosage | {"text": said}) == f"{said}, 8 tablets, for 2 days"
     assert "4 times every day" in dosage_text(dosage | {"text": "3 times a day - for 2 days"})
+    dosage["timing"]["repeat"]["frequencyMax"] = 6
+    assert "6 times every day" in dosage_text(dosage | {"text": said})
