@@ -81,3 +81,46 @@ def _referrals():
 def access(_):
     for name, devices, steps in (*_refusals(), *_policies(), *_leavers(), *_referrals()):
         yield name, [("open", "clinic", [ZINC]), *FIRST, ("meet", *devices), *steps, VIEWS]
+
+
+def _losses():
+    lost, renew = ("lose_first", DESK, COUNTY), attempt("consent.renew", see="patients")
+    settle, heir = ("settle",), ("succeed", COUNTY)
+    kept = [ADMIT, settle, (*lost, True), settle, renew, AFTER]
+    yield "the first of two laptops is lost", [DESK, COUNTY], kept
+    yield "a lost laptop's colleague is not kept", [DESK, COUNTY], [ADMIT, lost, settle, renew]
+    yield "the only laptop is lost, and has an heir", [DESK, COUNTY], [lost, settle, heir, renew]
+    own = [renew, settle, lost, settle, heir, settle, ADULT, AFTER]
+    yield "a laptop with a key of its own is lost", [DESK, COUNTY], own
+    grant = "grant", FAR, ORDINARY
+    steps = [ADMIT, grant, settle, ("revoke", DESK, COUNTY), settle, ("end_grants", FAR, {}), AFTER]
+    yield "a laptop is lost beside a grant", [DESK, COUNTY, FAR], steps
+    shop = "pharmacy shan/mu"
+    search = [VIEWS, ("about", shop, "search.admit"), renew, settle]
+    yield "a pharmacy was let into the search", [shop], search
+
+
+def _returns():
+    readers = do("consent.readers", "@patient")
+    again = attempt(
+        "consent.withdraw", "@patient", "@readers.0.grant", own=True, no_recall_calls=True
+    )
+    yield "a patient says no twice", [DESK], [ADMIT, ("settle",), readers, NO, again]
+    late = [ADMIT, *_at(DESK, ADULT, AFTER), NO]
+    yield "a patient of the second laptop says no before they meet", [DESK], late
+    general = [{"$": "Category", "value": "general"}]
+    shared = do("referrals.send", "@patient", "shan", reason="Back pain", categories=general)
+    close = do("referrals.close", "@send.receipt.id")
+    yield "a referral with a grant is closed", [HOSPITAL], [shared, VIEWS, close, AFTER]
+    at_home = do("referrals.send", "@patient", "shan/mu", reason="Back pain", records=["@visit"])
+    show = attempt("referrals.show", "@send.receipt.id", see="reason records.#")
+    ward = "hospital shan/mu"
+    yield "a referral stays in the village", [ward], [at_home, ("meet",), *_at(ward, show)]
+    secret = "Fluoxetine 20 mg capsule"
+    steps = [ADMIT, issue(secret, 30), ("settle",), *_at(DESK, ("chart",), ("check", secret))]
+    yield "a restricted prescription is checked at the second laptop", [DESK], steps
+
+
+def losses(_):
+    for name, devices, steps in (*_losses(), *_returns()):
+        yield name, [("open", "clinic", [ZINC]), *FIRST, ("meet", *devices), *steps, VIEWS]

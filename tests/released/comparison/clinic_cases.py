@@ -244,7 +244,7 @@ def _open_bills(days):
     yield "a bill is paid as it was shown", [ordered(), stamp, as_seen]
     changed = _later(order(AMLODIPINE, 2))
     yield "a bill changes after it was shown", [ordered(), stamp, changed, as_seen, take()]
-    lower = take(prices=["Earlier debt:0.10"])
+    lower = take(prices=["Not paid yet:0.10"])
     yield "a debt is lowered", [ordered(), take(amount="0.40"), lower, BILL]
     to_do = do("cashier.bill_of", "@patient", see="left to_do")
     unpriced = _later(order("Cough syrup", 3))
@@ -262,7 +262,17 @@ def _open_bills(days):
     price = "at_county", *do("prices.set", name, "0.20")
     no = "end_grants", "", {"own": True}
     yield "a patient with a debt says no", [ordered(), take(amount="0.40"), no]
+    later = attempt("cashier.take", "@patient", see=RECEIPT)
+    yield "a debt is paid after a no", [ordered(), take(amount="0.40"), no, later]
     yield "a price has no currency", [price, seen(order(name, 5)), BILL]
+    waived = take(prices=["Not paid yet:0"])
+    yield "a debt is waived", [ordered(), take(amount="0.40"), waived, BILL]
+    twice = attempt("cashier.take", "@patient", sold=["Gauze:1:0.20"], see=RECEIPT)
+    steps = [seen(procedures=["Gauze"]), take(prices=["Gauze:1.00"]), _later(order(ZINC, 1)), twice]
+    yield "a charged item is sold with its bill", steps
+    empty = attempt("cashier.sell", lines=["Zinc:0:1.00"], currency="CNY")
+    many = attempt("cashier.sell", lines=[f"{AMLODIPINE}:99000"], from_stock=True, see=RECEIPT)
+    yield "a sale of nothing, and of more than there is", [empty, many]
 
 
 def _packs():
@@ -328,6 +338,7 @@ def claims(_):
             claim,
         ],
         "claimed, corrected and paid": [claim, *shorten, pay, due],
+        "claimed, and paid after a no": [claim, ("end_grants", "", {"own": True}), due, pay],
         "claimed, paid and cut": [
             *(claim, pay, ("at", "insurer")),
             *(attempt("scheme.cut", named, 2, 5, "not-needed"), *settle, due),

@@ -2,11 +2,13 @@
 
 from tests.released.comparison import (
     access_cases,
+    box_cases,
     cases,
     clinic_cases,
     hospital_cases,
     manual_cases,
     record_cases,
+    vaccine_cases,
     village_cases,
 )
 
@@ -27,13 +29,17 @@ FAMILIES = {
         village_cases.cashier,
         village_cases.village,
         clinic_cases.shelves,
+        box_cases.boxes,
+        vaccine_cases.vaccinations,
         clinic_cases.visits,
         clinic_cases.counter,
         clinic_cases.laptops,
         clinic_cases.claims,
         access_cases.access,
+        access_cases.losses,
         record_cases.corrections,
         record_cases.endings,
+        record_cases.results,
         manual_cases.manual,
     )
 }

@@ -277,6 +277,18 @@ class Facility:
         chosen = tuple(medical.Category[each] for each in categories)
         await self.node.referrals.send(self.patient, place, reason="Back pain", categories=chosen)
 
+    async def ship(self, device, gtin, serials):
+        await self.node.drugs.ship(self._others[device].key, gtin, serials)
+
+    async def name_records(self):
+        """Make ``@records`` the ids of the patient's clinical records."""
+        items = await self.node.patients.timeline(self.patient)
+        self._answers["records"] = tuple(each.id for each in items if each.kind != "Patient")
+
+    async def return_result(self, resource):
+        text = json.dumps(resource).replace("Patient/", f"Patient/{self.patient.hex()}")
+        await self.node.referrals.return_result(self._answers["send"].receipt.id, text.encode())
+
     async def readers(self, words):
         await self.meet()
         facts = {}
@@ -294,7 +306,8 @@ class Facility:
         for _ in range(2):
             await self.meet()
             for node in (self.node, *self._others.values()):
-                await node.facility.settle()
+                if hasattr(node, "facility"):  # since 0.8.0
+                    await node.facility.settle()
 
     async def end_grants(self, device, named):
         """Revoke each grant to a device of ``meet``, or else to this one."""
@@ -310,6 +323,16 @@ class Facility:
     async def revoke(self, device, by):
         await self._others[by].service("itself").revoke(self._others[device].key)
         del self._others[device]
+
+    async def lose_first(self, heir, by, is_kept=False):
+        """The first laptop is revoked, and the case goes on at another."""
+        stays = {"keep": (self._others[heir].key,)} if is_kept else {}
+        await self._others[by].service("itself").revoke(lost := self.node.key, **stays)
+        self.node, self._answers["lost"] = self._others.pop(heir), lost
+
+    async def succeed(self, by):
+        """This laptop is named as the successor of the lost one."""
+        await self._others[by].service("itself").replace(self._answers["lost"], self.node.key)
 
     async def views(self, words):
         """Which of these words each device finds in the record, the search and prescriptions."""
@@ -424,10 +447,7 @@ class Facility:
     async def about(self, device, operation):
         """Call an operation with the key of a device of ``meet``, and let its effects spread."""
         await self.do(operation, (self._others[device].key,), {}, "")
-        for _ in range(2):
-            await self.meet()
-            for node in (self.node, self._others[device]):
-                await node.facility.settle()
+        await self.settle()
 
     async def remember_visit(self):
         self._answers["remembered"] = self.visits[-1]

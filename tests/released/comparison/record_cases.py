@@ -2,8 +2,9 @@
 
 from decimal import Decimal
 
+from tests.released.comparison.access_cases import ADMIT, DESK, HOSPITAL
 from tests.released.comparison.cases import ADULT, PEOPLE, ago, visit
-from tests.released.comparison.village_cases import attempt, do, order
+from tests.released.comparison.village_cases import BILL, ZINC, attempt, do, issue, order, seen
 
 DAY = str(ago(3))
 HL7 = "http://terminology.hl7.org/CodeSystem/"
@@ -79,15 +80,15 @@ def _records():
 
 
 def corrections(_):
-    seen = ("chart",), ("check", IBUPROFEN)
+    after = ("chart",), ("check", IBUPROFEN)
     for number, (record, changes) in enumerate(_records(), 1):
         begun, kind = [ADULT, ("add", record)], record["resourceType"]
         for at, each in enumerate(changes, 1):
             name = f"{kind} {number}, change {at}: {' '.join(each) or 'nothing'}"
-            yield name, [*begun, ("retype", kind, each), *seen]
-        yield f"{kind} {number} is withdrawn", [*begun, ("retract", kind), *seen]
+            yield name, [*begun, ("retype", kind, each), *after]
+        yield f"{kind} {number} is withdrawn", [*begun, ("retract", kind), *after]
     for each in ({"phone": "555 0100"}, {"birth_date": "2020-04-02"}, {"died": DAY}):
-        yield f"Patient: {' '.join(each)}", [ADULT, ("retype", "Patient", each), *seen]
+        yield f"Patient: {' '.join(each)}", [ADULT, ("retype", "Patient", each), *after]
 
 
 def endings(_):
@@ -96,6 +97,11 @@ def endings(_):
 
     def stop(name):
         return attempt("episodes.stop", "@patient", name)
+
+    def weighed(kilos):
+        weight = {"code": _coded("http://loinc.org", "29463-7"), "effectiveDateTime": DAY}
+        amount = _amount(kilos, "kg")
+        return "add", _record("Observation", status="final", valueQuantity=amount, **weight)
 
     taken = "save", visit(order(WARFARIN, 30), at=ago(5)), True
     allergy = "add", _record("AllergyIntolerance", code={"text": "Warfarin"}, recordedDate=DAY)
@@ -110,9 +116,91 @@ def endings(_):
         "a medicine is stopped": [taken, stop("Warfarin")],
         "an allergy comes after its medicine": [taken, allergy],
         "a barred medicine is stopped": [taken, allergy, stop("Warfarin")],
+        "a prescribed medicine is stopped": [issue(ZINC, 30), stop("Zinc")],
+        "two weights of one moment": [weighed(60), weighed(62)],
         "a guessed end passes": [guessed],
         "a guessed end is confirmed": [guessed, stop("Erythromycin")],
     }
     summary = do("summaries.make", "@patient", see="headings.title+lines")
     for name, steps in stories.items():
         yield name, [PEOPLE["woman"], *steps, ("chart",), ("check", IBUPROFEN), summary]
+
+
+def _results():
+    def ranged(text, **value):
+        return {"referenceRange": [{"text": text}], **value}
+
+    def number(value, **more):
+        return {"valueQuantity": _amount(value, "U/L") | more}
+
+    for text in ("10-40", "(10,5 - 40 U/L)", "<40", ">60", "10-40 mg/dl", "see the note"):
+        yield f"55 beside {text}", ranged(text, **number(55))
+    for sign, value in ((">", 500), (">", 20), ("<", 5), ("<", 30)):
+        yield f"{sign}{value} as a number", ranged("10-40", **number(value, comparator=sign))
+        yield f"{sign}{value} as words", ranged("<40", valueString=f"{sign}{value}")
+    for said in ("positive", "negative", "cloudy"):
+        yield f"{said} beside negative", ranged("negative", valueString=said)
+    for flag in ("HH", "N"):
+        flags = [_coded(f"{HL7}v3-ObservationInterpretation", flag)]
+        yield f"the flag {flag}", number(55) | {"interpretation": flags}
+
+
+def _returned():
+    """A hospital returns results for a referral, and the clinic's inbox ranks them."""
+    test = {"status": "final", "effectiveDateTime": DAY, "category": _potassium()["category"]}
+    steps = [("meet", HOSPITAL), ("name_records",), _refer(), ("meet",), ("switch", HOSPITAL)]
+    steps += [do("referrals.accept", "@send.receipt.id")]
+    for name, fields in _results():
+        steps += [("return_result", _record("Observation", code={"text": name}, **test, **fields))]
+    steps += [("switch", HOSPITAL), ("meet",), do("referrals.returned", "@patient", see="kind")]
+    return [*steps, do("referrals.show", "@send.receipt.id", see="answer.text+gravity"), ("chart",)]
+
+
+def _refer():
+    return do("referrals.send", "@patient", "shan", reason="Jaundice", records="@records")
+
+
+def _sent_along():
+    """What went with a referral changes afterwards."""
+    begun = [
+        ("add", _potassium()),
+        issue(ZINC, 30),
+        ("meet", HOSPITAL),
+        ("name_records",),
+        _refer(),
+    ]
+    shown = do("referrals.show", "@send.receipt.id", see="described.records")
+    there = ("meet",), ("switch", HOSPITAL), shown, ("switch", HOSPITAL)
+    ways = {
+        "a result is corrected": [("retype", "Observation", {"value": _typed("4.1", "mmol/L")})],
+        "a result is withdrawn": [("retract", "Observation")],
+        "a prescription is cancelled": [
+            do("prescriptions.cancel", "@issue.number", "typing-error")
+        ],
+    }
+    for name, steps in ways.items():
+        yield f"after a referral {name}", [*begun, *there, *steps, *there]
+
+
+def _check_ins():
+    """A colleague takes a test at the check-in, and the visit is saved on another laptop."""
+    tested = do("visits.arrive", "@patient", tests=["Malaria test: positive"])
+    waiting = do("visits.today", see="waiting.#")
+    for name, between in (("after they meet", [("settle",)]), ("while they are apart", [])):
+        steps = [
+            ("meet", DESK),
+            ADMIT,
+            ("settle",),
+            tested,
+            *between,
+            ("switch", DESK),
+            seen(),
+            ("settle",),
+        ]
+        yield f"a check-in is finished {name}", [*steps, ("read",), BILL, waiting]
+
+
+def results(_):
+    ranges = "results with each kind of range", _returned()
+    for name, steps in (ranges, *_sent_along(), *_check_ins()):
+        yield name, [("open", "clinic"), ADULT, *steps]
