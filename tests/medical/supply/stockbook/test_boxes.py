@@ -8,6 +8,7 @@ from scanned_boxes import scan_in, trace_code
 from served_pages import pages_of
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.supply.stockbook import Why
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
 from p2pmed.medical.supply.stockbook.table import stock_table
@@ -80,6 +81,18 @@ async def test_expired_boxes_are_not_sold_by_name(clinic):
     await scan_in(clinic, NAME, PRODUCT, "K1", 1, expiry="2020-01")
     with pytest.raises(ConfigError, match="expired on 2020-01-31"):
         await sell(clinic.node, 10)
+
+
+async def test_a_program_is_only_warned_of_boxes_that_expire_during_the_treatment(clinic):
+    node, ends = clinic.node, "Lot {} ends before the treatment does"
+    soon = day_text(node.desk.days.this_day() + 3)
+    await scan_in(clinic, NAME, PRODUCT, "K1", 1, expiry=soon)
+    await node.stock.receive(NAME, "50", lot="L1", expiry=soon)
+    patient = (await node.patients.receive(family="Zhou", age="50", gender="male")).patient
+    with pytest.raises(ConfigError, match=ends.format("L1")):
+        await node.medicines.give(patient, NAME, "1", times=1, days=30, lot="L1")
+    given = await node.medicines.give(patient, NAME, "1", times=1, days=30)
+    assert ends.format("K1") in words_of(" ".join(given.check.notes))
 
 
 async def test_a_patient_is_listed_for_each_lot_that_her_box_may_be_of(clinic):
