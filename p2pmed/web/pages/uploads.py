@@ -93,6 +93,11 @@ def _choose(request: web.Request, field: str, text: str) -> None:
         choose(leave_open=[text])
 
 
+def _megabytes(limit: int) -> int:
+    """A limit is a round number in one of the two kinds of megabyte."""
+    return limit // (1000**2 if limit % 1024**2 else 1024**2)
+
+
 async def parts(
     request: web.Request, bytes_max: int, *, claims: bool = True
 ) -> AsyncIterator[tuple[str, str, bytes]]:
@@ -113,7 +118,7 @@ async def parts(
             raw += chunk
             total += len(chunk)
             if total > bytes_max:
-                megabytes = bytes_max // (1024**2 if bytes_max % 1024**2 == 0 else 1000**2)
+                megabytes = _megabytes(bytes_max)
                 raise Invalid("the file is too large", hint=say("at most {0} MB", megabytes))
         contents.update(repr((part.name, len(raw))).encode())
         contents.update(raw)

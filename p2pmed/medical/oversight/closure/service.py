@@ -332,9 +332,9 @@ class Closure:
             yield say("referrals from here, whose results will not reach the successor: {0}", sent)
         if packs := packs_in(self._desk, leaving, UnitState.IN_TRANSIT):
             yield say("packs that were sent, and not received yet: {0}", len(packs))
-        if not closing.is_facility:
+        if not closing.place:
             yield say("another device stays at this place, and keeps its loose goods")
-        elif devices := self._node.equipment.devices().devices:
+        elif closing.is_facility and (devices := self._node.equipment.devices().devices):
             yield say("equipment stays until `p2pmed equipment send` moves it: {0}", len(devices))
 
     def _open_packs(self, closing: _Closing) -> list[str]:

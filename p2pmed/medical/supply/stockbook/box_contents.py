@@ -29,13 +29,19 @@ class BoxContents(NamedTuple):
     vial: int = 0
 
 
-def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> BoxContents:
-    """``is_box`` says that it is no bottle. Raises ``Invalid`` for what can mean two things."""
-    liquid = row.code if row and row.unit is MedicineUnit.ML else ""
-    for pattern in _WRITTEN if liquid else ():
+def _with_volume(text: str) -> BoxContents | None:
+    for pattern in _WRITTEN:
         if found := re.fullmatch(pattern, text.strip(), re.IGNORECASE):
             ml, count = int(found["ml"]), int(found["count"] or 1)
             return BoxContents(ml * count, ml if count > 1 else 0)
+    return None
+
+
+def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> BoxContents:
+    """``is_box`` says that it is no bottle. Raises ``Invalid`` for what can mean two things."""
+    liquid = row.code if row and row.unit is MedicineUnit.ML else ""
+    if liquid and (written := _with_volume(text)):
+        return written
     if (size := whole_number(text or "0", "pack")) is None:
         raise Invalid(say("{0}: not a whole number", "pack"), code="not-a-number")
     if liquid and is_box and 0 < size <= VIALS_MAX and size != own_size(desk, liquid, "box"):

@@ -36,7 +36,7 @@ from p2pmed.medical.supply.stockbook.flows import loose_changes, measures
 from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
 from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.lot_packs import lot_item
-from p2pmed.medical.supply.stockbook.month_file import month_file
+from p2pmed.medical.supply.stockbook.month_pages import month_file
 from p2pmed.medical.supply.stockbook.quantities import counted, in_unit, is_outer_pack
 from p2pmed.medical.supply.stockbook.queries import item_of
 from p2pmed.medical.supply.stockbook.sent_goods import fate_of
