@@ -334,7 +334,7 @@ class Closure:
             yield say("packs that were sent, and not received yet: {0}", len(packs))
         if not closing.place:
             yield say("another device stays at this place, and keeps its loose goods")
-        elif closing.is_facility and (devices := self._node.equipment.devices().devices):
+        elif devices := self._node.equipment.devices().devices:
             yield say("equipment stays until `p2pmed equipment send` moves it: {0}", len(devices))
 
     def _open_packs(self, closing: _Closing) -> list[str]:
