@@ -102,7 +102,8 @@ async def test_a_count_asks_which_column_was_counted(node):
     await node.tables.load("price.publish", "name,amount,currency\n卡托普利片 25mg,0.04,CNY\n")
     amounts = (line[0], 70), ("gauze", 1)
     lines = [
-        SimpleNamespace(code=e, gtins=(), figures=SimpleNamespace(stock=n)) for e, n in amounts
+        SimpleNamespace(code=e, gtins=(), lots=(), figures=SimpleNamespace(stock=n))
+        for e, n in amounts
     ]
     assert stock_value(node.desk, lines, ()) == ({"CNY": 280}, 1)
 
