@@ -8,6 +8,7 @@ import pytest
 from cut_laptops import MINUTE, ZINC, clinic_of
 from served_pages import pages_of
 
+from p2pmed import open_node
 from p2pmed.medical import ClinicVisit, LabTest, MedicationOrder, replace
 from p2pmed.medical.clinic_time import today
 from p2pmed.testing import PASSPHRASE
@@ -286,3 +287,20 @@ async def test_an_urgent_text_reaches_every_laptop(clinic, tmp_path, is_known):
     await clinic.meet()
     async with pages_of(desk, PASSPHRASE, "Min") as site:
         assert "may be urgent" not in await site.get("/today")
+
+
+async def test_a_call_about_a_hospitals_appointment_is_made_once(clinic, meet):
+    desk, doctor = clinic.desk, clinic.doctor
+    home = clinic.network.home("hospital", name="Town", place="shan/town")
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as town:
+        await meet(town, desk, doctor)
+        day = town.desk.days.this_day() + 2
+        await town.appointments.offer(desk.key, "Eye clinic", day, at=(600,), weeks=1)
+        await meet(town, desk, doctor)
+    [free] = desk.appointments.free("eye").times
+    await desk.appointments.book(clinic.patient, free.slot)
+    await clinic.meet()
+    assert len((await doctor.messages.due()).people) == 1
+    await desk.messages.called(clinic.patient, "hospital")
+    await clinic.meet()
+    assert (await doctor.messages.due()).people == ()

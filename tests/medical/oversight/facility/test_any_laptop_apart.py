@@ -356,6 +356,12 @@ PLANTED = {
         "result_at_the_door",
         {"bills"},
     ),
+    "no result is new": (
+        "care.inbox.unshown.unshown",
+        lambda *_: [],
+        "result_at_the_door",
+        {"results"},
+    ),
     "nothing is doubled": (
         "care.visits.clashes.doubled_rows",
         lambda *_: [],
