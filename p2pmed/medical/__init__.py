@@ -48,6 +48,7 @@ if TYPE_CHECKING:
         VisitDiagnosis,
     )
     from p2pmed.medical.catalogue.diagnoses import Certainty
+    from p2pmed.medical.fhir.meals import Meal
     from p2pmed.medical.insurance.arbitration.rules import Side as DisputeSide
     from p2pmed.medical.insurance.cashier.rules import Method as PaymentMethod
     from p2pmed.medical.insurance.claims.adjudication import (
@@ -268,6 +269,7 @@ __all__ = [
     "LogOpen",
     "Loss",
     "LotReach",
+    "Meal",
     "Measurements",
     "Media",
     "MedicalMachine",
