@@ -46,7 +46,8 @@ async def test_a_dead_clock_does_not_take_the_date_back(network, monkeypatch):  
         assert new.desk.days.this_day() >= day
 
 
-async def test_a_restore_by_a_dead_clock_ends_its_gap_when_that_was_set(network):  # noqa: F811
+@pytest.mark.parametrize("days", [-400, 40])
+async def test_a_restore_by_a_wrong_clock_ends_its_gap_when_that_was_set(network, days):  # noqa: F811
     home, file = network.home("clinic", place="shan/mu"), network.folder / "backup"
     async with running(home) as old:
         await people(old, "Lu")
@@ -55,7 +56,7 @@ async def test_a_restore_by_a_dead_clock_ends_its_gap_when_that_was_set(network)
     async with running(home) as old:
         await people(old, "Before the restore")
         with pytest.MonkeyPatch.context() as patch:
-            set_clock(patch, old, -400)
+            set_clock(patch, old, days)
             async with running(network.folder / "new"):
                 pass
         async with running(network.folder / "new") as new:

@@ -10,7 +10,7 @@ from p2pmed.errors import OutOfReach, RottenRow
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.node.core.maintenance.findings import Finding
 from p2pmed.node.core.partial.device_news import DeviceNews
-from p2pmed.node.core.partial.misdated_restore import first_after
+from p2pmed.node.core.partial.misdated_restore import first_after, first_set_back
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -34,9 +34,11 @@ def _has_other_work(node: Machine) -> bool:
     logs, own, now = node.desk.logs, node.desk.own_log, node.desk.now_ms()
     news = node.inner.core.component(DeviceNews)
     others = [each for each in news.logs_of(node.key) if each.key != own]
-    # After a restore, an entry that is dated before the backup tells nothing of when this began.
-    backup_ms = max((e.since for e in news.own_gaps if e.incarnation == own.incarnation), default=0)
-    if not others or (opening := first_after(logs, own, backup_ms)) is None:
+    # After a restore, an entry that a wrong clock has dated tells nothing of when this began.
+    opening = logs.entry(own, 0)
+    for gap in (each for each in news.own_gaps if each.incarnation == own.incarnation):
+        opening = first_set_back(logs, node.key, gap) or first_after(logs, own, gap.since)
+    if opening is None:
         return False
     return any(
         each.envelope.hlc > opening.envelope.hlc and 0 <= now - each.envelope.wall < RECENT_MS

@@ -56,7 +56,11 @@ from p2pmed.mesh.outcomes import log_end
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS, LogGap
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
-from p2pmed.node.core.partial.misdated_restore import first_after, is_before_all_logs
+from p2pmed.node.core.partial.misdated_restore import (
+    first_after,
+    first_set_back,
+    is_before_all_logs,
+)
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
@@ -420,6 +424,8 @@ class DeviceNews(Component):
             if dated is None or not is_before_all_logs(logs, device, gap):
                 yield LostPeriod(place, gap.until, dated.envelope.wall if dated else gap.since + 1)
                 return
+            gap = replace(gap, until=dated.envelope.wall)
+        elif dated := first_set_back(logs, device, gap):
             gap = replace(gap, until=dated.envelope.wall)
 
         def end_of(log: Lane) -> int:

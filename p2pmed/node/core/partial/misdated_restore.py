@@ -1,28 +1,38 @@
-"""Date a restore that was made on a computer whose clock was behind the backup's."""
+"""Date a restore that was made on a computer whose clock was wrong."""
 
 from __future__ import annotations
 
-from bisect import bisect
+from bisect import bisect_left
+from collections.abc import Callable
 from contextlib import suppress
 
 from p2pmed.errors import OutOfReach, RottenRow
 from p2pmed.ledger.lane import is_side_log
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.news import AHEAD_MS
 from p2pmed.mesh.restore_gaps import LogGap
 
 
 def first_after(logs: Logs, log: LaneKey, time_ms: int) -> Entry | None:
-    """A log's first entry that is dated after a time: by then its clock had been set."""
+    """A log's first entry that is dated after a time: by then a slow clock had been set."""
+    return _first(logs, log, lambda wall: wall > time_ms)
 
-    def wall_at(seq: int) -> int:
+
+def first_set_back(logs: Logs, device: bytes, gap: LogGap) -> Entry | None:
+    """The first entry after a restore that is dated within its gap: a fast clock had been set."""
+    log = LaneKey(device, gap.incarnation)
+    return _first(logs, log, lambda wall: gap.since < wall < gap.until - AHEAD_MS)
+
+
+def _first(logs: Logs, log: LaneKey, is_set: Callable[[int], bool]) -> Entry | None:
+    def is_set_at(seq: int) -> bool:
         entry = logs.entry(log, seq)
-        return entry.envelope.wall if entry else 0
+        return entry is not None and is_set(entry.envelope.wall)
 
     with suppress(OutOfReach, RottenRow):
-        end = logs.next_seq(log)
-        if (seq := bisect(range(end), time_ms, key=wall_at)) < end:
-            return logs.entry(log, seq)
+        if (end := logs.next_seq(log)) and is_set_at(end - 1):
+            return logs.entry(log, bisect_left(range(end), True, key=is_set_at))
     return None
 
 
