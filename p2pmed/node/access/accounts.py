@@ -281,9 +281,20 @@ class LocalAccounts:
         self.change_report(accounts=tuple(local), heard=staff.digest())
         self._guard_envelope([*held, *reported], local)
 
+    def _is_unused(self, person: str) -> bool:
+        """Whether a person's account is newer than the envelope, and nobody has signed in with it.
+
+        A new account has all rights until it is given roles, which makes no former administrator.
+        """
+        made = {person_of(each.name): each.created_ms for each in self._sessions.staff()}
+        lines, since_ms = self._sessions.log.recent, made.get(person, 0)
+        if not lines or since_ms <= max(lines[0].time_ms, made.get(person_of(files.ENVELOPE), 0)):
+            return False
+        return all(e.event != Event.SIGNED_IN or person_of(e.who) != person for e in lines)
+
     def _guard_envelope(self, before: Sequence[Applied], now: Sequence[Applied]) -> None:
         """Any administrator may have made the envelope, and kept its words."""
-        if _administrators(before) - _administrators(now):
+        if not all(map(self._is_unused, _administrators(before) - _administrators(now))):
             self.change_report(exposed_envelope=self._envelope())
         elif not self.is_envelope_exposed():
             self.change_report(exposed_envelope=b"")

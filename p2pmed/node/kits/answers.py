@@ -29,7 +29,7 @@ class KitState(StrEnum):
 
 
 STATES: Final = {
-    KitState.USED_TWICE: say("used twice: revoke the wrong laptop"),
+    KitState.USED_TWICE: say("used twice: the clinic admits its second laptop, or you revoke it"),
     KitState.LAPTOP_REVOKED: say("its laptop was revoked: replace it"),
     KitState.EXPIRED: say("too old: revoke the kit, to make a new one"),
     KitState.PLANNED: say("no kit yet"),

@@ -323,6 +323,13 @@ class Inbox:
         rows.sort(key=lambda row: (row.headlines[0].gravity.rank, row.written_ms))
         return rows[:limit], len(people)
 
+    async def with_changes(self, patients: Iterable[bytes]) -> set[bytes]:
+        """Those whose referral to this place has an entry that was changed after it was sent."""
+        if not self._node.sessions.unlocked:
+            return set()
+        await self._node.views.refresh(CHANGES)
+        return set(await self._changed(patients))
+
     async def _changed(self, came: Iterable[bytes]) -> dict[bytes, list[bytes]]:
         """By patient whose referral here has changed since, what her items depend on."""
         some = self._node.desk.paced(dict.fromkeys(came), 8)

@@ -87,6 +87,8 @@ class Listed(Discreet, kw_only=True):
     """Where it came from, or goes."""
     is_answered: bool
     delivery: Delivery
+    has_changed: bool
+    """Whether the sender has corrected or withdrawn something that came with it."""
 
 
 def add_referrals(site: Site) -> None:
@@ -149,6 +151,7 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
     node, some = site.node, list(some)
     known = await node.people.listed(each.patient for each in some)
     found, answers = [], await node.referrals.answer_counts(some)
+    changed = await node.inbox.with_changes(each.patient for each in some) if came else set()
     for each in some:
         (who,) = await rows_of(site, [(each.patient, known[each.patient])])
         place = place_named(node, _place_of(node, each.row.author) if came else each.row.to)
@@ -161,6 +164,7 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
                 place=place,
                 is_answered=answers[each.id] > 0,
                 delivery=node.referrals.delivery(each),
+                has_changed=each.patient in changed,
             )
         )
     return found

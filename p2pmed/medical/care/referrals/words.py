@@ -72,7 +72,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             each["to"],
         )
         + _state(each)
-        + say(", {0}", say_count(each["results"], "result"))
+        + say(", entries in answer: {0}", each["results"])
         for each in answer["referrals"]
     ] or [say("no referral is known here")]
 

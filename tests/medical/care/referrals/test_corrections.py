@@ -123,11 +123,14 @@ async def test_the_page_marks_the_earlier_value_and_today_tells_of_it_until_seen
     assert ("corrected", "Hb: 11.5 g/dL", "Hb: 5.1 g/dL") in found
     assert [text for change, text, _ in found if change == "withdrawn" and "Gout" in text]
     assert await changes(mu, referral) == found
+    gone = [e for e in (await hospital.referrals.show(referral)).changes if e.change == "withdrawn"]
+    assert not [name for each in gone for name, _ in each.details if name == "status"]
     assert await hospital.referrals.letter(referral) == letter
     async with pages_of(hospital) as pages:
         today = words_of(await pages.get("/today"))
         assert "Hb: 11.5 g/dL (before: Hb: 5.1 g/dL)" in today
         listed = await pages.get("/refer")
+        assert "Changed since the letter was sent" in await pages.get("/ward")
         path = listed.partition('class="name" href="')[2].partition('"')[0]
         page = await pages.get(path)
         changed, rest_of_it = words_of(page).split("Reason for referral")

@@ -248,6 +248,18 @@ async def test_on_a_stopped_laptop_a_leavers_envelope_only_starts_it(laptops, ou
     assert [each for each, _ in every_staff(home)] == west.sessions.staff()
 
 
+async def test_a_new_person_who_gets_her_roles_afterwards_is_no_former_administrator(clinic):
+    east, _ = clinic
+    await set_up_by(east, "Mya")
+    await east.service("staff").envelope()
+    for name, signs_in in (("Lin", False), ("Hla", True)):
+        await add(east, name)
+        for each in (name, "Mya") if signs_in else ():
+            await east.sessions.unlock(WORDS, name=each)
+        east.service("staff").role(name, roles=NURSE)
+        assert east.sessions.accounts.is_envelope_exposed() == signs_in
+
+
 async def test_a_lone_laptops_envelope_still_works_after_a_removal(clinic):
     east, _ = clinic
     await set_up_by(east, "Mya")
