@@ -79,6 +79,9 @@ class Concerns(Value, kw_only=True):
     readers: Callable[[Any, Readable], Iterable[str | bytes]] | None = None
     """From the body and the state: places, or keys of devices or facilities, that get it and then
     follow its subject and its ``topics``."""
+    needs: Callable[[Any, Readable], Iterable[bytes]] | None = None
+    """From the body and the county's state: entries that go with it, though it does not refer to
+    them. Those with a subject are left out."""
     is_traced: bool = False
     """It is a step in a chain of custody: whoever wrote an earlier step gets it."""
     opens: Opens | None = None

@@ -116,6 +116,12 @@ def expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:
         yield say("This lot expired on {0}: none of it may be given.", day_text(last))
 
 
+def _sent_expiry(desk: Desk, asked: Asked, lot: str) -> int:
+    """A shipment states its lot's date, since its receiver gets no other movement of this place."""
+    is_sent = asked.target.kind is Kept.WAY
+    return expiry_of(desk.state(), asked.goods.code, lot) if is_sent else 0
+
+
 async def record(desk: Desk, asked: Asked) -> Moved:
     """Write it down. Raises ``ConfigError`` where something has to be said first."""
     is_arrival = (asked.source.kind, asked.target.kind) == (Kept.WAY, Kept.STORE)
@@ -178,7 +184,7 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
         target=asked.target,
         reason=why,
         gift=asked.gift,
-        expiry=asked.goods.expiry,
+        expiry=asked.goods.expiry or _sent_expiry(desk, asked, lot),
         evidence=asked.evidence,
     )
     gifts = [move.gift for move in moves if move.gift]

@@ -521,6 +521,13 @@ def topics_of(body: StockMove) -> list[bytes]:
     return [b"on the way to the place " + place.encode() for place in places]
 
 
+def _dating(body: StockMove, state: Readable) -> list[bytes]:
+    """The entries that give the expiry dates of a shipment's lots."""
+    sent = (move for move in body.moves if move.target.kind is Kept.WAY)
+    rows = (LOTS.get(state, f"{move.item}\0{move.lot}".encode()) for move in sent)
+    return [row.id for row in rows if row]
+
+
 def _addressee(body: StockMove) -> str:
     """Where what was sent is awaited."""
     ways = (move.target.place for move in body.moves if move.target.kind is Kept.WAY)
@@ -532,7 +539,7 @@ def _addressee(body: StockMove) -> str:
     StockMove,
     _check_moves,
     ordered=False,
-    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=topics_of),
+    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=topics_of, needs=_dating),
     prunable=True,
     title="movement of stock",
     traits=(SealedFor.ADMITTED,),

@@ -414,7 +414,13 @@ class Recipients:
         # A revocation ends a log where its author held it. That entry may be about a stranger.
         held = self._node.anchoring.ended_logs.said_before(entry)
         named = () if entry.kind == HELD else map(logs.find_intact, envelope.refs)
-        return [*earlier, *filter(None, (held, *named))]
+        return [*earlier, *filter(None, (held, *named)), *self._needed(entry)]
+
+    def _needed(self, entry: Entry) -> list[Entry]:
+        needs = self._concerns(entry).needs
+        body = self._node.registry.body(entry) if needs else None
+        found = map(self._node.logs.find_intact, needs(body, self._state) if needs and body else ())
+        return [each for each in found if each and not each.envelope.subject]
 
     def _may_be_sent(self, entry: Entry) -> bool:
         """Not what no other ledger executes, nor what the county has refused or cannot connect."""

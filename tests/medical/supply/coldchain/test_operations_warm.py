@@ -143,3 +143,17 @@ async def test_a_village_does_not_count_a_delivery_that_its_sender_had_used_up(p
     await at(4 * DAY)
     await clinic.stock.receive("hpv", "40", lot="L1", sent=True)
     assert warm(clinic) == {"L1": 0}
+
+
+@pytest.mark.parametrize("is_stated", [True, False])
+async def test_a_village_knows_the_expiry_of_a_lot_that_it_is_sent(places, monkeypatch, is_stated):
+    """A sender on 0.8.0 does not state it in the shipment."""
+    clinic, county, at, _ = places
+    if not is_stated:
+        monkeypatch.setattr("p2pmed.medical.supply.stockbook.moving._sent_expiry", lambda *_: 0)
+    await county.stock.item("gloves", "Gloves")
+    await county.stock.receive("gloves", "100", lot="G", expiry="2090-06-30")
+    await county.stock.move("gloves", "40", "shan/mu", lot="G")
+    await at(DAY)
+    await clinic.stock.receive("gloves", "40", lot="G", sent=True)
+    assert [str(each.expiry) for each in clinic.stock.show().lying] == ["2090-06-30"]
