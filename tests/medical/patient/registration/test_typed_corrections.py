@@ -190,3 +190,24 @@ def test_another_medicine_drops_the_contained_old_one():
     members["medicationReference"] = {"reference": "#m"}
     assert fixed(members, status="stopped")["contained"] == [old, other]
     assert fixed(members, medication="Zinc")["contained"] == [other]
+
+
+def test_a_changed_component_keeps_its_range_and_the_other_its_flag():
+    parts = tuple(medical.Component(code=e, value=potassium("6.9")) for e in ("2823-3", "6298-4"))
+    value = medical.Observation(patient=P, code="K", value="two", effective=DAY, components=parts)
+    members = json.loads(value.to_fhir())
+    ends = {"low": {"value": 3.5, "code": "mmol/L"}, "high": {"value": 5.1, "code": "mmol/L"}}
+    for each in members["component"]:
+        each |= {"referenceRange": [ends], "interpretation": [{"coding": [{"code": "HH"}]}]}
+    new = replace(parts[0], value=potassium("4.2")), parts[1]
+    after = fixed(members, components=new)["component"]
+    assert [each["interpretation"][0]["coding"][0]["code"] for each in after] == ["N", "HH"]
+
+
+def test_an_illness_loses_its_end_only_when_it_is_active_again():
+    value = medical.Condition(patient=P, code="M10", clinical_status="resolved")
+    members = json.loads(value.to_fhir()) | {"abatementDateTime": DAY}
+    members["clinicalStatus"]["text"] = "cured"
+    assert "abatementDateTime" not in fixed(members, clinical_status="active")
+    assert fixed(members, clinical_status="remission")["abatementDateTime"] == DAY
+    assert fixed(members, certainty="provisional")["clinicalStatus"] == members["clinicalStatus"]
