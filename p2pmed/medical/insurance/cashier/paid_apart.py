@@ -161,6 +161,8 @@ class PaymentsApart:
     ) -> Issued:
         """Take a payment for a visit that this computer lacks; its bill will count it."""
         desk, place = self._desk, own_place(self._desk)
+        if not self._node.patients.is_known(patient):
+            raise NotFound("no such patient is registered here", code="unknown-patient")
         if not shares_rows(desk):
             raise Conflict(say("this clinic has no other computer"), hint="`p2pmed cashier take`")
         if not (currency := currency.strip().upper() or list_currency(desk.state(), place)):

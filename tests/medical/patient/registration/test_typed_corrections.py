@@ -193,7 +193,8 @@ def test_another_medicine_drops_the_contained_old_one():
 
 
 def test_a_changed_component_keeps_its_range_and_the_other_its_flag():
-    parts = tuple(medical.Component(code=e, value=potassium("6.9")) for e in ("2823-3", "6298-4"))
+    values = {"2823-3": potassium("6.9"), "6298-4": potassium("5.6")}
+    parts = tuple(medical.Component(code=code, value=each) for code, each in values.items())
     value = medical.Observation(patient=P, code="K", value="two", effective=DAY, components=parts)
     members = json.loads(value.to_fhir())
     ends = {"low": {"value": 3.5, "code": "mmol/L"}, "high": {"value": 5.1, "code": "mmol/L"}}
