@@ -76,7 +76,9 @@ def _records():
     yield _record("MedicationStatement", effectiveDateTime=DAY, **taken), changes
     yield _record("MedicationRequest", intent="order", authoredOn=DAY, **taken), changes
     shot = {"vaccineCode": {"text": "Hepatitis B"}, "occurrenceDateTime": DAY, "lotNumber": "A"}
-    yield _record("Immunization", status="completed", **shot), [{"lot": "B"}, {"vial": "V7"}]
+    shot["location"] = {"display": "Mu"}
+    changes = {"lot": "B"}, {"vial": "V7"}, {"place": "Tam"}
+    yield _record("Immunization", status="completed", **shot), changes
 
 
 def corrections(_):
@@ -198,6 +200,10 @@ def _check_ins():
             ("settle",),
         ]
         yield f"a check-in is finished {name}", [*steps, ("read",), BILL, waiting]
+    begun, there = [("meet", DESK), ADMIT, ("settle",)], ("switch", DESK)
+    paid = do("cashier.take", "@patient", prices=["Dressing:2.00"], currency="CNY")
+    steps = [*begun, seen(procedures=["Dressing"]), ("settle",), paid, there, paid, ("settle",)]
+    yield "a visit is paid on two laptops that are apart", [*steps, BILL]
 
 
 def results(_):

@@ -29,6 +29,8 @@ def _sessions():
     lot = attempt("vaccines.correct", "@give.receipt.id", lot="L2")
     second = do("stock.receive", "hpv", "20", lot="L2", day=ago(9))
     yield "a dose's lot is corrected", [second, _give("hpv", lot="L1"), EVENING, lot]
+    closed = do("vaccines.close_vial", "@open_vial.vial", given=3)
+    yield "a vial is closed with a number", [vials[0], _give("bcg"), closed, undo]
     yield "a dose has no lot", [_give("hpv")]
     yield "a dose of yesterday", [_give("hpv", lot="L1", on=ago(1))]
     counted = do("stock.count", "bcg", "40", lot="L1", see="counted")
@@ -37,7 +39,7 @@ def _sessions():
     yield "a team comes back", [*team, _give("bcg"), do("vaccines.evening", team="A")]
     there = ("switch", DESK), _give("bcg"), EVENING, ("switch", DESK)
     apart = [("meet", DESK), ADMIT, vials[0], _give("bcg"), CHILD, ("settle",), EVENING, *there]
-    yield "a session ends on two laptops", [*apart, ("settle",)]
+    yield "a session ends on two laptops", [*apart, ("settle",), do("medicines.book")]
 
 
 def vaccinations(_):
