@@ -26,7 +26,7 @@ from p2pmed.medical.record.grant_sources import is_by_blocked_card
 from p2pmed.medical.record.lost_keys import lost_keys
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE
 from p2pmed.medical.record.shredding import is_erased
-from p2pmed.mesh.colleagues import JOINED
+from p2pmed.mesh.colleagues import JOINED, last_answer
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
@@ -45,7 +45,10 @@ def last_no(desk: Desk, patient: bytes) -> Decline | None:
         joins = [
             each.hlc for _, each in JOINED.scan(state, row.author) if each.place == clinic.place
         ]
-        return row.hlc > min(joins, default=0) and clinic.belonged(row.author, row.hlc)
+        # A laptop of the same place belongs from its admission on, before its join has come.
+        answer = None if joins else last_answer(state, row.author, clinic.place)
+        admitted = clinic.admitted_at(row.author) if answer and answer.key else 0
+        return row.hlc > min(joins, default=admitted) and clinic.belonged(row.author, row.hlc)
 
     return max(filter(is_ours, rows), key=lambda row: row.hlc, default=None)
 

@@ -147,3 +147,15 @@ async def test_a_bill_without_a_receipt_keeps_its_sum_on_every_laptop(laptops):
     assert [each.left for each in (await a.cashier.unpaid()).bills] == [50000]
     await a.cashier.take(patient)
     assert (await a.cashier.unpaid()).bills == ()
+
+
+async def test_a_no_to_a_laptop_before_its_admission_is_none_to_the_clinic(laptops):
+    a, b = await laptops.open("A"), await laptops.open("B")
+    await a.consent.grant(patient := await register(a), b.keys.box_public)
+    await laptops.sync(a, b)
+    await b.consent.withdraw(patient, own=True)
+    await laptops.sync(a, b)
+    await a.facility.admit(b.key)
+    assert a.opener.grants(patient)
+    await laptops.sync(a, b)
+    assert [bool(each.opener.grants(patient)) for each in (a, b)] == [True, True]
