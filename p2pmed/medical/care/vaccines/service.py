@@ -372,11 +372,14 @@ class Vaccines:
                         phone=child.phone,
                         vaccine=vaccine.name,
                         days=tuple(each.day.isoformat() for each in pair if each.day),
-                        givers=tuple(
-                            ", ".join(filter(None, (each.place, each.by))) or "an unknown place"
-                            for each in pair
-                        ),
+                        givers=tuple(map(self._giver, pair)),
                     )
+
+    def _giver(self, dose: Dose) -> str:
+        """All laptops of a clinic write one name as the place, so ours are named themselves."""
+        is_own = not dose.source and self._node.visits.agenda.is_ours(dose.by_device)
+        place = self._desk.describe(dose.by_device).name if is_own else dose.place
+        return ", ".join(filter(None, (place, dose.by))) or "an unknown place"
 
     def _protected(self, children: Sequence[Child], when: date) -> Mapping[str, int]:
         """People who got each vaccine on a day: who got it twice counts once."""
