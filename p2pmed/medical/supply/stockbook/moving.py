@@ -116,10 +116,11 @@ def expiry_doubts(desk: Desk, goods: Goods, day: int | None) -> Iterator[str]:
         yield say("This lot expired on {0}: none of it may be given.", day_text(last))
 
 
-def _sent_expiry(desk: Desk, asked: Asked, lot: str) -> int:
+def _stated_expiry(desk: Desk, asked: Asked, lot: str) -> int:
     """A shipment states its lot's date, since its receiver gets no other movement of this place."""
-    is_sent = asked.target.kind is Kept.WAY
-    return expiry_of(desk.state(), asked.goods.code, lot) if is_sent else 0
+    if asked.goods.expiry or asked.target.kind is not Kept.WAY:
+        return asked.goods.expiry
+    return expiry_of(desk.state(), asked.goods.code, lot)
 
 
 async def record(desk: Desk, asked: Asked) -> Moved:
@@ -184,7 +185,7 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
         target=asked.target,
         reason=why,
         gift=asked.gift,
-        expiry=asked.goods.expiry or _sent_expiry(desk, asked, lot),
+        expiry=_stated_expiry(desk, asked, lot),
         evidence=asked.evidence,
     )
     gifts = [move.gift for move in moves if move.gift]
