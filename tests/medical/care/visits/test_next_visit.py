@@ -55,6 +55,7 @@ async def test_today_s_reading_counts_and_a_planned_date_stays(lone):
     await node.visits.save(
         patient, ClinicVisit(**diabetes, measurements=good, at=day - timedelta(30))
     )
+    assert await proposed(node, patient, diagnoses=("Common cold",)) == ""
     for days, numbers in [(84, good), (28, Measurements(glucose="6.1"))]:
         assert await proposed(node, patient, **diabetes, measurements=numbers) == days
     await node.visits.save(patient, ClinicVisit(**diabetes, next_visit=day + timedelta(84)))
