@@ -10,6 +10,7 @@ import skipping_time
 
 from p2pmed import Locked, medical
 from p2pmed.medical import CaughtUp, ClinicVisit, Measurements, MedicationOrder, VisitDiagnosis
+from p2pmed.medical.patient.chart.standings import unlisted_standing
 from p2pmed.node.access.sessions import slept_s
 from p2pmed.testing import PASSPHRASE, local_network
 
@@ -181,3 +182,18 @@ def test_the_chart_leaves_out_what_only_a_card_opens():
             assert event.is_partial
 
     skipping_time.run(play, 1)
+
+
+NONE_KNOWN = {"coding": [{"system": "http://snomed.info/sct", "code": "716186003"}]}
+
+
+@pytest.mark.parametrize(
+    ("members", "state"),
+    [
+        ({"resourceType": "Flag", "status": "active", "period": {"end": "2026-05-01"}}, "ended"),
+        ({"resourceType": "Flag", "status": "active", "period": {"end": "2026-05-02"}}, "current"),
+        ({"resourceType": "AllergyIntolerance", "code": NONE_KNOWN}, "assumed-over"),
+    ],
+)
+def test_a_record_that_no_chart_lists_stands_by_its_own_words(members, state):
+    assert unlisted_standing(members, date(2026, 5, 2)).state == state
