@@ -161,7 +161,7 @@ async def test_once_puts_chart_bill_and_stock_right(clinic, how):
     if how == "one check-in":
         await desk.visits.arrive(patient)
         await clinic.meet()
-    await entered_apart(clinic, has_visit=how != "counter")
+    examined = await entered_apart(clinic, has_visit=how != "counter")
     await clinic.meet()
     assert clinic.shelves() == {80}
     for node in (desk, doctor):  # neither knows of the other's answer
@@ -178,6 +178,8 @@ async def test_once_puts_chart_bill_and_stock_right(clinic, how):
         day = await node.visits.today()
         assert (day.twice, len(day.apart)) == ((), how == "one check-in")
         assert await billed(node, patient) == ["fee", "medicine"]
+        if how == "visit":
+            assert (await node.cashier.bill_of(patient)).visit == examined
         assert len((await node.charts.read(patient)).given_today) == 1
         assert len((await node.reports.register(str(today(node))[:7])).lines) == 1
 
