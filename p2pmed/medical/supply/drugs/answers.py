@@ -421,7 +421,9 @@ class LotAccount(Value, kw_only=True):
     unit: str
     """What the figures count, such as ``tablet``; ``pack`` if its contents are not known."""
     came: int
+    """What this place received."""
     here: int
+    """What still lies here, loose or in scanned boxes."""
     to_patients: int
     """To those whose names this place has."""
     sold: int
@@ -434,6 +436,7 @@ class LotAccount(Value, kw_only=True):
     used: int
     """Without a name in the stock book: on a ward, or as vaccine doses."""
     discarded: int
+    """What was thrown away or destroyed."""
     sent: int
     """To another place, or back to the supplier."""
     missing: int
