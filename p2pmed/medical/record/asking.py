@@ -195,7 +195,7 @@ class PersonQuery(Discreet, kw_only=True):
         ):
             if asked:
                 possible += NUMBER_POINTS
-                if asked in known or (code == "phone" and self.phone_end in map(end_of, known)):
+                if asked in known or (code == "phone" and self.phone_end in {*map(end_of, known)}):
                     points += NUMBER_POINTS
                     reasons.append(code)
         return _fit(points, possible, reasons)

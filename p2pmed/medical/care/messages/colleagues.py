@@ -26,6 +26,7 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.functions.desk import Desk
     from p2pmed.medical.context import Records
+    from p2pmed.node.desk import NodeDesk
 
 TOPIC: Final = "texts"
 NOTE_BYTES: Final = 512
@@ -106,7 +107,7 @@ def _hours(desk: Desk) -> dict[bytes, bytes]:
     return {key[:-8]: hours for key, hours in sorted(SHARED_ROWS.rows(desk.disk, _MODEM))}
 
 
-def colleagues_modem(desk: Desk) -> Modem | None:
+def colleagues_modem(desk: NodeDesk) -> Modem | None:
     """The modem of another computer, while that is connected. One that is off sends nothing."""
     others = {key: hours for key, hours in _hours(desk).items() if key != desk.key and any(hours)}
     connected = desk.peers_with(desk.own_log, 0) if others else ()

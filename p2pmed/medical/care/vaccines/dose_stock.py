@@ -10,8 +10,8 @@ import json
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from p2pmed.aio.receipts import Receipt
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_at
 from p2pmed.functions.local import LocalTable
 from p2pmed.medical.care.vaccines.counting import deducts_each_dose

@@ -425,7 +425,7 @@ class Visits:
         second reading stands beside the first, and `visits correct` replaces a mistyped one.
         A call that adds nothing puts a patient who was called in back in the queue.
         """
-        must_be_few(reasons, signs, tests, [each.text for each in results])
+        must_be_few(reasons, signs, tests, tuple(each.text for each in results))
         warn_of_values(self._node, tests)
         measured = Measurements.typed({**numbers_given(numbers), "meal": meal})
         found = ClinicVisit(measurements=measured, tests=(*map(LabTest, tests), *results))

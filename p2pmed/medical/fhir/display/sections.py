@@ -115,7 +115,7 @@ def section_of(members: dict[str, Any]) -> str:
     return BY_TYPE.get(str(kind), "")
 
 
-def is_certificate(members: dict[str, Any]) -> bool:
+def is_certificate(members: Mapping[str, Any]) -> bool:
     """Whether it is a paper for others, which says nothing that the record does not."""
     return members.get("resourceType") == "DocumentReference" and any(
         isinstance(each, dict) and each.get("system") == CERTIFICATES

@@ -393,7 +393,7 @@ class Drugs:
         shelf = shelf_of(self._desk.state(), device)
         own = shelf if self._desk.key in shelf else ()
         elsewhere = filter(self._desk.is_judged_elsewhere, own)
-        place = self._desk.describe(device).place
+        place = self._desk.describe(device).place or ""
         lots = tuple(without_opened(self._desk, lots_on(self._desk, shelf), place))
         return Stock(
             holder=self._desk.describe(device),

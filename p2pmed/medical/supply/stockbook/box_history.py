@@ -45,8 +45,8 @@ def openings(
     ``loose`` has the day and the amount of each change of the lot's loose balance.
     """
     by_day = Counter[int]()
-    for day, change in loose:
-        by_day[day] += change
+    for day, amount in loose:
+        by_day[day] += amount
     days = {day for each, _ in packs for day in (each.stay.came, each.stay.left) if day}
     balance, units, lost = 0, 0, Counter[str]()
     for day in sorted({*by_day, *days}):
