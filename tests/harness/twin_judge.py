@@ -174,6 +174,7 @@ class TwinJudge:
         if is_calm:
             self._has_all_entries(site, cases)
             await self._send_questions(site, cases)
+            await self._hear_the_time(site)
         bundle = self.world.network.folder / "everything.bundle"
         await self.world.county.ask("bundle.export", file=str(bundle), same_disk=True)
         async with twin_of(site.first, bundle) as twin:
@@ -202,6 +203,14 @@ class TwinJudge:
                 kinds = (county.find(each).kind for each in case.entries if each not in here)
                 lacking = [each for each in kinds if each != STAYS_HOME]
                 self.truth.require(not lacking, case.name, laptop, f"was not sent {lacking}")
+
+    async def _hear_the_time(self, site):
+        """A laptop without the line learns only every 40 s how far its village has synced."""
+        for node in (each.node for each in site.devices[1:] if site.by_line):
+            gaps, asking = list(node.inner.core.news.gaps([site.place])), node.desk.asking
+            await self.world.until(
+                lambda g=gaps, a=asking: not any(map(a.awaits_sync, g)), "the county's time"
+            )
 
     async def _send_questions(self, site, cases):
         """Without a line, another place's patient is dated only after the drive's round."""

@@ -96,6 +96,7 @@ class TwinStory(Story):
         super().__init__(world, seed)
         self.judge, self.cases = TwinJudge(world), []
         self.mishap_name = MISHAPS[seed % len(MISHAPS)]
+        self.second_grants = {}
         self.whole_logs = whole_logs
         """The patch under which the county has not been updated yet."""
 
@@ -227,6 +228,8 @@ class TwinStory(Story):
         by, operation, given = case.end
         self.told.append(operation)
         await self.world.do(by if by.node else by.site.first, operation, **given)
+        if grant := self.second_grants.get(case.id):
+            await self.at_hospital("patient.revoke", patient=case.id, grant=grant)
         await self.world.spread()
         if case.site is not site:
             case.readers.remove(site)
@@ -395,7 +398,8 @@ class TwinStory(Story):
         await self.revoke(stolen)
         await self.world.replace(stolen)
         if case.site is not site:  # what was opened to a stolen laptop is opened anew
-            await self.at_hospital("patient.grant", patient=case.id, reader=site.first.key)
+            made = await self.at_hospital("patient.grant", patient=case.id, reader=site.first.key)
+            self.second_grants[case.id] = made["id"]
         await self.work(case, 1)
 
     async def a_new_county(self, case, site):
