@@ -100,7 +100,9 @@ def recalled_on_shelf(node: Node) -> list[tuple[str, str, str]]:
     lots = [each for each in shelves_now(node.desk, place) if each.end.kind in SHELVES]
     lying = (each for each in lots if each.quantity > 0 and recalls.of(each.item, each.lot))
     found = [(recalls.name_of(each.item), each.lot, each.item) for each in lying]
-    return [*dict.fromkeys((*found, *_recalled_packs(node, recalls, lots)))]
+    named = {each[:2] for each in found}
+    packs = (each for each in _recalled_packs(node, recalls, lots) if each[:2] not in named)
+    return [*dict.fromkeys((*found, *packs))]
 
 
 def _recalled_packs(

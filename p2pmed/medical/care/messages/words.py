@@ -9,7 +9,7 @@ from p2pmed.sentences import joined, say
 
 OCCASIONS: Final = {
     "recall": say("Got a medicine or an implant that was recalled"),
-    "lot": say("Got a medicine or an implant that was recalled"),
+    "lot": say("Got, or may have got, a medicine or an implant that was recalled"),
     "cancelled": say("Was reminded of a visit that is cancelled or moved"),
     "changed": say("The appointment at the hospital has changed"),
     "visit": say("Planned visit"),

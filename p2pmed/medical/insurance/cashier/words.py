@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, money, verdict_lines, who
-from p2pmed.sentences import joined, say, say_check
+from p2pmed.sentences import joined, say, say_check, say_count
 
 Answer = Mapping[str, Any]
 METHODS: Final = {"cash": say("cash"), "mobile": say("mobile money"), "bank": say("card or bank")}
+GTIN_DIGITS: Final = 14
 PRICED: Final = ("medicine", "device")
 """The kinds of charge that need a price."""
 PREMIUMS: Final = say("Premiums, taken for the insurer")
@@ -25,10 +26,8 @@ def bill(answer: Answer) -> list[str]:
     rows = [
         (
             each["name"] or say("closed"),
-            each["quantity"],
-            say("no list price")
-            if each["listed"] is None
-            else say("list price {0}", _list_price(each, answer)),
+            say_count(each["quantity"], "pack") if _is_pack(each) else each["quantity"],
+            _beside_list(each, answer),
             say("insurer {0}", money(each["insurer"], currency)) if answer["claim"] else "",
             money(each["paid"], currency),
         )
@@ -51,6 +50,17 @@ def bill(answer: Answer) -> list[str]:
         lines += [sentence] if answer[name] else []
     lines += answer.get("to_do", ())
     return lines if answer["certain"] else [*lines, say("the insurer's share is not certain yet")]
+
+
+def _is_pack(line: Answer) -> bool:
+    return bool(line["quantity"]) and len(line["item"]) == GTIN_DIGITS and line["item"].isdecimal()
+
+
+def _beside_list(line: Answer, receipt: Answer) -> str:
+    """Money that goes back is not compared with a list."""
+    if line["listed"] is not None:
+        return say("list price {0}", _list_price(line, receipt))
+    return "" if line["paid"] < 0 and not receipt["claim"] else say("no list price")
 
 
 def follow_up(item: str, number: str) -> str:

@@ -158,6 +158,8 @@ class PackStay(Value, kw_only=True):
     expiry: int
     is_barred: bool
     """It is there, and may not be given now."""
+    is_discarded: bool
+    """It was destroyed, or a patient gave it back to be."""
     stay: Stay
 
 
@@ -178,6 +180,7 @@ def pack_stays(desk: Desk, since: int, place: str = "") -> Iterator[PackStay]:
             holds=min(size, _left(state, pack, size)) if row.state is UnitState.HELD else 0,
             expiry=row.expiry,
             is_barred=row.state is UnitState.HELD and _is_barred(desk, state, pack, row),
+            is_discarded=row.state in (UnitState.DESTROYED, UnitState.RETURNED),
             stay=_stay(desk, _Pack(pack=pack, row=row), size),
         )
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import STOCK
@@ -259,7 +260,8 @@ class RecallCalls:
         )
         for packed in self._pack_lots(code, lot) if pack else ():
             if which := await self._hand_overs(*packed, pack, digits, handed):
-                return await self._called_for_pack(*packed, pack, which, outcome)
+                receipt = await self._called_for_pack(packed[0], pack, which, outcome)
+                return await self._calls_made(code, lot, receipt)
         got = await self._got_unpacked(code, lot, ())
         got = [e for e in got if pack in ("", e.serial) and e.patient.hex().startswith(digits)]  # type: ignore[union-attr]
         recalls = Recalls(self._desk).of(code, lot)
@@ -267,8 +269,10 @@ class RecallCalls:
             raise _not_given(pack, who)
         _must_be_one({each.patient for each in got}, pack or lot)
         await self._node.hooks.note_lot_call(code, lot, got[0].patient or b"", outcome.value)
+        return await self._calls_made(code, lot, self._desk.receipt(recalls[0]))
+
+    async def _calls_made(self, code: str, lot: str, receipt: Receipt) -> CalledOne:
         listed = await self.patients(code, lot)
-        receipt = self._desk.receipt(recalls[0])
         return CalledOne(receipt=receipt, reached=listed.reached, patients=len(listed.patients))
 
     async def _hand_overs(
@@ -289,17 +293,13 @@ class RecallCalls:
         return which
 
     async def _called_for_pack(
-        self, gtin: str, lot: str, pack: str, which: Mapping[bytes, bytes], outcome: CallOutcome
-    ) -> CalledOne:
+        self, gtin: str, pack: str, which: Mapping[bytes, bytes], outcome: CallOutcome
+    ) -> Receipt:
         _must_be_one(set(which.values()), pack)
         for by in which:
             body = self._call(gtin, pack, by, outcome)
             receipt = await self._desk.submit(built(lambda body=body: body))  # type: ignore[misc]
-        left = await self._given_by_closed(gtin, lot)
-        every = [by for _, by in self._given(gtin, lot)] + [by for _, by, _, _ in left]
-        rows = [CALLS.get(self._desk.state(), by) for by in dict.fromkeys(every)]
-        reached = sum(row is not None and row.reached for row in rows)
-        return CalledOne(receipt=receipt, reached=reached, patients=len(rows))
+        return receipt
 
     def _patient(self, handed: bytes) -> bytes:
         """Who got it; where that is closed, the transaction stands for one person."""

@@ -314,9 +314,7 @@ class Shelves:
     @act(ANYBODY, words=words.order_list)
     def order(self) -> OrderList:
         """What to order, by what patients needed in the last six full months."""
-        orders = self._orders()
-        lines = [*orders.packs(), *orders.medicines()]
-        lines.sort(key=lambda line: (not line.now, -line.order))
+        lines = sorted(self._orders().whole(), key=lambda line: (not line.now, -line.order))
         return OrderList(tuple(lines), behind=bool(lines) and is_behind(self._desk))
 
     @act(ANYBODY, example=f"{PACK} 30 --days 30", words=words.picks)

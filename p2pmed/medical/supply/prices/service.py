@@ -201,7 +201,15 @@ def _set_lines(answer: Mapping[str, Any]) -> list[str]:
     return [*answer["to_do"], *verdict_lines(answer)]
 
 
-def _mistake_lines(mistakes: Sequence[PriceMistake]) -> tuple[str, ...]:
+def _price_of(per: int, price: LoosePrice) -> str:
+    """Word a price for as many units as were typed, if that is a whole amount."""
+    amount = price.of_one * per
+    if per == 1 or amount.denominator != 1:
+        return price_text(price.of_one, price.currency)
+    return f"{money(amount.numerator, price.currency)} / {per}"
+
+
+def _mistake_lines(mistakes: Sequence[PriceMistake], per: int) -> tuple[str, ...]:
     if not mistakes:
         return (say("No other price was set just before, so no bill changes."),)
     wrong, right = mistakes[-1].wrong, mistakes[-1].right
@@ -209,7 +217,7 @@ def _mistake_lines(mistakes: Sequence[PriceMistake]) -> tuple[str, ...]:
         say(
             "Unpaid bills from {0} on now have {1} in place of {2}.",
             day_text(wrong.since),
-            *(price_text(each.of_one, each.currency) for each in (right, wrong)),
+            *(_price_of(per, each) for each in (right, wrong)),
         ),
         say("Each cashier finds what was paid at the wrong price under “Who has not paid”."),
     )
@@ -392,8 +400,8 @@ class Prices:
             hint = "or update first: `p2pmed mesh status` shows which computers lack the update"
             raise Conflict(told, hint=hint, code="older-rules")
         receipts = await desk.submit_all([built(lambda: body), *mistakes])
-        is_applied = receipts[-1].verdict.applied
-        return PriceSet(receipt=receipts[-1], to_do=_mistake_lines(mistakes) if is_applied else ())
+        to_do = _mistake_lines(mistakes, per) if receipts[-1].verdict.applied else ()
+        return PriceSet(receipt=receipts[-1], to_do=to_do)
 
     @act(ANYBODY, example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
     def check(

@@ -150,6 +150,8 @@ class Stocks(Value, kw_only=True):
     """Left out: a lost computer's movements that came after its revocation, until a count."""
     may_lack_deductions: bool = False
     """There may be less: a computer was lost while on version 0.7.0, and nothing was counted."""
+    in_packs: tuple[Lying, ...] = ()
+    """What lies in scanned packs of a known size, beside ``lying``."""
 
 
 class Book(Value):

@@ -35,7 +35,8 @@ class Compared(Value):
 def compared_with(lot: Shelf | None, counted: int, with_packs: bool | None = None) -> Compared:
     """Decide whether a count includes the lot's sealed boxes, and give the book's amount.
 
-    If nobody has said so, the reading nearer to the book holds, and a warning names it.
+    If nobody has said so, the reading nearer to the book holds. A warning names it, unless the
+    count is all that the book has.
     """
     if lot is None:
         return Compared()
@@ -47,7 +48,8 @@ def compared_with(lot: Shelf | None, counted: int, with_packs: bool | None = Non
             if with_packs
             else say("lot {0} was counted without its scanned packs", lot.lot)
         )
-        warnings = (say_check("CAREFUL: {0}", said),) if lot.quantity else ()
+        is_in_doubt = lot.quantity and counted != lot.quantity + lot.boxed
+        warnings = (say_check("CAREFUL: {0}", said),) if is_in_doubt else ()
     sealed = lot.boxed if with_packs else 0
     return Compared(lot.quantity + sealed, lot.unpacked + sealed, warnings)
 

@@ -329,7 +329,7 @@ def pack_changes(desk: Desk, place: str, first: int) -> Iterator[tuple[str, str,
         # What a count of an opened pack found missing has no day in the ledger.
         if lost := sum(many for _, many, _ in steps) - pack.holds:
             day = desk.days.this_day() if stay.left is None else stay.left
-            steps.append((day, -lost, "adjusted"))
+            steps.append((day, -lost, "discarded" if pack.is_discarded else "adjusted"))
         for day, many, measure in steps:
             change = Change(
                 day=day,

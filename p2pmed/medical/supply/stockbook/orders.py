@@ -50,7 +50,19 @@ class Orders:
         self._undeducted = last_days(desk, self._since, today)
         changes, packed = shelf_changes(desk, "", loose.pending(), self._since)
         self._of_loose, self._of_packs = with_joined(_by_code(changes)), _by_code(packed)
-        self._boxed = boxed_products(desk, self._place, self._of_packs)
+        self._boxed = boxed_products(desk, self._place, [*self._of_packs, *self.stock.packs])
+
+    def whole(self) -> list[OrderLine]:
+        """Build the reorder list, in which a medicine's scanned packs join its loose goods.
+
+        Packs keep a line of their own if their contents are not known in the same unit.
+        """
+        packs, lines = {each.gtin: each for each in self.packs()}, []
+        for line in self.medicines():
+            gtins = (gtin for gtin, each in self._boxed.items() if each.code == line.code)
+            own = [packs.pop(e) for e in gtins if e in packs and self._scale(line, packs[e])]
+            lines.append(self.joined([line, *own]) if own else line)
+        return [*packs.values(), *lines]
 
     def packs(self) -> list[OrderLine]:
         """Build a reorder line for each product in serialised packs, the most urgent first.
@@ -101,17 +113,18 @@ class Orders:
         The need is unknown unless all lines can be counted in the same unit.
         The need comes from all their movements at once: the shelf is empty only when all are.
         """
-        first, use, changes = parts[0], None, []
+        first, use, empty, changes = parts[0], None, parts[0].empty_days, []
         scales = [self._scale(first, each) for each in parts]
         scaled = [(each, scale or 1) for each, scale in zip(parts, scales, strict=True)]
         if all(scales):
             changes = [one for each in scaled for one in self._changes(*each)]
-            use, _ = self._need(changes, [each.code or each.gtin for each in parts])
+            use, empty = self._need(changes, [each.code or each.gtin for each in parts])
         line = replace(
             first,
             stock=sum(each.stock * scale for each, scale in scaled),
             barred=sum(each.barred * scale for each, scale in scaled),
             coming=sum(each.coming * scale for each, scale in scaled),
+            empty_days=empty,
             not_deducted=any(each.not_deducted for each in parts),
         )
         return _with_order(self._at_least(line, changes), use, self._box(first.code))

@@ -99,7 +99,13 @@ from p2pmed.medical.supply.stockbook.rules import (
 )
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.shelf_notes import may_lack_dispensings
-from p2pmed.medical.supply.stockbook.showing import book_of, low_at, lying_at, not_counted_at
+from p2pmed.medical.supply.stockbook.showing import (
+    book_of,
+    in_packs_at,
+    low_at,
+    lying_at,
+    not_counted_at,
+)
 from p2pmed.medical.supply.stockbook.unnumbered import by_expiry, spread
 from p2pmed.medical.supply.stockbook.waiting import lots_at
 from p2pmed.mesh.membership import MEMBERS, member
@@ -614,6 +620,7 @@ class Stockbook:
             record_incomplete=self._is_incomplete(at, is_named=bool(place)),
             not_counted=tuple(late),
             may_lack_deductions=may_lack_deductions(self._node.desk, at),
+            in_packs=() if gift else in_packs_at(desk, at, code, unbooked),
         )
 
     def _is_incomplete(self, at: str, *, is_named: bool) -> bool:

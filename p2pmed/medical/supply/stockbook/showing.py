@@ -42,6 +42,7 @@ from p2pmed.medical.supply.stockbook.usable import (
     LooseLot,
     UsableStock,
     in_store,
+    judged_lots,
     loose_lots,
     usable_stock,
 )
@@ -49,6 +50,8 @@ from p2pmed.medical.supply.stockbook.views import number_of
 from p2pmed.medical.supply.stockbook.waiting import Unbooked
 from p2pmed.mesh.membership import all_revocations, member, revocation_of
 from p2pmed.mesh.outcomes import entries_after_end
+from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
@@ -73,6 +76,26 @@ def lying_at(
         if gift is None or gift in dict(each.shelf.gifts)
     )
     return tuple(sorted(found, key=_by_name))
+
+
+def in_packs_at(
+    desk: Desk, place: str, goods: Goods | None, unbooked: Unbooked
+) -> tuple[Lying, ...]:
+    """What a place has in sealed boxes, by lot; of one item or lot where that is asked."""
+    lots = waiting.shelves_now(desk, place, unbooked, item=goods.code if goods else "")
+    boxed = (e for e in lots if e.boxed and (goods is None or goods.lot in ("", e.lot)))
+    sealed = (replace(each, quantity=each.boxed, gifts=(), to_count="") for each in boxed)
+    parts = (part for each in judged_lots(desk, sealed, unbooked) for part in _barred_apart(each))
+    return tuple(sorted((_lying(desk, place, each) for each in parts), key=_by_name))
+
+
+def _barred_apart(lot: LooseLot) -> Iterator[LooseLot]:
+    """Single packs of a good lot may be barred, such as one that froze."""
+    shelf, is_good = lot.shelf, not (lot.set_aside or lot.is_expired)
+    barred = sum(each.units for each in shelf.boxes if each.is_barred and is_good)
+    for units, why in ((shelf.quantity - barred, lot.set_aside), (barred, say("set aside"))):
+        if units:
+            yield replace(lot, shelf=replace(shelf, quantity=units), set_aside=why)
 
 
 def expiring_here(desk: Desk, until: str) -> tuple[Lying, ...]:
@@ -214,7 +237,7 @@ def _tied_lots(desk: Desk, place: str, row: BookRow) -> dict[tuple[str, str], st
 def _lying(desk: Desk, place: str, lot: LooseLot) -> Lying:
     shelf = lot.shelf
     item = lot_item(desk, shelf.item, shelf.lot, shelf.end.place)
-    if item is None and shelf.opened:  # it is named when the day's hand-overs are booked
+    if item is None and (shelf.opened or shelf.boxes):  # it is named once a hand-over is booked
         item = as_item(medicines_at(desk.state(), shelf.end.place)[shelf.item])
     days = shelf.expiry - desk.days.this_day()
     is_soon = bool(shelf.expiry) and 0 <= days < norm(desk.state(), "stock.soon-days")

@@ -76,10 +76,11 @@ def loose_lots(
 
     With ``below``, it covers a whole area.
     """
-    return _loose(desk, shelves_now(desk, place, unbooked, below=below), unbooked)
+    return judged_lots(desk, shelves_now(desk, place, unbooked, below=below), unbooked)
 
 
-def _loose(desk: Desk, lots: Iterable[Shelf], unbooked: Unbooked) -> Iterator[LooseLot]:
+def judged_lots(desk: Desk, lots: Iterable[Shelf], unbooked: Unbooked) -> Iterator[LooseLot]:
+    """Say of each lot whether it may be given; those that were used up today are left out."""
     today, recalls_at = desk.days.this_day(), cache(partial(Recalls, desk))
     for each in lots:
         is_spent = (each.end, each.item, each.lot) in unbooked or each.is_scanned
@@ -98,7 +99,7 @@ def usable_stock(desk: Desk, unbooked: Unbooked, place: str = "") -> UsableStock
     lots = [*shelves_now(desk, place or store_place(desk), unbooked)]
     loose = (
         (e.item, e.end.kind, quantity, e.expiry, lot.is_expired or bool(lot.set_aside))
-        for lot, quantity in _without_deficits([*_loose(desk, lots, unbooked)])
+        for lot, quantity in _without_deficits([*judged_lots(desk, lots, unbooked)])
         for e in [lot.shelf]
     )
     packs = (

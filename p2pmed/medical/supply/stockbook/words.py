@@ -85,17 +85,20 @@ def _advice(lot: Mapping[str, Any]) -> str:
 
 def stocked(answer: Mapping[str, Any]) -> list[str]:
     """What lies where, then what there is too little of."""
+    lots = [(each, end_name(each["at"])) for each in answer["lying"]]
+    lots += ((each, say("in scanned packs")) for each in answer.get("in_packs", ()))
+    lots.sort(key=lambda lot: lot[0]["item"].casefold())
     rows = [
         (
             say_as("medicine", each["item"]),
             each["lot"],
             say(each["amount"]),
-            end_name(each["at"]),
+            where,
             say_stop("EXPIRED {0}", each["expiry"]) if each["expired"] else each["expiry"],
             _advice(each),
             say("was warm: {0} % of what its maker allows", each["warm"]) if each["warm"] else "",
         )
-        for each in answer["lying"]
+        for each, where in lots
     ]
     low = [
         say(

@@ -35,6 +35,12 @@ async def debts(node):
     return {each.patient_name: each.left for each in (await node.cashier.unpaid()).bills}
 
 
+async def test_a_correction_is_told_for_as_many_units_as_were_typed(shop):
+    await shop.prices.set(TABLETS, "35.00", per=100)
+    told = await shop.prices.set(TABLETS, "3.50", per=100, mistake=True)
+    assert "3.50 CNY / 100 in place of 35.00 CNY / 100" in told.to_do[0]
+
+
 @pytest.mark.parametrize("is_set_first", [False, True])
 async def test_unpaid_bills_follow_a_correction_and_paid_ones_are_listed(shop, is_set_first):
     await visit(shop, "Early")

@@ -10,6 +10,8 @@ from scanned_boxes import scan_in, trace_code
 from served_pages import pages_of
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
+from p2pmed.medical.insurance.cashier import words
 from p2pmed.medical.insurance.cashier.rules import Method
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
 
@@ -139,3 +141,12 @@ async def test_the_page_asks_before_it_sells_more_than_the_book_has(shop):
         assert not takings(shop)
         await pages.post("/cashier", price0="9.00", short="1", **sale)
     assert takings(shop) == {"cash": 900}
+
+
+async def test_a_printed_receipt_counts_packs_and_misses_no_list_price_on_a_return(shop):
+    async with pages_of(shop, PASSPHRASE) as pages:
+        await scan_in(pages, KEPT, "8123456", "K1", 1)
+    sold = await sell(shop, f"{trace_code('8123456', 1)}:1:9.00", f"{BACK}:20:19.60")
+    assert re.search(r" 1.pack ", words.bill(plain(sold))[0])
+    back = await shop.cashier.take_back(sold.id, lines=("2:10:",))
+    assert "list price" not in words.bill(plain(back.issued))[0]

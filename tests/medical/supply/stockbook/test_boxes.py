@@ -8,10 +8,13 @@ from scanned_boxes import scan_in, trace_code
 from served_pages import pages_of
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
+from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.stockbook import Why
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
 from p2pmed.medical.supply.stockbook.table import stock_table
+from p2pmed.medical.supply.stockbook.words import stocked
 
 NAME, PRODUCT = "Captopril 25 mg tablet", "8123456"
 
@@ -173,3 +176,38 @@ async def test_a_recall_accounts_for_the_whole_lot(clinic):
     for mark in marks:
         await clinic.post("/seen", mark=mark, to="/today")
     assert "Buyers without a name" not in await clinic.get("/today")
+
+
+async def test_orders_and_the_month_agree_with_the_shelf_when_boxes_are_destroyed(clinic):
+    node, today = clinic.node, clinic.node.desk.days.this_day()
+    await node.stock.receive(NAME, "210", lot="L1")
+    await scan_in(clinic, NAME, PRODUCT, "K1", 3)
+    await give(node, 40, lot="K1")
+    assert [(e.stock, e.unit) for e in node.drugs.order().products] == [(470, "tablet")]
+    shown = stocked(plain(node.stock.show(item=NAME, lot="K1")))
+    assert [re.findall(r"\d+.tablets|in scanned packs", each) for each in shown] == [
+        ["60\xa0tablets"],
+        ["200\xa0tablets", "in scanned packs"],
+    ]
+    assert not (await node.stock.count(NAME, "260", lot="K1")).warnings
+    await node.stock.move(NAME, "60", "waste", lot="K1", reason=Why.BROKEN)
+    for each in (2, 3):
+        await node.drugs.destroy(trace_code(PRODUCT, each), "broken")
+    assert [each.stock for each in node.drugs.order().products] == [210]
+    changes, _ = stock_changes(node.desk, node.medicines.loose.pending(), today, today)
+    figures = [measures(each, today, today) for each in changes.values()]
+    assert [(e["discarded"], e["adjusted"]) for e in figures] == [(60, 100), (2, -1)]
+
+
+async def test_a_recall_of_boxes_and_loose_goods_is_one_list_of_calls(clinic):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 3)
+    await give(node, 30)
+    patient = (await node.patients.receive(family="Sun", age="50", gender="male")).patient
+    await node.drugs.dispense(trace_code(PRODUCT, 3), None, patient)
+    await node.medicines.recall(NAME, "K1", "contamination")
+    today = words_of(await clinic.get("/today"))
+    assert (today.count("Whom to call"), today.count("lot K1")) == (1, 1)
+    [serial] = (e.serial for e in (await node.drugs.patients(NAME, "K1")).patients if e.serial)
+    called = await node.drugs.called(NAME, "K1", serial, CallOutcome.STOPPED)
+    assert (called.reached, called.patients) == (1, 2)

@@ -77,7 +77,9 @@ async def test_all_readers_agree_while_lots_are_barred(opened_at: Any, meet: Any
         "C": ("frozen", False),
         "D": ("", True),
     }
-    assert sum("DO NOT USE IT" in line for line in stocked(plain(shown))) == 2
+    packs = [(each.lot, each.quantity, each.set_aside) for each in shown.in_packs]
+    assert packs == [("P", 20, "recalled"), ("Q", 30, ""), ("Q", 10, "set aside")]
+    assert sum("DO NOT USE IT" in line for line in stocked(plain(shown))) == 4
 
 
 async def test_a_recalled_lot_on_its_way_lowers_no_order(
@@ -94,10 +96,10 @@ async def test_a_recalled_lot_on_its_way_lowers_no_order(
     await ask(hospital, "drugs.commission", gtin=(scan := f"(01){GTIN}(17)400600(10)B(21)1"))
     await ask(hospital, "drugs.ship", to="clinic", gtin=scan)
     await meet(clinic, county, hospital)
-    assert sorted(each.coming for each in clinic.drugs.order().products) == [5, 10]
+    assert [each.coming for each in clinic.drugs.order().products] == [15]
     await county.drugs.recall(GTIN, "B", "contaminated")
     await meet(clinic, county)
-    assert [each.coming for each in clinic.drugs.order().products] == [0, 0]
+    assert [each.coming for each in clinic.drugs.order().products] == [0]
 
 
 async def test_a_recall_of_an_unknown_lot_names_the_lots_in_stock(
