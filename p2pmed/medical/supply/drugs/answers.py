@@ -413,6 +413,7 @@ class SoldOnDay(Value):
 
     day: str
     quantity: int
+    """In the unit of the lot's account."""
 
 
 class LotAccount(Value, kw_only=True):
