@@ -129,6 +129,15 @@ async def continue_check_in(node: VisitsContext, written: VisitRecords, draft: V
         written.follows = _follower(earlier)
 
 
+def without_mistyped(now: Standing, mistyped: Container[str]) -> Standing:
+    """A correction is compared with nothing that it replaces, and is no second measurement."""
+    return replace(
+        now,
+        last={name: each for name, each in now.last.items() if name not in mistyped},
+        earlier={name: each for name, each in now.earlier.items() if name not in mistyped},
+    )
+
+
 async def add_findings(
     node: VisitsContext,
     written: VisitRecords,
@@ -145,11 +154,9 @@ async def add_findings(
     earlier = await _earlier(node, now, visit)
     slips = (each for each in earlier if each[0] in wrong or not _values(each[1]))
     visit = _with_both_pressures(visit, slips)
-    readings = readings_in(node, now, visit, sure=sure)
-    # A correction is no second measurement of itself.
     mistyped = {e.name for at, each in earlier if at in wrong for e in fhir.readings_of(each)}
-    mistyped &= {each.name for each in readings}
-    now = replace(now, earlier={name: e for name, e in now.earlier.items() if name not in mistyped})
+    now = without_mistyped(now, mistyped.intersection(by_form_name(visit.measurements)))
+    readings = readings_in(node, now, visit, sure=sure)
     draft = await draft_of(node, now, visit, readings)
     written.follows = _follower(earlier, wrong)
     for _, raw in draft.numbers:

@@ -21,6 +21,7 @@ from p2pmed.medical.care.visits.check_in import (
     adds_to_check_in,
     caller_name,
     found_at_check_in,
+    without_mistyped,
 )
 from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, typed_form, visit_in
@@ -33,6 +34,7 @@ from p2pmed.medical.care.visits.medicine_fields import (
     skin_tests_in,
     texts_of,
 )
+from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.pregnancy_questions import (
     has_positive_test,
 )
@@ -307,8 +309,8 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
     reasons, clashes = _merged_reason(site, typed, now)
     numbers = _numbers_in(typed)
     (tests, unsaved), meal = _tests_at_door(site, typed), one_of(typed, "meal")
-    doubts = [e.question for e in read_typed(site.node, numbers, now, sure="sure" in typed)]
     wrong = _records_in(site, typed, "replaces")
+    doubts = _doubts_at_door(site, typed, now, is_correction=bool(wrong))
     found = {"results": tests, "sure": "sure" in typed, "meal": meal or None, "wrong": wrong}
     is_taken = goes_on and site.may("visits.record")
     ticks = texts_of(typed, "sign", "pregnant")
@@ -322,6 +324,15 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
         again = {**_still_asked(typed, {each.name for each in asked["doubts"]}), **unsaved}
         return await _check_in_form(site, request, await site.person(request), again, **asked)
     raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
+
+
+def _doubts_at_door(
+    site: Site, typed: Typed, now: Standing, *, is_correction: bool
+) -> list[Question | None]:
+    numbers = _numbers_in(typed)
+    if is_correction:
+        now = without_mistyped(now, numbers.keys() & now.earlier.keys())
+    return [each.question for each in read_typed(site.node, numbers, now, sure="sure" in typed)]
 
 
 def _numbers_in(typed: Typed) -> dict[str, str]:

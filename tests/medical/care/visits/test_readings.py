@@ -105,6 +105,18 @@ async def test_only_a_slip_or_a_pending_test_is_replaced_unasked(lone, first, se
     assert len(await standing(node, patient)) == count
 
 
+async def test_a_corrected_weight_is_not_compared_with_the_mistyped_one(lone):
+    node, patient, _ = lone
+    await node.visits.arrive(patient, weight="86")
+    async with pages_of(node) as site:
+        page = await site.get(form := f"{await site.find('Gao')}/arrive")
+        shown = re.search(r'name="replaces" value="([^"]*)">', page)[1]
+        assert "Perhaps" not in str(await site.post(form, replaces=shown, weight="68"))
+    [weight] = await standing(node, patient)
+    assert "68" in weight
+    assert "confirmed" not in weight
+
+
 async def test_a_check_in_is_corrected_before_the_visit(lone):
     node, patient, _ = lone
     await node.visits.arrive(patient, sugar="3.4", upper="150", lower="95", pulse="70")
