@@ -35,6 +35,7 @@ from p2pmed.medical.care.visits.answers import Recorded
 from p2pmed.medical.care.visits.doses import Progress, courses_of
 from p2pmed.medical.care.visits.form_pages import OpenForms, named_visit
 from p2pmed.medical.care.visits.known import danger_signs
+from p2pmed.medical.care.visits.next_visit import UNDATED_DAYS
 from p2pmed.medical.care.visits.pregnancy_questions import (
     is_only_tested,
 )
@@ -424,11 +425,16 @@ async def _return_goods(page: FormPage) -> None:
 
 
 async def _record_pregnancy(page: FormPage) -> None:
-    """Add an open entry to the visit, beside its restricted test."""
+    """Add an open entry to the visit, beside its restricted test, and offer a next visit."""
     person, visits = await page.site.person(page.request), page.node.visits
     record = named_visit(page.site, person, page.request.query.get("of", ""))
     stored = visits.stored(person.opened, record)
-    await visits.amend(stored.record, replace(stored.visit, pregnancy_status=True))
+    visit = replace(stored.visit, pregnancy_status=True)
+    await visits.amend(stored.record, visit, reason="added-to")
+    saved = page.site.shared(Saved).visit(person.patient)
+    if saved is not None and visit.next_visit is None:
+        offer = replace(saved, usually=min(saved.usually or UNDATED_DAYS, UNDATED_DAYS))
+        page.site.shared(Saved).keep(person.patient, offer, news=False)
 
 
 async def _sign(page: FormPage, order: unsigned.Unsigned) -> bool:

@@ -491,7 +491,10 @@ async def test_a_positive_pregnancy_test_stays_closed_and_the_sheet_asks(doctor,
         fields = {"tested": values(await clinic.get(f"{doctor.page}/visit"), "tested")}
     assert "Record the pregnancy" in await doctor.visit(reason="Tired", **fields)
     assert 'value="Pregnancy check" checked' not in await clinic.get(f"{doctor.page}/visit")
-    assert "Record the pregnancy" not in (await clinic.post(doctor.path, act="pregnant"))[2]
+    sheet = (await clinic.post(doctor.path, act="pregnant"))[2]
+    assert "Record the pregnancy" not in sheet
+    assert "In 2 weeks" in sheet
+    assert "typing error" not in await clinic.get(doctor.page)
     opened = await doctor.node.charts.open(doctor.patient)
     public = str([each for at, each in opened.records if at in opened.unrestricted])
     assert ("Pregnancy status" in public, "Pregnancy test" in public) == (True, False)
