@@ -13,6 +13,7 @@ REVOKED_EARLIER, SLOW_CLOCK = QUICK = (1, 3)
 pytestmark = pytest.mark.timeout(600)
 
 
+@pytest.mark.promise("threats.md", "a thief who writes while the laptop is near")
 @pytest.mark.parametrize(
     "seed",
     [

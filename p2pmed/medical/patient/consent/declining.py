@@ -12,6 +12,7 @@ from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_cont
 from p2pmed.medical.record.consent import AccessRevoke, Grant, grants
 from p2pmed.medical.record.declining import DECLINE, DECLINES
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.standing import is_grantee, is_managing, own_grants
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as
@@ -57,7 +58,7 @@ class Declining:
         earlier = (e for e in node.desk.about(patient) if e.kind == "access.revoke")
         names = [each.id for each in earlier if not ended.isdisjoint(each.envelope.refs)]
         if not names:
-            error = not_found(Denied, is_unknown=not node.patients.is_known(patient))
+            error = not_found(Denied, is_unknown=patient_row(node.state(), patient) is None)
             raise error("this device holds no key of that patient")
         if not keeps_contact:  # she may ask for that later
             await drop_contact(node, patient)

@@ -122,6 +122,7 @@ async def test_the_stock_and_a_part_payments_rest_keep_their_amounts(laptops):
     assert (await a.cashier.unpaid()).bills == ()
 
 
+@pytest.mark.promise("privacy.md", "The sums of her open bills")
 async def test_a_bill_without_a_receipt_keeps_its_sum_on_every_laptop(laptops):
     a, b, item = await laptops.open("A"), await laptops.open("B"), "Paracetamol 500 mg tablet"
     await a.medicines.adopt()
