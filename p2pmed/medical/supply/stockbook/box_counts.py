@@ -78,11 +78,12 @@ class PackLoss:
         """How many of the packs went to patients by name, as far as the book can tell."""
 
     async def book(self, *, were_here: bool = False) -> None:
-        """Count the lots anew. Packs that ``were_here`` until now explain no earlier hand-over."""
+        """Count the lots again. Packs that ``were_here`` until now explain no earlier hand-over."""
         for lot, units in self._lots.items():
             lacking = lot.unpacked - lot.quantity
             others = lot.unpacked + lot.boxed - units
-            found = max(0, lacking - others) if were_here else min(lacking, units)
+            # The rest of an opened box lies loose, so it stays when the empty box is missed.
+            found = max(0, lacking - others) if were_here else min(lot.unpacked, units)
             if found:
                 await self._loose.book(item=lot.item)
                 await self._desk.submit(self._count(lot, found, lacking - found))
@@ -97,6 +98,6 @@ class PackLoss:
             target=lot.end,
             reason=Why.COUNT,
         )
-        day, counted = self._desk.days.this_day(), (Counted(lot.item, lot.lot, 0),)
+        day, counted = self._desk.days.this_day(), (Counted(lot.item, lot.lot, max(0, -lacking)),)
         count = StockCount(day, lot.end, counted, moves)
-        return timed(self._desk, count, in_packs={(lot.item, lot.lot): lacking})
+        return timed(self._desk, count, in_packs={(lot.item, lot.lot): max(0, lacking)})

@@ -19,6 +19,7 @@ from p2pmed.medical.supply.shops import (
     facility_of,
     store_place,
 )
+from p2pmed.medical.supply.stockbook.boxes import boxed_lots, boxed_products
 from p2pmed.medical.supply.stockbook.own_packs import has_own_packs, item_at, own_packs, with_packs
 from p2pmed.medical.supply.stockbook.quantities import counted, packs_in
 from p2pmed.medical.supply.stockbook.rules import (
@@ -142,10 +143,20 @@ def _packs_so_far(desk: Desk, code: str, lot: str) -> Iterator[Unit]:
 
 def _sizes(desk: Desk, item: StockItem, pack: Unit, lot: str, place: str) -> list[int]:
     """The sizes that one of an item's packs may have in a lot, the likeliest first."""
-    if stored := _stored(desk, item.item, pack, lot, place):
-        return stored
+    stored = _stored(desk, item.item, pack, lot, place)
+    if known := [*stored, *_of_scanned(desk, item, pack, lot, place)]:
+        return [*dict.fromkeys(known)]
     found = [*_on_arrival(desk, item, pack, lot, place)] or _named(desk, item.item, pack.one, place)
     return [*dict.fromkeys(found)] or [pack.size]
+
+
+def _of_scanned(desk: Desk, item: StockItem, pack: Unit, lot: str, place: str) -> list[int]:
+    """The sizes of a lot's scanned boxes, which are the item's smallest pack."""
+    if [pack.one] != [each.one for each in item.units[1:2]]:
+        return []
+    boxes = boxed_lots(desk, place, item.item).get((item.item, lot), ())
+    products = boxed_products(desk, place, (each.gtin for each in boxes))
+    return [each.units for each in products.values() if each.units]
 
 
 def _stored(desk: Desk, code: str, pack: Unit, lot: str, place: str) -> list[int]:

@@ -132,6 +132,22 @@ async def test_each_way_to_count_leaves_what_was_counted(clinic):
     assert on_shelf(node) == {}
 
 
+async def test_the_rest_of_an_opened_box_stays_when_only_the_sealed_ones_are_scanned(clinic):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 3)
+    await give(node, 60)
+    await node.drugs.stocktake([trace_code(PRODUCT, each) for each in (2, 3)])
+    assert on_shelf(node) == {"K1": (40, 2)}
+
+
+async def test_boxes_of_a_scanned_lot_are_counted_at_their_own_size(clinic):
+    node, code = clinic.node, clinic.node.medicines.row_of(NAME).code
+    await node.stock.receive(NAME, "2 boxes", lot="L1", pack=100)
+    await scan_in(clinic, NAME, PRODUCT, "K1", 2, size=20)
+    await clinic.post("/stock/count", **{"act": "count-all", f"count {code} K1": "2 boxes"})
+    assert on_shelf(node) == {"K1": (0, 2), "L1": (200, 0)}
+
+
 @pytest.mark.parametrize(("answer", "left"), [("one", (0, 2)), ("two", (200, 2))])
 async def test_a_delivery_that_was_typed_and_scanned_is_asked_about(clinic, answer, left):
     node, asks = clinic.node, "the stock has 200 tablets"
