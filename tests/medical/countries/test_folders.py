@@ -288,7 +288,8 @@ async def test_the_report_and_the_register_say_what_a_village_doctor_typed(cun: 
     assert [each.total for each in report.rows if each.row == "anc_iron"] == [1]
     lines = {each.patient: each for each in register.lines}
     assert (report.not_counted.uncoded, lines[child].months) == (0, 14)
-    assert sorted(lines[mother].tests.split(", ")) == sorted(tests)
+    listed = (each.partition(" (")[0] for each in lines[mother].tests.split(", "))  # with its time
+    assert sorted(listed) == sorted(tests)
 
 
 async def test_pinyin_finds_a_person_on_the_page(clinic: Any) -> None:

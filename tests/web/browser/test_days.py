@@ -36,6 +36,7 @@ ELSEWHERE = (
     "gaps",  # test_gap.py
     "hand-in",  # on a patient's own phone: tests/node/test_couriers.py
     "form-saved",  # tests/medical/care/forms/test_pages.py
+    "pay-ahead",  # tests/medical/care/visits/test_one_attendance.py
     "still_read",  # tests/medical/patient/closing/test_copies.py
     "take-over",  # tests/medical/oversight/facility/test_staff.py
 )

@@ -63,7 +63,8 @@ from p2pmed.medical.record.origins import Origin, first_record, origin_in
 from p2pmed.medical.record.records import own_versions
 from p2pmed.medical.record.retracting import retraction
 from p2pmed.medical.supply.drugs import read_code
-from p2pmed.medical.supply.medicines.fhir import LOT, booking_of, dispense_json, is_handed_out
+from p2pmed.medical.supply.medicines.booking_numbers import booking_of
+from p2pmed.medical.supply.medicines.fhir import LOT, dispense_json, is_handed_out
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.infusions import with_infusions
 from p2pmed.medical.supply.medicines.objections import was_given

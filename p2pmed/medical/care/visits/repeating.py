@@ -17,8 +17,9 @@ from p2pmed.medical.fhir.timing import figure, inner
 from p2pmed.medical.patient.chart import Chart, Item, orders_of
 from p2pmed.medical.patient.chart.medicines import dosages_of, without_extra_doses
 from p2pmed.medical.record.origins import is_dose
+from p2pmed.medical.supply.medicines.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.dosage import is_unedited
-from p2pmed.medical.supply.medicines.fhir import booking_of, is_deducted, is_handed_out
+from p2pmed.medical.supply.medicines.fhir import is_deducted, is_handed_out
 from p2pmed.medical.supply.medicines.infusions import stored_infusions
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered import Ordered

@@ -25,8 +25,8 @@ from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
+from p2pmed.medical.supply.medicines.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.checks import Finding
-from p2pmed.medical.supply.medicines.fhir import booking_of
 from p2pmed.medical.supply.medicines.lot_choice import LotChoice
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import (

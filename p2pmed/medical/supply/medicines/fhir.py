@@ -20,6 +20,7 @@ from p2pmed.medical.record.access import recall_contacts
 from p2pmed.medical.record.origins import DOSE, is_dose
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.stored_english import read
+from p2pmed.medical.supply.medicines.booking_numbers import BOOKING
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct, checked_of, product_json
 from p2pmed.medical.supply.medicines.dosage import (
     amount_json,
@@ -42,8 +43,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.medicines.gate import Judged
 
 LIST: Final = recall_contacts.MEDICINE
-BOOKING: Final = "urn:p2pmed:booking"
-"""Of the number under which the stock book has what was given."""
 LOT: Final = recall_contacts.LOT
 INFUSION: Final = "urn:p2pmed:infusion"
 """Of the number that a bag shares with its additives."""
@@ -233,17 +232,6 @@ def reworded(dispense: Mapping[str, Any], drug: str, *, because: str = "") -> di
     numbers = (say("lot {0}", each) for each in terms_of(said, "lot"))
     text = pack_words(drug, *numbers, say("pack {0}", term_of(said, "pack")), because=because)
     return {**dispense, "medicationCodeableConcept": with_parts({**concept, "text": text})}
-
-
-def booking_of(members: Mapping[str, Any]) -> bytes:
-    """The number under which the stock book has a MedicationDispense; empty if it has none."""
-    for each in objects(members.get("identifier")):
-        if each.get("system") == BOOKING:
-            try:
-                return bytes.fromhex(plain(each.get("value")))
-            except ValueError:
-                break
-    return b""
 
 
 def named_lot(members: Mapping[str, Any]) -> str:

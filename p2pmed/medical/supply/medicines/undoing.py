@@ -15,6 +15,7 @@ from p2pmed.medical.record.access.sent_back import sent_back
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.medicines import fhir
 from p2pmed.medical.supply.medicines.booking import Rows
+from p2pmed.medical.supply.medicines.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.infusions import undone_with
 from p2pmed.medical.supply.medicines.quantities import SWALLOWED
 from p2pmed.medical.supply.medicines.stored import order_in
@@ -37,10 +38,8 @@ async def returning(node: _UndoingContext, records: Sequence[Source]) -> AsyncIt
     They cover both packs and goods without serial numbers.
     The block stores them with the retractions, so that a power cut parts nothing.
     """
-    given = [
-        members for _, members in records if fhir.given_in(members) or fhir.booking_of(members)
-    ]
-    numbers = [*filter(None, map(fhir.booking_of, given))]
+    given = [members for _, members in records if fhir.given_in(members) or booking_of(members)]
+    numbers = [*filter(None, map(booking_of, given))]
     async with (
         node.medicines.loose.returning(numbers) as loose,
         node.hooks.undoing(records) as packs,
@@ -61,7 +60,7 @@ async def withdraw(
     """Retract a MedicationDispense with the rest of its infusion, and return them to the stock."""
     row = record_row(node.state(), record)
     # What a hospital gave a referred patient went back to her clinic, and has no row.
-    if row.retracted if row else not (sent_back(node, record) and fhir.booking_of(dispense)):
+    if row.retracted if row else not (sent_back(node, record) and booking_of(dispense)):
         return await node.patients.take_back(patient, record, reason=reason)
     is_medicine = row and fhir.is_handed_out(dispense)
     rest = await _rest_of_infusion(node, patient, record, dispense) if is_medicine else []
