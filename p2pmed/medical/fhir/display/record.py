@@ -240,12 +240,18 @@ def _written(name: str, value: Any, members: Mapping[str, Any]) -> str:
 # --- what it is about -------------------------------------------------------------------------
 
 
+COMPARED: Final = say("Entered on two computers")
+"""What a Task is about that answers "once or twice?"."""
+
+
 def _about(members: Mapping[str, Any], led: Led) -> str:
     if members.get("resourceType") == "FamilyMemberHistory":
         relative = concept_words(members.get("relationship"), "name") or say("a relative")
         return say("family history, {0}", relative)
     if is_call(members):  # its stored words read as an order, though the call was made
         return say("Telephone call")
+    if members.get("resourceType") == "Task" and concept_text(members.get("code")) == COMPARED:
+        return COMPARED
     found = next(filter(None, _tellings(members, led)), "")
     site, whose = concept_text(members.get("bodySite")), _focus(members, led)
     more = listed(", ", (site, whose and say("of {0}, not of the patient", whose)))

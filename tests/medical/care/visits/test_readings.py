@@ -117,6 +117,23 @@ async def test_a_corrected_weight_is_not_compared_with_the_mistyped_one(lone):
     assert "confirmed" not in weight
 
 
+@pytest.mark.parametrize(
+    ("signs", "upper", "alarm"),
+    [((), "138", ""), (("Convulsions",), "138", "in the record"), ((), "193", "193")],
+)
+async def test_an_alarm_follows_the_corrected_value(lone, signs, upper, alarm):
+    node, patient, _ = lone
+    await node.visits.arrive(patient, reasons=("Headache",), signs=signs, upper="203", lower="85")
+    async with pages_of(node) as site:
+        page = await site.get(form := f"{await site.find('Gao')}/arrive")
+        shown = re.search(r'name="replaces" value="([^"]*)">', page)[1]
+        await site.post(form, replaces=shown, upper=upper, reason="Headache")
+    [row] = (await node.visits.today()).waiting
+    told = " ".join(row.danger)
+    assert "203" not in told
+    assert (alarm in told, bool(told)) == (True, bool(alarm))
+
+
 async def test_a_check_in_is_corrected_before_the_visit(lone):
     node, patient, _ = lone
     await node.visits.arrive(patient, sugar="3.4", upper="150", lower="95", pulse="70")
