@@ -15,7 +15,7 @@ from tests.test_extras import WITHOUT
 EXAMPLES = Path(__file__).parents[2] / "examples"
 AS_MAIN = "import runpy; del sys.argv[0]; runpy.run_path(sys.argv[0], run_name='__main__')"
 LINES_MAX = 60
-LONGER = {"own_consensus.py": 80, "hospital_system.py": 180, "replicated_store.py": 200}
+LONGER = {"own_consensus.py": 80, "hospital_system.py": 190, "replicated_store.py": 200}
 PUBLIC = {"p2pmed", "p2pmed.consensus", "p2pmed.kinds", "p2pmed.medical", "p2pmed.testing"}
 
 SHOWN = {

@@ -88,10 +88,11 @@ def test_a_village_learns_which_of_its_transactions_the_county_refused(county):
     assert (known.is_known(good), known.is_known(bad), known.is_due()) == (True, True, False)
     assert (known.refusal(good.id), known.refusal(bad.id)) == (None, refusal)
     assert dict(known.refusals()) == {bad.id: refusal}
-    assert known.thing().arguments == ()
+    [only] = known.thing().arguments  # no log is left: it asks whether the refused one counts now
+    assert b"revived entries" in only
     later = county.write(mu)
     assert not known.is_known(later)
-    assert known.thing().arguments == (later.lane.to_bytes() + later.seq.to_bytes(8),)
+    assert known.thing().arguments == (later.lane.to_bytes() + later.seq.to_bytes(8), only)
 
 
 @pytest.mark.parametrize("code", [None, Rejection.REFERENCE_MISSING])

@@ -11,6 +11,7 @@ from p2pmed.functions.asked import Patient
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.desk import Device
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, COUNTER
 from p2pmed.medical.clinic_time import today
@@ -74,7 +75,7 @@ class ListedGap(Discreet, kw_only=True):
     """The names of ``patients``, in their order; empty where one is closed to this reader."""
 
 
-class GapList(Discreet):
+class GapList(NotedAnswer, Discreet):
     """The gaps for which this computer may answer, the oldest first."""
 
     gaps: tuple[ListedGap, ...]

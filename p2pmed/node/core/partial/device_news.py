@@ -56,7 +56,7 @@ from p2pmed.mesh.outcomes import log_end
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS, LogGap
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.component import Component
-from p2pmed.node.core.partial.misdated_restore import (
+from p2pmed.node.core.membership.misdated_restore import (
     first_after,
     first_set_back,
     is_before_all_logs,

@@ -104,6 +104,8 @@ ALLOWED = {
     "care/visits/charges": ("results", "the tests of one visit, to charge them"),
     "care/visits/check_in": ("results", "the measurements and tests of one check-in"),
     "care/visits/clashes": ("allergies medicines", "who wrote them when; the chart judges them"),
+    "care/visits/doubled": ("medicines problems", "which visit of two laptops wrote them"),
+    "care/referrals/corrections": ("medicines", "follows an order that a letter quotes"),
     "care/visits/pregnancy_questions": ("results", "which of the chart's clues is a day's test"),
     "pages/now": ("problems results", "words the records that the chart holds"),
     "pages/story": ("medicines problems results", "the timeline"),

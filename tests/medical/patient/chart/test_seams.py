@@ -216,7 +216,8 @@ async def test_seam_17_an_allergy_to_a_vaccine_stops_that_vaccine(clinic):
     [patient], dose = node.patients.known(), {"act": "give", "vaccine": "mr", "because": "so"}
     await add(node, patient, "AllergyIntolerance", code={"text": "MMR"})
     _, _, page = await clinic.post(f"{path}/vaccines", **dose)
-    assert all(each in page for each in ("This contains it", "A second person", "has it already"))
+    told = ("This contains it", "needs a second prescriber", "has it already")
+    assert [each for each in told if each not in page] == []
     assert not await node.vaccines.had_today(patient, "mr")
     await node.sessions.add("Dr Hla", OTHER)
     await clinic.post(f"{path}/vaccines", **dose, second="Dr Hla", words=OTHER)
