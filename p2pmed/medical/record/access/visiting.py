@@ -27,7 +27,7 @@ from p2pmed.medical.record.links import links_of, person_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.telling import names_for
-from p2pmed.medical.record.visitors import VISITOR
+from p2pmed.medical.record.visitors import VISITOR, visited_places
 from p2pmed.mesh.asks import Thing
 from p2pmed.values import Discreet, replace
 
@@ -171,8 +171,15 @@ async def refresh(node: Records, patient: bytes) -> None:
 
 
 def _may_ask(node: Records, patient: bytes) -> bool:
-    """Once sharing has ended, only the patient herself or an emergency fetches more."""
+    """Once sharing has ended, only the patient herself or an emergency fetches more.
+
+    A place that she has visited by card has her record only from such answers, and learns by them
+    that its own keys no longer count.
+    """
     is_opened = node.reader.is_by_patient() or node.opener.glass.row(patient) is not None
+    is_visited = node.desk.scope.own_place in visited_places(node.state(), patient)
+    if is_visited and any(naming_keys(node, patient)):
+        return True
     return is_opened or not node.desk.scope.has_sharing_ended(patient)
 
 
