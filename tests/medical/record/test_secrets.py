@@ -181,4 +181,5 @@ async def test_a_colleague_with_a_letters_key_reads_none_of_its_secrets(
             await second.consultations.question(each.id)
     for node in (clinic, north):
         assert (await node.referrals.letter(told.receipt.id)).reason == "B20"
-        assert len(await node.referrals.records(brings.receipt.id)) == 3
+        came = {each.id for each in await node.referrals.records(brings.receipt.id)}
+        assert came == {ids["Syphilis"], ids["Eczema"]}  # the third was restricted afterwards

@@ -86,10 +86,12 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
     """The letter, with each record in words."""
     told = {**answer, **answer["described"]}
     del told["described"], told["answer"]
+    delivery = IN_WORDS[told.pop("delivery", Delivery.UNCONFIRMED)]
     changes = [line for each in told.pop("changes", ()) for line in (*item(each), "")]
     return [
         *([say("Changed since the letter was sent"), *changes] if changes else []),
         *field_lines(told),
+        delivery,
         *(line for each in answer["answer"] for line in ("", *item(each))),
     ]
 

@@ -72,7 +72,7 @@ async def test_no_pack_is_called_good_for_who_is_allergic_to_it(clinic: Any) -> 
     assert "Good to give." in page
     given = {"drug": "Penicillin V 250 mg", "count": "10", "why": "took it last week"}
     _, _, page = await clinic.post(at, act="give", **pack, **given)
-    assert ("Handed out." in page, 'name="second"' in page) == (False, True)
+    assert ("Handed out." in page, "needs a second prescriber" in page) == (False, True)
     assert clinic.node.drugs.stock().lots[0].left == 200
     _, _, page = await clinic.post(at, act="happened", **pack, **given)
     assert "Handed out." in page
