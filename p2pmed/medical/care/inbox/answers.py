@@ -97,6 +97,8 @@ class InboxItem(Discreet, kw_only=True):
         """The ``details`` that a page shows unfolded: of a letter, only those that say more."""
         if self.was_sent:  # several stand above the referral's question
             return ()
+        if self.change is Change.WITHDRAWN:  # its own status, such as "final", no longer holds
+            return tuple(each for each in self.details if each[0] != "status")
         if self.type != "DocumentReference" and not self.on_paper:
             return self.details
         shown = (self.text, *(text for _, text in self.texts))

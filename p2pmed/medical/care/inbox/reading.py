@@ -230,8 +230,6 @@ class Received:
                 return self._report_in_full(found)
             filed = self._references[item.id] if members else None
             details = self._references.details(filed) if filed else []
-            if found.change is Change.WITHDRAWN:  # "final" was its status before that
-                details = [each for each in details if each[0] != "status"]
             texts = tuple(long_texts(members, generated=True))
             return {
                 "text": self._line(item.id),

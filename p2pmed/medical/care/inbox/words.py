@@ -17,6 +17,12 @@ def inbox(answer: Mapping[str, Any]) -> list[str]:
     return lines or [say("nothing new")]
 
 
+def _details(each: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """A withdrawn entry's own status, such as "final", no longer holds."""
+    is_withdrawn = each["change"] == "withdrawn"
+    return [row for row in each["details"] if not (is_withdrawn and row[0] == "status")]
+
+
 def item(each: Mapping[str, Any]) -> list[str]:
     """One item: its line, who wrote it, its elements and its long texts."""
     text = say("Withdrawn: {0}", each["text"]) if each["change"] == "withdrawn" else each["text"]
@@ -28,7 +34,7 @@ def item(each: Mapping[str, Any]) -> list[str]:
         *([(say("before"), each["before"])] if each["before"] else []),
         *([(say("reason"), each["reason"])] if each["reason"] else []),
         *((say("note well"), say(mark)) for mark in each["marks"]),
-        *((say_code(name), value) for name, value in each["details"]),
+        *((say_code(name), value) for name, value in _details(each)),
     ]
     lines = [say_check("CAREFUL: {0}", text) if is_first else text, *fields(rows)]
     for title, words in each["texts"]:

@@ -13,6 +13,7 @@ from one_clinic import laptops_of
 from served_pages import pages_of
 
 from p2pmed.errors import Invalid
+from p2pmed.functions.answers import plain
 from p2pmed.functions.json_values import to_json
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import (
@@ -25,6 +26,7 @@ from p2pmed.medical import (
     Observation,
     VisitDiagnosis,
 )
+from p2pmed.medical.care.inbox.words import item
 from p2pmed.medical.care.referrals import corrections
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.asked import Then
@@ -124,7 +126,8 @@ async def test_the_page_marks_the_earlier_value_and_today_tells_of_it_until_seen
     assert [text for change, text, _ in found if change == "withdrawn" and "Gout" in text]
     assert await changes(mu, referral) == found
     gone = [e for e in (await hospital.referrals.show(referral)).changes if e.change == "withdrawn"]
-    assert not [name for each in gone for name, _ in each.details if name == "status"]
+    assert [line for each in gone for line in item(plain(each)) if "Withdrawn" in line]
+    assert not [line for each in gone for line in item(plain(each)) if line.startswith("status")]
     assert await hospital.referrals.letter(referral) == letter
     async with pages_of(hospital) as pages:
         today = words_of(await pages.get("/today"))
