@@ -81,6 +81,26 @@ async def test_a_result_that_the_form_did_not_show_is_new(clinic, when):
     assert await new_results(clinic) == []
 
 
+@pytest.mark.parametrize("is_desk_first", [True, False])
+async def test_two_check_ins_that_were_written_apart_get_one_sheet(clinic, is_desk_first):
+    desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
+    both = [
+        (desk, {"reasons": ["Fever"], "temperature": "38.6"}),
+        (doctor, {"reasons": ["Cough"], "upper": "128", "lower": "82"}),
+    ]
+    for node, found in both if is_desk_first else both[::-1]:
+        await node.visits.arrive(patient, **found)
+        clinic.ahead += 10 * MINUTE
+    await clinic.meet()
+    async with pages_of(doctor, PASSPHRASE) as site:
+        page = await site.get(form := f"{await site.find('Khin')}/visit")
+        await site.post(form, **hidden(page), diagnosis="Common cold")
+        sheet = await site.get(f"{form}/slip")
+    assert [each for each in ("38.6", "128") if each not in sheet] == []
+    assert await billed(doctor, patient) == ["fee"]
+    assert (await doctor.visits.today()).waiting == ()
+
+
 async def test_a_later_check_in_stays_in_the_queue(clinic):
     desk, doctor, patient = clinic.desk, clinic.doctor, clinic.patient
     await desk.visits.arrive(patient, tests=["Hb: 12 g/dL"])
