@@ -180,6 +180,7 @@ class LossStory(Story):
             today = await pages.get("/")
             links = re.findall(f'data-refused><a href="(.+?)"><bdi>[^<]*{patient.name}<', today)
             shown = [today, *[await pages.get(each) for each in (*links, "/refer")]]
+        self.truth.require("Today names" not in today, "Today", laptop, "points to itself")
         told = [each for each in shown if re.search("county has refused|Refused by the c", each)]
         self.truth.require(len(told) == 3, patient.name, laptop, f"is on {len(told)} of 3 pages")
 

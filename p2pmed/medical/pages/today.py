@@ -54,6 +54,7 @@ from p2pmed.medical.supply.stockbook.doubts import lots_in_doubt
 from p2pmed.medical.supply.stockbook.queries import Shelf
 from p2pmed.mesh.membership import MEMBERS, device_names
 from p2pmed.node.access.staff_roles import has_role, require
+from p2pmed.node.admin.county_refusals import earlier_refusals
 from p2pmed.request import current
 from p2pmed.sentences import joined
 from p2pmed.system.local_time import local
@@ -476,6 +477,8 @@ async def _refused(site: Site) -> dict[str, Any]:
     people = await node.visits.people(each.patient for each in found)
     named = [(people[each.patient].name, each) for each in found if each.patient in people]
     told = {each.says for _, work in named for each in work.refusals}
+    if named:
+        told.add(earlier_refusals(len(node.desk.county_refusals())))
     return {"refused_patients": named, "told_by_name": told}
 
 

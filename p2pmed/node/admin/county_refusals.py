@@ -122,8 +122,13 @@ def refusal_findings(node: Machine) -> Iterator[Finding]:
     for each in found[:TOLD_MAX]:
         yield Finding("county", "county_refused", "warn", each.says, each.remedy)
     if found[TOLD_MAX:]:
-        says = say("earlier entries that the county refused: {0}", len(found) - TOLD_MAX)
-        yield Finding("county", "county_refused", "warn", says, say("Today names their patients"))
+        do = say("Today names their patients")
+        yield Finding("county", "county_refused", "warn", earlier_refusals(len(found)), do)
+
+
+def earlier_refusals(count: int) -> str:
+    """What a finding says of those among so many refusals that have none of their own."""
+    return say("earlier entries that the county refused: {0}", count - TOLD_MAX)
 
 
 def _late_entries(node: Machine) -> Iterator[Entry]:
