@@ -38,7 +38,7 @@ class Effect(Enum):
 
 
 class Readership(Enum):
-    """The base of a package's words for who gets a type's sealed content."""
+    """Base class of the enums that name the readers of a type's sealed content."""
 
 
 def require_readership(name: str, body: type[Wire], traits: Iterable[Hashable]) -> None:

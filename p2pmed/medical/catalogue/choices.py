@@ -183,7 +183,7 @@ def chosen(
 def chosen_test(
     catalogue: Catalogue, name: str, said: str, picks: Sequence[str]
 ) -> tuple[str, str]:
-    """As ``chosen``, for a test whose name and result were typed apart, and stay so."""
+    """Look up a test whose name and result were typed in separate fields."""
     meant = [picked(catalogue, "test", each) for each in picks]
     if len(meant) > 1:
         raise Invalid(say("a test counts as one row"))

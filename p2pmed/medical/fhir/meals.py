@@ -25,7 +25,7 @@ class Meal(StrEnum):
 
     @property
     def words(self) -> str:
-        """As people read it."""
+        """The label shown beside a sugar: "fasting" or "after a meal"."""
         return say("fasting") if self is Meal.FASTING else say("after a meal")
 
     @property

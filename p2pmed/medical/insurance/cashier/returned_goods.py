@@ -57,7 +57,7 @@ class ReturnedGoods:
         return [await draft_of(self._node, each) for each in self._bodies]
 
     def take_back(self, at: int, sold: PaidLine, kept: int, units: int, *, restock: bool) -> None:
-        """Of a line of which the buyer has ``kept`` so many, ``units`` come back today."""
+        """Take back ``units`` of a sold line today; the buyer still had ``kept`` of it."""
         name = line_name(self._sale, at)
         for pack in sales_undone(self._desk, [name]):
             row = UNITS.get(self._desk.state(), unit_key(pack.gtin, pack.serial))
