@@ -281,6 +281,10 @@ class Desk(Protocol):
     def has_peers(self) -> bool:
         """Whether any device is connected."""
 
+    @property
+    def decides_alone(self) -> bool:
+        """Whether this device's ledger makes entries final without any other device."""
+
     async def is_up_to_date(self, *, anyway: bool = False) -> bool:
         """Whether this device was not restored, or has caught up since; ``anyway`` says it has."""
 

@@ -79,6 +79,7 @@ from p2pmed.node.hosting.bundled import (
     LIBRARY,
     is_medicine_installed,
 )
+from p2pmed.node.joining.obstacles import has_quorum
 from p2pmed.node.writing.held_back import HeldBack
 from p2pmed.sentences import say
 from p2pmed.storage.given import given_path
@@ -393,6 +394,11 @@ class NodeDesk:
     def has_peers(self) -> bool:
         """Whether any device is connected."""
         return bool(self._node.inner.core.links)
+
+    @property
+    def decides_alone(self) -> bool:
+        """Whether this device's ledger makes entries final without any other device."""
+        return has_quorum(self._node, ())
 
     async def is_up_to_date(self, *, anyway: bool = False) -> bool:
         """Whether this device was not restored, or has caught up since; ``anyway`` says it has."""

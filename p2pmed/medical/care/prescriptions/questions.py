@@ -48,7 +48,7 @@ class BoxUnseen(Invalid):
 
 
 def left_of(desk: Desk, found: Found) -> int:
-    """How much may be given today, as far as is known here."""
+    """How much is left of the supply that is due today, as far as is known here."""
     return found.facts.standing(desk.days.this_day()).left
 
 
@@ -179,12 +179,30 @@ def is_abroad(desk: Desk, found: Found) -> bool:
     return desk.is_judged_elsewhere(found.by) or as_of(desk, found).source == "county"
 
 
-def week_of(terms: Terms) -> int:
+def has_ledger(desk: Desk, found: Found) -> bool:
+    """Whether its entry is here, and belongs to a ledger whose order can decide who gives it."""
+    issue = desk.find(found.id)
+    return found.known and issue is not None and bool(issue.envelope.ledger)
+
+
+def allowed_now(desk: Desk, found: Found, *, is_alone: bool, pack: int = 0) -> int:
+    """How much this place may give now: a week's supply if no ledger confirms that it alone does.
+
+    A ``pack`` that cannot be split counts as a week's supply, if it is more.
+    """
+    left, terms = left_of(desk, found), found.terms
+    if not is_alone:
+        return left
+    most = 0 if terms.controlled else max(_week_of(terms), pack)
+    return max(0, min(left, most - _given_this_week(desk, found)))
+
+
+def _week_of(terms: Terms) -> int:
     """The supply for ``ALONE_DAYS``; 0 if nobody said how long one supply lasts."""
     return min(-(-terms.quantity * ALONE_DAYS // terms.days), terms.quantity) if terms.days else 0
 
 
-def given_this_week(desk: Desk, found: Found) -> int:
+def _given_this_week(desk: Desk, found: Found) -> int:
     """How much this place has given within ``ALONE_DAYS``."""
     here, week = own_place(desk), desk.days.this_day() - ALONE_DAYS
     return sum(e.quantity for _, e in found.facts.given if e.place == here and e.day > week)
@@ -213,16 +231,17 @@ def refuse_alone(
     why, hint = _cut_off(desk, found)
     if terms.controlled:
         raise Conflict(say("{0}: a controlled medicine cannot be given now.", why), hint=hint)
-    most = max(week_of(terms), int(pack * other.worth))
+    whole = int(pack * other.worth)
+    most = max(_week_of(terms), whole)
     if not most:
         raise Invalid(
             say("{0}, and nobody can say for how long this is enough.", why), hint=SAY_PACK
         )
-    given = given_this_week(desk, found)
-    if given >= most:
+    given, now = _given_this_week(desk, found), allowed_now(desk, found, is_alone=True, pack=whole)
+    if not now:
         text = say("{0}: none may be given now, after {1} this week.", why, other.counted(given))
         raise Conflict(text, hint=hint)
-    if given + quantity > most:
+    if quantity > now:
         before = say(", {0} of which you gave this week", other.count(given)) if given else ""
         allowed = other.prescribed.unit.many(int(most / other.worth))
         raise Conflict(

@@ -98,6 +98,7 @@ from p2pmed.medical.care.prescriptions.questions import (
     ask_about,
     ask_about_findings,
     fitting_lines,
+    has_ledger,
     left_of,
     refusal,
     refuse_alone,
@@ -439,12 +440,11 @@ class Prescriptions:
         here = own_place(self._desk)
         if found.terms.pharmacy == here and here:
             return True
-        if not found.known:
+        issued = self._desk.find(found.id)
+        if issued is None or not has_ledger(self._desk, found):
             return False
         # One that has lapsed keeps nobody away, though it was final once.
-        held, issued = found.facts.holder(self._desk.days.this_day()), self._desk.find(found.id)
-        if issued is None or not issued.envelope.ledger:
-            return False  # it belongs to no ledger whose order could decide
+        held = found.facts.holder(self._desk.days.this_day())
         ours = held is not None and held.place == here
         hold = self._desk.receipt(held.id if held and ours else (await self._hold(found)).id)
         written_for = issued.envelope.ledger

@@ -18,7 +18,7 @@ from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed, open_
 from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_words, prescribed_order
 from p2pmed.medical.care.prescriptions.finding import Found, as_of, opened
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
-from p2pmed.medical.care.prescriptions.questions import given_this_week, is_abroad, refusal, week_of
+from p2pmed.medical.care.prescriptions.questions import allowed_now, has_ledger, is_abroad, refusal
 from p2pmed.medical.care.prescriptions.rows import (
     GIVEN,
     PRESCRIPTIONS,
@@ -73,10 +73,7 @@ def shown(desk: Desk, found: Found, noted: NotedOrder | None = None, *, at: str 
     stop, caution = prescriber_faults(desk, found) if no is None else ("", "")
     dated, is_free = as_of(desk, found), no is None and not stop
     needs_answer = is_free and not terms.pharmacy and _may_be_cut_off(desk, found)
-    offered = standing.left if is_free else 0
-    if needs_answer and not _may_answer(desk, found, dated):
-        week = 0 if terms.controlled else week_of(terms) - given_this_week(desk, found)
-        offered = max(0, min(offered, week))
+    is_alone = needs_answer and not _may_answer(desk, found, dated)
     return Shown(
         prescription=found.id,
         number=number_of(found.id),
@@ -110,24 +107,29 @@ def shown(desk: Desk, found: Found, noted: NotedOrder | None = None, *, at: str 
         why_not=why_not(found, no, day) if no else stop,
         needs_answer=needs_answer,
         elsewhere=is_free and not dated.recent,
-        offered=offered,
+        offered=allowed_now(desk, found, is_alone=is_alone) if is_free else 0,
         caution=caution,
         as_of=dated,
     )
 
 
 def _may_be_cut_off(desk: Desk, found: Found) -> bool:
-    if acts_as(desk.state(), desk.key, found.by):
+    """Whether the ledger that decides who gives it may fail to confirm this place's reservation."""
+    if not has_ledger(desk, found):
+        return True
+    if not acts_as(desk.state(), desk.key, found.by) and is_abroad(desk, found):
+        return True
+    held = found.facts.holder(desk.days.this_day())
+    if held and held.place == own_place(desk) and desk.receipt(held.id).final_place:
         return False
-    return not (found.known and desk.has_peers) or is_abroad(desk, found)
+    return not (desk.has_peers or desk.decides_alone)
 
 
 def _may_answer(desk: Desk, found: Found, dated: AsOf) -> bool:
     """Whether the ledger that decides can be reached now, to agree that this place gives it all."""
-    issue, place = desk.find(found.id), desk.describe(found.by).place
+    place = desk.describe(found.by).place
     is_linked = all(each.linked for each in dated.news if each.place == place)
-    has_ledger = found.known and issue is not None and bool(issue.envelope.ledger)
-    return has_ledger and desk.has_peers and dated.recent and is_linked
+    return has_ledger(desk, found) and desk.has_peers and dated.recent and is_linked
 
 
 def _gift(desk: Desk, found: Found, entry_id: bytes, row: GivenRow) -> Given:

@@ -40,7 +40,7 @@ class Standing(Value, kw_only=True):
 
     given: int
     left: int
-    """That may be given now."""
+    """Of the supply that is due. ``questions.allowed_now`` says how much of it may be given."""
     rest: int
     """In all, supplies to come included."""
     due: int | None

@@ -1,0 +1,62 @@
+"""What a prescription says may be given now is what its fill allows."""
+
+from __future__ import annotations
+
+import pytest
+from served_pages import pages_of
+
+from p2pmed.errors import Conflict
+from p2pmed.medical.care.prescriptions import service
+from p2pmed.testing import local_network, until
+from p2pmed.testing.homes import PASSPHRASE
+from tests.medical.care.prescriptions.test_prescriptions import registered
+
+
+async def issue(clinic, **how):
+    patient = await registered(clinic)
+    return await clinic.prescriptions.issue(
+        patient, "Amoxicillin 500 mg capsule", "1", times=3, days=14, **how
+    )
+
+
+async def must_offer_a_week(node, code):
+    assert (await node.prescriptions.look_up(code)).offered == 21
+    with pytest.raises(Conflict, match="21\u00a0capsules may be given now"):
+        await node.prescriptions.give(code, 22, box_empty=True)
+    await node.prescriptions.give(code, 21, box_empty=True)
+    assert (await node.prescriptions.look_up(code)).offered == 0
+
+
+async def test_one_written_before_any_mesh_offers_a_week():
+    async with local_network() as network:
+        clinic = await network.open(network.home("clinic", place="shan/mu"))
+        issued, controlled = await issue(clinic), await issue(clinic, controlled=True)
+        named = await issue(clinic, pharmacy="shan/mu")
+        sheets = [await clinic.prescriptions.print_out(e.code) for e in (issued, controlled, named)]
+        assert [(e.shown.left, e.shown.offered) for e in sheets] == [(42, 21), (42, 0), (42, 42)]
+        async with pages_of(clinic, PASSPHRASE) as pages:
+            _, _, page = await pages.post("/dispense", code=issued.code)
+        assert 'name="quantity" value="21"' in page
+        await clinic.found_mesh(name="mu")
+        await must_offer_a_week(clinic, issued.code)
+        assert (await clinic.prescriptions.give(named.code)).gave == "42\u00a0capsules"
+        later = await issue(clinic)
+        shown = await clinic.prescriptions.look_up(later.code)
+        assert (shown.offered, shown.needs_answer) == (42, False)
+
+
+async def test_a_prescriber_cut_off_from_its_validators_offers_a_week(monkeypatch):
+    monkeypatch.setattr(service, "WAIT_S", 0.05)
+    async with local_network() as network:
+        homes = [network.home("clinic", place=place) for place in ("shan/mu", "shan/loi")]
+        clinic, other = [await network.open(home) for home in homes]
+        await network.found_mesh()
+        issued = await issue(clinic)
+        assert (await clinic.prescriptions.look_up(issued.code)).offered == 42
+        reserved = await issue(clinic)
+        await (await clinic.prescriptions.hold(reserved.code)).receipt.final(timeout=10)
+        await network.close(other)
+        await until(lambda: not clinic.desk.has_peers, "the cut")
+        await must_offer_a_week(clinic, issued.code)
+        assert (await clinic.prescriptions.look_up(reserved.code)).offered == 42
+        assert (await clinic.prescriptions.give(reserved.code)).gave == "42\u00a0capsules"
