@@ -103,7 +103,7 @@ def _is_stored(node: Node, entry_id: bytes) -> bool:
     return node.desk.logs.find(entry_id) is not None
 
 
-class County:
+class MeasuredCounty:
     """A county's process, a hospital on a device of its own, and villages with counted lines."""
 
     def __init__(self, network: LocalNetwork, stack: AsyncExitStack) -> None:
@@ -193,7 +193,7 @@ async def measure(visits: int, strangers: int, earlier: int) -> None:
             await county.refer(village, patient)
 
     async with local_network() as network, AsyncExitStack() as stack:
-        await (county := County(network, stack)).start()
+        await (county := MeasuredCounty(network, stack)).start()
         await county.see(county.hospital)
         village, line, _ = await county.first_answer("mu")
         patients = [await county.see(village) for _ in range(REFERRALS)]

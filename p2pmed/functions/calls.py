@@ -25,7 +25,7 @@ from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says
 from p2pmed.functions.program_arguments import CheckedSignature, mark_checked
 from p2pmed.functions.roles import CARE, StaffRoles
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.ledger.partly import is_partial, partly
 from p2pmed.request import (
     PYTHON,
@@ -57,7 +57,7 @@ class OperationHost(Protocol):
         """Return a context manager that runs the node's hooks around an awaited operation."""
 
     def turn(
-        self, marked: act, method: str, given: Mapping[str, Any], instead: Turn | None = None
+        self, marked: act, method: str, given: Mapping[str, Any], instead: TurnMode | None = None
     ) -> AbstractAsyncContextManager[object]:
         """Return a context manager that keeps other calls from between its checks and writes."""
 
@@ -273,7 +273,7 @@ def checking(
 
 
 def checking_as(
-    method: Callable[..., Any], mark: Callable[[object], act], own_turn: Turn | None = None
+    method: Callable[..., Any], mark: Callable[[object], act], own_turn: TurnMode | None = None
 ) -> Callable[..., Any]:
     """Wrap a method so that plugins treat each call of it as a given API operation.
 

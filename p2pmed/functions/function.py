@@ -47,7 +47,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
 from p2pmed.functions.purposes import ReadsTo, as_operation
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, StaffRole, StaffRoles
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.roles import Role
 from p2pmed.request import PAGE, OpenRequest, opening, way_in
 from p2pmed.sentences import field_and_fault, say, values_of
@@ -121,7 +121,7 @@ class _Said(Value, kw_only=True):
     """The act runs inside what this returns; its keyword arguments are asked for with the act's."""
     shows: Callable[..., Any] | None = None
     """From the desk and the texts that it names, the ``Thing`` that a village asks about."""
-    turn: Turn | None = None
+    turn: TurnMode | None = None
     """Of a built-in change: how it waits for other calls; if left out, as its function says."""
     typed: bool = True
     """Whether it has a command of its own."""
@@ -153,7 +153,7 @@ def mark_of(method: object) -> act | None:
     return getattr(method, _MARK, None)
 
 
-def counts_as(sibling: str, *, turn: Turn | None = None) -> Callable[[MethodT], MethodT]:
+def counts_as(sibling: str, *, turn: TurnMode | None = None) -> Callable[[MethodT], MethodT]:
     """Decorate a method so that plugins treat each call of it as the operation ``sibling``.
 
     Applications' hooks see its calls as that operation, and its answer gets the notes.
@@ -383,7 +383,7 @@ class Function(Value, kw_only=True):
     """Without effect: every service is built when it is first used."""
     staff: tuple[str, ...] = ()
     """Staff roles, beside the administrator, for those of its changes that declare none."""
-    turn: Turn = Turn.ALONE
+    turn: TurnMode = TurnMode.ALONE
     """Of a built-in function: how those of its changes wait for other calls that do not say."""
     kinds: tuple[str, ...] = ()
     """Modules whose ``KINDS`` are its transaction types."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 
 
-class Turn(Enum):
+class TurnMode(Enum):
     """What a built-in operation declares by ``@act(turn=...)``."""
 
     ALONE = auto()

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
-    from p2pmed.kinds.concerns import Concerns, Reach
+    from p2pmed.kinds.concerns import Concerns, EntryReach
     from p2pmed.kinds.declaring import Family, KindOptions, transaction
     from p2pmed.kinds.reasons import RefusalReason, Rejection
     from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
@@ -30,10 +30,10 @@ __all__ = [
     "Act",
     "Checked",
     "Concerns",
+    "EntryReach",
     "Family",
     "Kind",
     "KindOptions",
-    "Reach",
     "Readable",
     "Refusal",
     "RefusalReason",

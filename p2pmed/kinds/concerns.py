@@ -4,7 +4,7 @@ Without any declaration, an entry goes to:
 
 * whoever may read its patient; under any other subject, whoever wrote under it or asked for it;
 * the authors and addressees of the entries that it refers to;
-* if it has no subject, as far as ``Reach.FACILITY`` says.
+* if it has no subject, as far as ``EntryReach.FACILITY`` says.
 
 Whoever gets an entry also gets what that refers to. ``spec/copies.md`` has the rules, and
 ``node/core/copies/recipients.py`` applies them.
@@ -49,7 +49,7 @@ PlacePairs = Callable[[Readable, int], Iterable[tuple[str, str]]]
 """From the state: pairs of places that an entry concerns which was written after a moment."""
 
 
-class Reach(Enum):
+class EntryReach(Enum):
     """Who gets an entry besides those whom it involves."""
 
     FACILITY = auto()
@@ -64,7 +64,7 @@ class Reach(Enum):
 class Concerns(Value, kw_only=True):
     """Declares which other facilities get the entries of a transaction type."""
 
-    reach: Reach = Reach.FACILITY
+    reach: EntryReach = EntryReach.FACILITY
     public_from: frozenset[str] = frozenset()
     """Roles whose entries of this type everybody gets, whatever ``reach`` says."""
     is_public: Callable[[Any], bool] | None = None
@@ -114,8 +114,8 @@ def topic_of(key: bytes) -> bytes:
     return key if len(key) == 16 else digest("topic", key)[:16]
 
 
-INVOLVED: Final = Concerns(reach=Reach.INVOLVED)
-LOCAL: Final = Concerns(reach=Reach.LOCAL)
+INVOLVED: Final = Concerns(reach=EntryReach.INVOLVED)
+LOCAL: Final = Concerns(reach=EntryReach.LOCAL)
 AWAITED: Final = Concerns(is_awaited=True)
 COUNTED: Final = Concerns(is_counted=True)
 ENDING: Final = Concerns(ends=True)

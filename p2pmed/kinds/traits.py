@@ -28,7 +28,7 @@ class Trait(Enum):
     """A county passes it on to its province, and that to its other counties."""
 
 
-class Effect(Enum):
+class EffectOnReads(Enum):
     """What an entry does to what was read before. Without this, it may change any of that."""
 
     NONE = auto()

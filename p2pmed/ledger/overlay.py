@@ -70,7 +70,7 @@ class Waits(Protocol):
         """
 
 
-class Rules(Protocol):
+class EntryApplier(Protocol):
     """What the overlay needs of a state machine."""
 
     def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
@@ -102,7 +102,7 @@ class Overlay:
         *,
         base: Readable,
         logs: Logs,
-        machine: Rules,
+        machine: EntryApplier,
         ordered_next: Callable[[LaneKey], int],
         context: Callable[[], BlockContext],
         now: Callable[[], Instant],

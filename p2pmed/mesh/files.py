@@ -12,12 +12,12 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import View
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.chunks import FILE_BYTES_MAX, PAD_BYTES
@@ -77,12 +77,12 @@ def may_be_encrypted(size: int) -> bool:
     _check_add,
     # Only the sealed record names a patient's file, so a village asks for it when it opens that.
     concerns=Concerns(
-        reach=Reach.INVOLVED,
+        reach=EntryReach.INVOLVED,
         is_public=lambda body: not may_be_encrypted(body.size),
         topics=lambda body: [body.file],
     ),
     title="attached file",
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _add(act: Act[AttachmentAdd], view: View) -> None:
     """Never refused to a member; how much a node stores for others is its own setting."""

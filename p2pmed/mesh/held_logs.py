@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import check_optional_id
 from p2pmed.kinds.registry import Act, Kind
@@ -42,7 +42,7 @@ def _check(act: Act[LogHeld], view: View) -> None:
     _check,
     everywhere=True,
     since=5,
-    concerns=Concerns(reach=Reach.INVOLVED, is_awaited=True),
+    concerns=Concerns(reach=EntryReach.INVOLVED, is_awaited=True),
     traits=(Trait.AUTOMATIC,),
 )
 def _held(act: Act[LogHeld], view: View) -> None:

@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import OutOfReach
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family, no_patient
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARERS
@@ -212,7 +212,7 @@ def _list(act: Act[CountyPlaces], view: View) -> None:
     "place.ask",
     PlaceAsk,
     no_patient,
-    concerns=Concerns(reach=Reach.INVOLVED, to=lambda body: body.place),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.place),
 )
 def _ask(act: Act[PlaceAsk], view: View) -> None:
     """It names no patient, changes no row, and gives no key or right."""

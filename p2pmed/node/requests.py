@@ -27,7 +27,7 @@ from p2pmed.functions.function import Act, Function, act, mark_of
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.partly_saved import naming_what_is_saved
 from p2pmed.functions.roles import CARE, StaffRoles
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.node.access.sessions import SignedIn
 from p2pmed.node.access.staff_roles import built_in_act, has_role, require_role
 from p2pmed.node.python_hints import python_hints
@@ -189,13 +189,13 @@ class ServiceHost:
         return {mark: e for mark, e in self._operations.items() if is_among and e.changes}
 
     def turn(
-        self, marked: act, method: str, given: Mapping[str, Any], instead: Turn | None = None
+        self, marked: act, method: str, given: Mapping[str, Any], instead: TurnMode | None = None
     ) -> AbstractAsyncContextManager[None]:
         operation = self._taking_turns.get(id(marked))
         turn = instead or marked.turn or self._function.turn
-        if operation is None or turn is Turn.NONE:
+        if operation is None or turn is TurnMode.NONE:
             return nullcontext()
-        return self._node.desk.turn_of(operation, method, given, shared=turn is Turn.SHARED)
+        return self._node.desk.turn_of(operation, method, given, shared=turn is TurnMode.SHARED)
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         self._node.desk.refuse_anothers(argument, record, patient)

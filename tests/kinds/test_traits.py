@@ -6,7 +6,7 @@ import pytest
 from p2pmed.kinds import transaction
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.registry import Registry
-from p2pmed.kinds.traits import Effect, Readership, Trait
+from p2pmed.kinds.traits import EffectOnReads, Readership, Trait
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.wire.codec import Wire
@@ -31,7 +31,7 @@ def field_names(hint):
 def test_a_built_in_type_with_sealed_content_must_say_who_gets_it():
     built_in = msgspec.defstruct("Letter", [("sealed", bytes)], bases=(Wire,), module="p2pmed.ward")
     with pytest.raises(TypeError, match=r"ward\.letter has sealed content"):
-        declared(built_in, traits=(Effect.ADDS,))
+        declared(built_in, traits=(EffectOnReads.ADDS,))
     assert declared(built_in, traits=(SealedFor.NAMED,)).name == "ward.letter"
 
 
@@ -51,8 +51,8 @@ def test_sealed_content_deep_in_a_body_has_its_one_readership_too():
 
 
 def test_a_types_traits_are_added_to_its_familys():
-    kind = declared(Letter, Family(traits=(Effect.ADDS,)), traits=(Trait.AUTOMATIC,))
+    kind = declared(Letter, Family(traits=(EffectOnReads.ADDS,)), traits=(Trait.AUTOMATIC,))
     types = Registry([kind])
-    assert types.having(Effect.ADDS) == types.having(Trait) == {"ward.letter"}
-    assert types.having(Effect.NONE) == set()
-    assert types.trait("ward.letter", Effect) is Effect.ADDS
+    assert types.having(EffectOnReads.ADDS) == types.having(Trait) == {"ward.letter"}
+    assert types.having(EffectOnReads.NONE) == set()
+    assert types.trait("ward.letter", EffectOnReads) is EffectOnReads.ADDS

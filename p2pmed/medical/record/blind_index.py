@@ -24,12 +24,12 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.engine import Entropy
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect, Trait
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import CategoryKey, Keeper, KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX, about_patient, wraps_fault
@@ -131,7 +131,7 @@ class ScopeRow(Wire):
 
 SCOPES: Final = Table("scope", ScopeRow, b"ix")
 """Key: index scope (16)."""
-_transaction: Final = Family(ordered=False, traits=(Trait.AUTOMATIC, Effect.NONE))
+_transaction: Final = Family(ordered=False, traits=(Trait.AUTOMATIC, EffectOnReads.NONE))
 
 
 def scope_id(use: IndexUse, place: str) -> bytes:
@@ -230,7 +230,7 @@ def _check_key(act: Act[IndexKey], view: View) -> Rejection | None:
     "index.key",
     IndexKey,
     _check_key,
-    concerns=Concerns(reach=Reach.INVOLVED, topics=_index_keyed, readers=_index_readers),
+    concerns=Concerns(reach=EntryReach.INVOLVED, topics=_index_keyed, readers=_index_readers),
     traits=(SealedFor.NAMED,),
 )
 def _key(act: Act[IndexKey], view: View) -> None:

@@ -28,7 +28,7 @@ from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import Effect, Trait
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.blind_index import index_topic
 from p2pmed.medical.record.keyring import Category, CategoryKey
@@ -388,7 +388,7 @@ def _check_match(act: Act[MatchEntry], view: View) -> Rejection | None:
     _check_match,
     ordered=False,
     concerns=Concerns(topics=lambda body: [index_topic(body.scope, body.epoch)]),
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC, Effect.NONE, Trait.READ_TO_LOOK_BACK),
+    traits=(SealedFor.NAMED, Trait.AUTOMATIC, EffectOnReads.NONE, Trait.READ_TO_LOOK_BACK),
 )
 def _match(act: Act[MatchEntry], view: View) -> None:
     """Refused unless the patient is registered.

@@ -16,7 +16,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARERS
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import View
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.category_keys import Category, CategoryKey
@@ -86,7 +86,7 @@ def _check(act: Act[RecordNote], view: View) -> Rejection | None:
     roles=CARERS,
     since=6,
     concerns=COUNTED,
-    traits=(SealedFor.RECORD, Effect.ADDS),
+    traits=(SealedFor.RECORD, EffectOnReads.ADDS),
 )
 def _note(act: Act[RecordNote], view: View) -> None:
     """Refused without a subject. It is shown to whoever finds that name and opens it.

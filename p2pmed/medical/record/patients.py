@@ -23,7 +23,7 @@ from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Opening, Refusal
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.executing import is_vouched, vouch
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.holding import Holding
@@ -238,7 +238,7 @@ def _drop_stand_in(view: View, patient: bytes) -> None:
     concerns=Concerns(opens=granted),
     ordered=False,
     title="registration of a patient",
-    traits=(SealedFor.RECORD, Effect.ADDS),
+    traits=(SealedFor.RECORD, EffectOnReads.ADDS),
 )
 def _register(act: Act[PatientRegister], view: View) -> None:
     """Refused if the pseudonym is registered already."""

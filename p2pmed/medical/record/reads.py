@@ -28,7 +28,7 @@ from p2pmed.identity import sealing
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import Effect, Trait
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.keyring import Category
@@ -220,7 +220,7 @@ def _check_read(act: Act[AuditRead], view: View) -> Rejection | None:
     _check_read,
     prunable=True,
     ordered=False,
-    traits=(SealedFor.NAMED, Trait.AUTOMATIC, Effect.NONE),
+    traits=(SealedFor.NAMED, Trait.AUTOMATIC, EffectOnReads.NONE),
 )
 def _read(act: Act[AuditRead], view: View) -> None:
     """Refused unless the patient is registered.

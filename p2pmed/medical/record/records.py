@@ -23,7 +23,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect, Trait
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record import patients
@@ -396,7 +396,7 @@ def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
 
 
 @_transaction(
-    "record.part", Part, _check_part, prunable=True, traits=(SealedFor.RECORD, Effect.ADDS)
+    "record.part", Part, _check_part, prunable=True, traits=(SealedFor.RECORD, EffectOnReads.ADDS)
 )
 def _part(act: Act[Part], view: View) -> None:
     """Refused unless it names a patient and its index is below the total.
@@ -436,7 +436,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused unless the patient is registered, before it in every order.",
         title="entry in a patient's record",
         concerns=COUNTED,
-        traits=(SealedFor.RECORD, Effect.ADDS),
+        traits=(SealedFor.RECORD, EffectOnReads.ADDS),
     ),
     _part,
     _AMEND,

@@ -16,14 +16,14 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
+from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import DAY_MS, Code
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
@@ -305,11 +305,11 @@ def refused(
     SlotOffer,
     everywhere=True,
     prunable=True,
-    concerns=Concerns(reach=Reach.INVOLVED, to=lambda body: body.to_place),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.to_place),
     roles=roles(Role.CLINIC, Role.HOSPITAL),
     refusals=SlotRefusal,
     since=5,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _offer(act: Act[SlotOffer], view: View) -> None:
     """Only the device that it names may book these times; from edition 11, any at its place."""
@@ -402,7 +402,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused by what its author knew: `slot_not_yours`, `slot_booked`, `slot_withdrawn`, "
         "`slot_returned`. Two bookings that did not know of each other open a discrepancy, "
         "`slot_twice`.",
-        traits=(SealedFor.ADMITTED, Effect.ADDS),
+        traits=(SealedFor.ADMITTED, EffectOnReads.ADDS),
     ),
     replace(
         _offer,
@@ -411,12 +411,12 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         body=SlotNote,
         check=_check_note,
         apply=_apply_note,
-        concerns=Concerns(reach=Reach.INVOLVED, readers=_passed_to),
+        concerns=Concerns(reach=EntryReach.INVOLVED, readers=_passed_to),
         follows=_follows,
         roles=CARERS,
         rules="The owner passes a free time on or gives it back; the owner's place or the hospital "
         "cancels a booking; only the hospital withdraws a time, or says who came. Refused "
         "`not_the_party` for others.",
-        traits=(PublicReason(), Effect.ADDS),
+        traits=(PublicReason(), EffectOnReads.ADDS),
     ),
 )

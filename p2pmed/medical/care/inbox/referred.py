@@ -15,7 +15,7 @@ from p2pmed.errors import Denied
 from p2pmed.medical.care.inbox.answers import Change, Gravity, Headline, InboxItem
 from p2pmed.medical.care.inbox.changes import Found, Versions, changes_in
 from p2pmed.medical.care.inbox.views import CHANGES
-from p2pmed.medical.record.access.addenda import Fate, Outcome, line_digest, seen_subject
+from p2pmed.medical.record.access.addenda import EntryOutcome, Fate, line_digest, seen_subject
 from p2pmed.medical.record.records import later_versions
 from p2pmed.medical.stored_english import read
 from p2pmed.sentences import joined, say
@@ -26,10 +26,15 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.inbox.context import InboxContext
 
 _UNSHOWN: Final = {
-    Outcome.AWAITED: say("The sender has corrected an entry. The new version has not arrived."),
-    Outcome.WITHHELD: say("An entry that came with the referral is no longer shared."),
+    EntryOutcome.AWAITED: say(
+        "The sender has corrected an entry. The new version has not arrived."
+    ),
+    EntryOutcome.WITHHELD: say("An entry that came with the referral is no longer shared."),
 }
-_CHANGES: Final = {Outcome.WITHDRAWN: Change.WITHDRAWN, Outcome.WITHHELD: Change.WITHHELD}
+_CHANGES: Final = {
+    EntryOutcome.WITHDRAWN: Change.WITHDRAWN,
+    EntryOutcome.WITHHELD: Change.WITHHELD,
+}
 
 
 def changing_entries(node: InboxContext, patient: bytes) -> list[bytes]:
@@ -62,7 +67,7 @@ class SentChanges:
             self.versions = dict.fromkeys(sent.later_details(), b"")
             for record, fate in sent.fates().items():
                 self._add(fate, [e for e in sent.versions(record) if not self._precedes(e, record)])
-        self.notices = [each for each in self.notices if each.outcome is not Outcome.UNCHANGED]
+        self.notices = [each for each in self.notices if each.outcome is not EntryOutcome.UNCHANGED]
 
     def __bool__(self) -> bool:
         return bool(self.versions or self.notices)
@@ -73,8 +78,8 @@ class SentChanges:
     def _add(self, fate: Fate, versions: list[bytes]) -> None:
         if fate.outcome in _UNSHOWN:
             self.notices.append(fate)
-        is_changed = len(versions) > 1 or fate.outcome is not Outcome.UNCHANGED
-        if is_changed and fate.outcome is not Outcome.WITHHELD:
+        is_changed = len(versions) > 1 or fate.outcome is not EntryOutcome.UNCHANGED
+        if is_changed and fate.outcome is not EntryOutcome.WITHHELD:
             self.versions |= dict.fromkeys(versions, fate.record)
 
     def _part_of(self, timeline: Versions) -> Versions:
@@ -98,13 +103,13 @@ class SentChanges:
                 before = sent if each.before and sent in own.members else each.before
                 yield replace(each, before=before, was_sent=True)
         for fate in self.notices:
-            if fate.outcome is not Outcome.AWAITED or fate.cause not in own.members:
+            if fate.outcome is not EntryOutcome.AWAITED or fate.cause not in own.members:
                 yield self._notice(fate, seen)
 
     def _notice(self, fate: Fate, seen: Container[str]) -> Found:
         # Its cause may be an item too, before or later, and that is seen by itself.
         mark = digest("inbox notice", fate.record + fate.cause + fate.outcome.encode())
-        is_awaited, cause = fate.outcome is Outcome.AWAITED, self._node.find(fate.cause)
+        is_awaited, cause = fate.outcome is EntryOutcome.AWAITED, self._node.find(fate.cause)
         return Found(
             id=cause.id if cause and not is_awaited else self._referral,
             change=_CHANGES.get(fate.outcome, Change.CORRECTED),
@@ -140,7 +145,7 @@ async def notice_in_full(node: InboxContext, found: Found, before: str) -> Inbox
     assert fate is not None
     assert letter is not None
     text = _UNSHOWN.get(fate.outcome, "")
-    if fate.line and fate.outcome is not Outcome.WITHHELD:
+    if fate.line and fate.outcome is not EntryOutcome.WITHHELD:
         with suppress(Denied):  # the new line is as closed as the letter
             lines = (await node.hooks.referral_text(letter.id)).split("\n")
             before = _words([each for each in lines if line_digest(each) == fate.line][:1])

@@ -18,7 +18,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, DESK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import colleagues, rows, words
 from p2pmed.medical.care.messages import resources as fhir
@@ -199,7 +199,7 @@ class Messages:
                     log.warning("text messages wait: %s; see `p2pmed messages status`", fault)
             await asyncio.sleep(LOOK_S)
 
-    @act(CARE, words=words.exchanged, does="Send", reads_to="list", turn=Turn.NONE)
+    @act(CARE, words=words.exchanged, does="Send", reads_to="list", turn=TurnMode.NONE)
     async def exchange(self) -> Exchanged:
         """File what has come, and send what is due; this also happens by itself."""
         node, modem = self._node, self._modem()

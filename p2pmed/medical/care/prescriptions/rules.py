@@ -24,7 +24,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionEnd,
@@ -59,7 +59,7 @@ from p2pmed.wire.codec import Wire
 
 GIFTS_MAX: Final = 48
 """Of one prescription: all of them fit among an entry's references."""
-_transaction: Final = Family(everywhere=True, traits=(Effect.ADDS,))
+_transaction: Final = Family(everywhere=True, traits=(EffectOnReads.ADDS,))
 
 
 # --- what an author knew -------------------------------------------------------------------
@@ -333,7 +333,7 @@ def _kind(
         follows=_follows,
         roles=CARERS,
         rules=rules,
-        traits=(*traits, Effect.ADDS),
+        traits=(*traits, EffectOnReads.ADDS),
     )
 
 

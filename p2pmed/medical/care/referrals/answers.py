@@ -9,7 +9,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.medical.care.inbox.answers import InboxItem
-from p2pmed.medical.care.referrals.delivery import Delivery
+from p2pmed.medical.care.referrals.delivery import ReferralDelivery
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.referrals import Urgency
@@ -71,7 +71,7 @@ class ReferralOverview(Discreet, kw_only=True):
     birth_date: str
     gender: str
     died: str
-    delivery: Delivery = Delivery.UNCONFIRMED
+    delivery: ReferralDelivery = ReferralDelivery.UNCONFIRMED
     """Whether the receiver has it."""
 
 

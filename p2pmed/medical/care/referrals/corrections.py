@@ -23,9 +23,9 @@ from p2pmed.medical.patient.timelines.wording import Said, said_of
 from p2pmed.medical.record.access.addenda import (
     LINES_CHARS_MAX,
     Addendum,
+    EntryOutcome,
     NewVersion,
-    Outcome,
-    Quote,
+    QuotedEntry,
     QuoteUpdate,
     SentRecords,
     addendum_draft,
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
 
 PRESCRIBED: Final = "MedicationRequest"
-_WITHHELD: Final = QuoteUpdate(Outcome.WITHHELD, (), "")
+_WITHHELD: Final = QuoteUpdate(EntryOutcome.WITHHELD, (), "")
 
 
 async def due_addenda(
@@ -113,7 +113,11 @@ def _due(
 
 
 def _updates(
-    node: ReferralsContext, record: _Record, quotes: Sequence[Quote], key: CategoryKey, sender: str
+    node: ReferralsContext,
+    record: _Record,
+    quotes: Sequence[QuotedEntry],
+    key: CategoryKey,
+    sender: str,
 ) -> Iterator[Draft]:
     for quote in quotes:
         update = record.update_of(quote)
@@ -166,7 +170,7 @@ class _Record:
         is_taken_back = is_void(members) or status_of(members) == "cancelled"
         return GONE.isdisjoint(self._items[record].marks) and not is_taken_back
 
-    def update_of(self, quote: Quote) -> QuoteUpdate | None:
+    def update_of(self, quote: QuotedEntry) -> QuoteUpdate | None:
         """What is to be said of a quoted entry now; ``None`` if this device cannot tell."""
         versions = all_versions(self._node.state(), quote.record)
         if any(Mark.ERASED in self._items[e].marks for e in versions if e in self._items):
@@ -178,16 +182,16 @@ class _Record:
             return _WITHHELD
         return self._compared(quote, now)
 
-    def _compared(self, quote: Quote, now: Sequence[bytes]) -> QuoteUpdate | None:
+    def _compared(self, quote: QuotedEntry, now: Sequence[bytes]) -> QuoteUpdate | None:
         """How the entries that stand for a quoted one ``now`` differ from its line."""
         lines = [quoted(*self._said[each]) for each in now or [quote.record]]
         is_same = [*map(line_digest, lines)] == [quote.line]
         if not now:
             was_so = is_same and GONE.isdisjoint(self._items[quote.record].marks)
-            return None if was_so else QuoteUpdate(Outcome.WITHDRAWN, (), "")
+            return None if was_so else QuoteUpdate(EntryOutcome.WITHDRAWN, (), "")
         # That a prescription was filled changes its line, and corrects nothing.
         is_stopped = status_of(self._said.members[quote.record]) == "stopped"
         if is_same or ([*now] == [quote.record] and not is_stopped):
-            return QuoteUpdate(Outcome.UNCHANGED, tuple(now), "")
+            return QuoteUpdate(EntryOutcome.UNCHANGED, tuple(now), "")
         text = "\n".join(lines)[:LINES_CHARS_MAX]
-        return QuoteUpdate(Outcome.CORRECTED, tuple(now[:RECORDS_MAX]), text)
+        return QuoteUpdate(EntryOutcome.CORRECTED, tuple(now[:RECORDS_MAX]), text)

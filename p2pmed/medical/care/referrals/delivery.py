@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
 
-class Delivery(StrEnum):
+class ReferralDelivery(StrEnum):
     """How far a referral is known to have come."""
 
     UNCONFIRMED = "unconfirmed"
@@ -27,23 +27,27 @@ class Delivery(StrEnum):
 
 
 IN_WORDS: Final = {
-    Delivery.UNCONFIRMED: say("not known to have arrived"),
-    Delivery.AT_COUNTY: say("the county has it"),
-    Delivery.RECEIVED: say("the receiver has it"),
-    Delivery.REFUSED: say("refused by the county: the receiver does not have it"),
+    ReferralDelivery.UNCONFIRMED: say("not known to have arrived"),
+    ReferralDelivery.AT_COUNTY: say("the county has it"),
+    ReferralDelivery.RECEIVED: say("the receiver has it"),
+    ReferralDelivery.REFUSED: say("refused by the county: the receiver does not have it"),
 }
 
 
-def delivery_of(node: Records, patient: bytes, referral: bytes, row: ReferralRow) -> Delivery:
+def delivery_of(
+    node: Records, patient: bytes, referral: bytes, row: ReferralRow
+) -> ReferralDelivery:
     """Work out how far a referral has come, by the receiver's word or the county's."""
     desk = node.desk
     if row.accepted or is_own_place(desk, row.to):
-        return Delivery.RECEIVED
+        return ReferralDelivery.RECEIVED
     if desk.is_refused_by_county(referral) or is_unknown_at_county(node, patient):
-        return Delivery.REFUSED
+        return ReferralDelivery.REFUSED
     if (entry := node.find(referral)) is None or not desk.is_taken_by_county(entry):
-        return Delivery.UNCONFIRMED
-    return Delivery.RECEIVED if row.to in desk.county_places() else Delivery.AT_COUNTY
+        return ReferralDelivery.UNCONFIRMED
+    return (
+        ReferralDelivery.RECEIVED if row.to in desk.county_places() else ReferralDelivery.AT_COUNTY
+    )
 
 
 def remedy_for(node: Records, patient: bytes) -> str:

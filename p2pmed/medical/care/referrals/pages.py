@@ -22,7 +22,7 @@ from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
 from p2pmed.medical.care.inbox import INBOX
 from p2pmed.medical.care.referrals.answers import ReferralCase
-from p2pmed.medical.care.referrals.delivery import Delivery
+from p2pmed.medical.care.referrals.delivery import ReferralDelivery
 from p2pmed.medical.care.referrals.omitted import omitted_medicines
 from p2pmed.medical.care.referrals.service import Referral, quoted
 from p2pmed.medical.care.visits.asked import Ended
@@ -86,7 +86,7 @@ class Listed(Discreet, kw_only=True):
     place: str
     """Where it came from, or goes."""
     is_answered: bool
-    delivery: Delivery
+    delivery: ReferralDelivery
     has_changed: bool
     """Whether the sender has corrected or withdrawn something that came with it."""
 

@@ -60,7 +60,7 @@ from p2pmed.medical.care.referrals.answers import (
     Sent,
     Skimmed,
 )
-from p2pmed.medical.care.referrals.delivery import Delivery, delivery_of, remedy_for
+from p2pmed.medical.care.referrals.delivery import ReferralDelivery, delivery_of, remedy_for
 from p2pmed.medical.care.referrals.denials import without_denials
 from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
@@ -90,8 +90,8 @@ from p2pmed.medical.patient.importing.subjects import Sure, check_record
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_items, describe_together
 from p2pmed.medical.record.access.addenda import (
-    Outcome,
-    Quote,
+    EntryOutcome,
+    QuotedEntry,
     SentRecords,
     line_digest,
     with_fates,
@@ -238,10 +238,10 @@ class Referrals:
     def _came(self, referral: Referral) -> bool:
         return is_own_place(self._node.desk, referral.row.to)
 
-    def delivery(self, referral: Referral, *, is_answered: bool = False) -> Delivery:
+    def delivery(self, referral: Referral, *, is_answered: bool = False) -> ReferralDelivery:
         """Whether the receiver has a referral, as far as is known here."""
         found = delivery_of(self._node, referral.patient, referral.id, referral.row)
-        return Delivery.RECEIVED if is_answered else found
+        return ReferralDelivery.RECEIVED if is_answered else found
 
     def _keyed(self, keys: Iterable[bytes]) -> list[Referral]:
         state, found = self._node.state(), []
@@ -598,7 +598,7 @@ class Referrals:
         )
 
     def _new_case(
-        self, patient: bytes, lent: Sequence[RecordKey], quotes: Sequence[Quote]
+        self, patient: bytes, lent: Sequence[RecordKey], quotes: Sequence[QuotedEntry]
     ) -> CaseKeys:
         """Make a referral's keys: a case key, ``lent``, and what fits of insurance and quotes."""
         more = [*self._node.hooks.insurance_keys(patient), *(each.as_key() for each in quotes)]
@@ -875,7 +875,7 @@ class Referrals:
     def _without_withheld(self, referral: Referral, letter: Letter) -> str:
         """A letter's text without the lines of entries that were erased or restricted since."""
         fates = self._node.opener.lent_records.quote_fates(referral.patient, referral.id)
-        return with_fates(letter.text, (e for e in fates if e.outcome is Outcome.WITHHELD))
+        return with_fates(letter.text, (e for e in fates if e.outcome is EntryOutcome.WITHHELD))
 
     async def _described(self, several: Sequence[Referral]) -> list[dict[str, Any]]:
         """Referrals, each with who comes as far as this device may read it."""
@@ -925,7 +925,7 @@ LINE_CHARS_MAX: Final = 400
 
 async def lend(
     node: ReferralsContext, patient: bytes, records: Iterable[bytes]
-) -> tuple[tuple[RecordKey, ...], tuple[str, ...], list[RecordKey], list[Quote]]:
+) -> tuple[tuple[RecordKey, ...], tuple[str, ...], list[RecordKey], list[QuotedEntry]]:
     """Keys of ``records`` (transaction ids), and a line for each that goes along in words.
 
     Then come the keys of a linked registration's allergies, since the receiver's safety check reads
@@ -947,8 +947,10 @@ async def lend(
     return own, tuple(lines.values()), keys, _quotes(lines, items)
 
 
-def _quotes(lines: Mapping[bytes, str], items: Iterable[TimelineItem]) -> list[Quote]:
-    return [Quote(e.id, line_digest(lines[e.id]), e.is_restricted) for e in items if e.id in lines]
+def _quotes(lines: Mapping[bytes, str], items: Iterable[TimelineItem]) -> list[QuotedEntry]:
+    return [
+        QuotedEntry(e.id, line_digest(lines[e.id]), e.is_restricted) for e in items if e.id in lines
+    ]
 
 
 def _key_of(node: ReferralsContext, record: bytes) -> tuple[RecordKey, ...]:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.finding import own_place
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.addenda import Outcome
+from p2pmed.medical.record.access.addenda import EntryOutcome
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
@@ -114,7 +114,7 @@ class CorrectionWatch:
             fates = lent.quote_fates(patient, key[16:])
         quoted = filter(None, (node.find(each.record) for each in fates))
         subjects = [each for entry in quoted for each in (entry.envelope.subject, VOID.encode())]
-        if any(each.outcome is Outcome.WITHDRAWN for each in fates):
+        if any(each.outcome is EntryOutcome.WITHDRAWN for each in fates):
             subjects.append(ISSUED.encode())
         for subject in (*person_of(node.state(), patient), *subjects):
             watched.setdefault(subject, set()).add(key)

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from p2pmed.functions.columns import death, field_lines
 from p2pmed.medical.care.inbox.words import item
-from p2pmed.medical.care.referrals.delivery import IN_WORDS, Delivery
+from p2pmed.medical.care.referrals.delivery import IN_WORDS, ReferralDelivery
 from p2pmed.sentences import joined, say, say_code, say_count
 
 OMITTED: Final = say("Closed medicines that the letter leaves out")
@@ -43,7 +43,7 @@ def _undeliverable(remedy: str) -> list[str]:
 def _state(row: Mapping[str, Any]) -> str:
     if row["closed"] or row["accepted"]:
         return say("closed") if row["closed"] else say("accepted")
-    return joined(", ", (say("open"), IN_WORDS[row.get("delivery", Delivery.UNCONFIRMED)]))
+    return joined(", ", (say("open"), IN_WORDS[row.get("delivery", ReferralDelivery.UNCONFIRMED)]))
 
 
 def _warned(warnings: Sequence[Mapping[str, Any]]) -> list[str]:
@@ -86,7 +86,7 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
     """The letter, with each record in words."""
     told = {**answer, **answer["described"]}
     del told["described"], told["answer"]
-    delivery = IN_WORDS[told.pop("delivery", Delivery.UNCONFIRMED)]
+    delivery = IN_WORDS[told.pop("delivery", ReferralDelivery.UNCONFIRMED)]
     changes = [line for each in told.pop("changes", ()) for line in (*item(each), "")]
     return [
         *([say("Changed since the letter was sent"), *changes] if changes else []),

@@ -13,14 +13,14 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family, no_patient
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.sealed import Sealed
@@ -147,7 +147,7 @@ _EVENTS: Final = Table("vaccine_event", EventRow, b"ve")
 
 _WITHDRAWN: Final = Table("vaccine_withdrawn", _WithdrawnRow, b"vW")
 """Key: id of the event (32)."""
-_transaction: Final = Family(everywhere=True, traits=(Effect.ADDS,))
+_transaction: Final = Family(everywhere=True, traits=(EffectOnReads.ADDS,))
 
 
 def voided_by(view: Readable, event: bytes) -> bytes:
@@ -186,7 +186,7 @@ def _is_serious(body: VaccineEvent) -> bool:
     VaccineEvent,
     no_patient,
     urgent=_is_serious,
-    concerns=Concerns(reach=Reach.INVOLVED, to=_county),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=_county),
     roles=STAFF | OVERSEERS,
     since=5,
     title="report of a reaction to a vaccine",

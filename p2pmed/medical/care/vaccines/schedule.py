@@ -20,7 +20,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.kinds.tables import Newest, put_newest
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 
@@ -137,7 +137,7 @@ def _check(act: Act[VaccineSchedule], view: View) -> Rejection | None:
     ordered=False,
     roles=OVERSEERS,
     since=5,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _schedule(act: Act[VaccineSchedule], view: View) -> None:
     """Refused if a vaccine stands twice in it; it names no patient."""

@@ -18,7 +18,7 @@ from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, End, Move, book, keeps, keeps_all
 from p2pmed.mesh.discrepancies import record_discrepancy
@@ -107,7 +107,7 @@ class VialRow(Wire):
 
 VIALS: Final = Table("vial", VialRow, b"vo")
 """Key: place + 00 + id of ``vaccine.open`` (32)."""
-_transaction: Final = Family(roles=KEEPERS, prunable=True, since=5, traits=(Effect.ADDS,))
+_transaction: Final = Family(roles=KEEPERS, prunable=True, since=5, traits=(EffectOnReads.ADDS,))
 
 
 def vial_number(vial: bytes) -> str:

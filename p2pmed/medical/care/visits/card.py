@@ -10,7 +10,7 @@ from typing import Final
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.episodes import stopped
 from p2pmed.medical.care.visits.facts import Fact, What, facts_of, when
-from p2pmed.medical.care.visits.follow_up import Verdict, plans_of, verdict_of
+from p2pmed.medical.care.visits.follow_up import GoalStatus, plans_of, verdict_of
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.usual import Plan, usual
 from p2pmed.medical.fhir.category import Category
@@ -39,7 +39,7 @@ class Point(Discreet, kw_only=True):
     at_ms: int
     """Its time, if its day has several; else 0."""
     text: str
-    verdict: Verdict
+    verdict: GoalStatus
     meal: Meal | None
 
 
@@ -108,7 +108,7 @@ def _point(names: Sequence[str], facts: Mapping[str, Fact], plan: Plan) -> Point
         day=day_text(first.day),
         at_ms=first.at,
         text="/".join(texts.get(name, "-") for name in names) + doubt,
-        verdict=Verdict.HIGH if Verdict.HIGH in verdicts else verdicts[0],
+        verdict=GoalStatus.HIGH if GoalStatus.HIGH in verdicts else verdicts[0],
         meal=first.meal,
     )
 

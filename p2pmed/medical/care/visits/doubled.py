@@ -189,7 +189,7 @@ def _words(opened: Opened, kept: Sequence[Source], copy: Sequence[Source]) -> st
     return say("{0}: {1} or {2}; “Once” keeps the first", name, first.amount, second.amount)
 
 
-class Once(Written, Discreet, kw_only=True):
+class CountedOnce(Written, Discreet, kw_only=True):
     """The answer that something was entered twice, and happened once."""
 
     to_do: tuple[str, ...] = ()
@@ -213,7 +213,7 @@ class DoubledEntries:
         raise Conflict(say("this was answered or changed meanwhile"), hint="`p2pmed visits today`")
 
     @act(CARE, example="77c0", words=words.once, reads_to="decide")
-    async def once(self, record: Record) -> Once:
+    async def once(self, record: Record) -> CountedOnce:
         """Answer that a medicine or a fee which two laptops entered apart happened once.
 
         The copy leaves the chart and the bill, and returns to the stock. Of two visits, one becomes
@@ -241,7 +241,7 @@ class DoubledEntries:
         billed = found.visits[0][0] if found.visits else copies[0][0]
         to_do = await node.hooks.money_to_settle(patient, billed)
         to_do += (*node.medicines.loose.counted_since(dict(copies).values()),)
-        return Once(receipt=receipts[-1], to_do=to_do)
+        return CountedOnce(receipt=receipts[-1], to_do=to_do)
 
     @act(CARE, example="77c0", partly=True, reads_to="decide")
     async def twice(self, record: Record) -> Receipt:

@@ -23,7 +23,7 @@ BABY_MONTHS: Final = 12
 CHILD_MONTHS: Final = 60
 
 
-class Verdict(StrEnum):
+class GoalStatus(StrEnum):
     """How a reading stands against its goal."""
 
     MET = "met"
@@ -109,15 +109,15 @@ def plans_of(codes: Iterable[str], systolic: int = 0) -> list[Plan]:
     return [each for each in _plans(systolic) if any(code.startswith(each.codes) for code in known)]
 
 
-def verdict_of(plan: Plan, fact: Fact) -> Verdict:
+def verdict_of(plan: Plan, fact: Fact) -> GoalStatus:
     """How a reading stands against a plan's goal."""
     if fact.value is None:
-        return Verdict.UNJUDGED
+        return GoalStatus.UNJUDGED
     if fact.value < plan.low.get(fact.code, 0):
-        return Verdict.LOW
+        return GoalStatus.LOW
     if fact.code in plan.fasting and fact.meal is not Meal.FASTING:
-        return Verdict.UNJUDGED
-    return Verdict.HIGH if fact.value >= plan.high[fact.code] else Verdict.MET
+        return GoalStatus.UNJUDGED
+    return GoalStatus.HIGH if fact.value >= plan.high[fact.code] else GoalStatus.MET
 
 
 def _is_good(plan: Plan, facts: Sequence[Fact]) -> bool:
@@ -127,4 +127,4 @@ def _is_good(plan: Plan, facts: Sequence[Fact]) -> bool:
     readings = [each for each in readings if each.value is not None or each.code in plan.low]
     days = sorted({each.day for each in readings})[-2:]
     verdicts = {verdict_of(plan, each) for each in readings if each.day in days}
-    return len(days) == 2 and verdicts == {Verdict.MET}
+    return len(days) == 2 and verdicts == {GoalStatus.MET}

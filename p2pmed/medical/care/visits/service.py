@@ -21,7 +21,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import saving, unsigned, words
 from p2pmed.medical.care.visits.agenda import DAYS, Agenda
@@ -531,7 +531,7 @@ class Visits:
         within=by_hand,
         partly=True,
         reads_to="show",
-        turn=Turn.SHARED,
+        turn=TurnMode.SHARED,
     )
     async def save(
         self,
@@ -691,7 +691,7 @@ class Visits:
         within=by_hand,
         partly=True,
         reads_to="show",
-        turn=Turn.SHARED,
+        turn=TurnMode.SHARED,
     )
     async def record(
         self,

@@ -21,7 +21,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import ANYBODY, STOCK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.epcis import words
 from p2pmed.medical.exchange.epcis.acts import Lot, Movements, lot_of
@@ -147,7 +147,7 @@ class Epcis:
 
     # --- for the HTTP interface ---------------------------------------------------------------
 
-    @counts_as("capture", turn=Turn.NONE)
+    @counts_as("capture", turn=TurnMode.NONE)
     async def keep(self, document: Document, *, proceed: bool) -> list[Fault]:
         """Store an EPCIS document's events durably, and return the errors of invalid ones.
 

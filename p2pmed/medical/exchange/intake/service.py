@@ -35,7 +35,7 @@ from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.fhir_files.importing import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.writing import Counts
@@ -566,7 +566,7 @@ class Intake:
         words=words.imported,
         does="Save",
         reads_to="show",
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def answer(
         self,
@@ -661,7 +661,7 @@ class Intake:
         words=words.tied,
         does="Save",
         reads_to="decide",
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def tie(
         self,

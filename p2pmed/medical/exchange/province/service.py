@@ -17,7 +17,7 @@ from p2pmed.discovery.web_addresses import is_private, system_proxy
 from p2pmed.errors import ConfigError, DecodeError, Invalid, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
@@ -141,7 +141,7 @@ class Province:
         await self._heed(await self._node.desk.file(str(answer), LETTER_BYTES_MAX))
         return self.show()
 
-    @act(ADMINISTRATOR, words=answers.status, does="Send", turn=Turn.NONE)
+    @act(ADMINISTRATOR, words=answers.status, does="Send", turn=TurnMode.NONE)
     async def exchange(self) -> ProvinceStatus:
         """At a county: report to the province's address now, and take in its answer."""
         node, address = self._node, self._province().address

@@ -32,7 +32,7 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet
 from p2pmed.functions.sheet_refusals import without_refused
 from p2pmed.functions.table_files import Table
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.catalogue.defined import ROWS_PREFIX
 from p2pmed.medical.countries import country_of
@@ -164,7 +164,7 @@ class Tables:
                 found.append(_shown(each))
         return TableLoads(tuple(found))
 
-    @act(ANYBODY, example="3f2a", words=answers.listed, does="Withdraw", turn=Turn.NONE)
+    @act(ANYBODY, example="3f2a", words=answers.listed, does="Withdraw", turn=TurnMode.NONE)
     async def undo(
         self, load: Annotated[str, Says(help="first digits: `tables list`")]
     ) -> TableLoad:

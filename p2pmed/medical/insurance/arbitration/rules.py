@@ -17,7 +17,7 @@ import msgspec
 
 from p2pmed.errors import CredentialError
 from p2pmed.identity.persons import Countersignature, check_countersignature
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import DAY_MS, Pseudonym, twice_fault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -328,7 +328,7 @@ def _takers(
 
 
 _STEP: Final = Concerns(
-    reach=Reach.INVOLVED, topics=lambda body: [body.dispute], readers=_takers, joint=True
+    reach=EntryReach.INVOLVED, topics=lambda body: [body.dispute], readers=_takers, joint=True
 )
 
 

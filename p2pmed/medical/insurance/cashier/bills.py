@@ -33,7 +33,7 @@ from p2pmed.medical.insurance.cashier.part_payments import BALANCES, balance_lin
 from p2pmed.medical.insurance.cashier.price_notes import Mistakes, changed_prices
 from p2pmed.medical.insurance.cashier.receipts import ReceiptBook, total_of, visit_name
 from p2pmed.medical.insurance.cashier.rules import Paid, ReceiptRow
-from p2pmed.medical.insurance.cashier.settlements import HandOver, HandOverPayments
+from p2pmed.medical.insurance.cashier.settlements import BilledHandOver, HandOverPayments
 from p2pmed.medical.insurance.cashier.visit_bill import bill_lines, receipt_items
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
@@ -208,7 +208,7 @@ class Bills:
         told: VisitClaim,
         secret: bytes,
         former: set[str] | None,
-        taken_back: Sequence[HandOver] = (),
+        taken_back: Sequence[BilledHandOver] = (),
     ) -> VisitBill:
         """``secret`` names the visit for receipts; ``former`` is ``None`` if it was withdrawn."""
         is_withdrawn = former is None
@@ -274,7 +274,9 @@ class Bills:
         bill = replace(bill, left=sum(e.left for e in lines) - bill.void_paid, to_do=to_do)
         return replace(bill, second_receipt=second_receipt(self._desk, bill))
 
-    def _as_shown(self, line: BillLine, named: set[str], handed: Sequence[HandOver]) -> BillLine:
+    def _as_shown(
+        self, line: BillLine, named: set[str], handed: Sequence[BilledHandOver]
+    ) -> BillLine:
         """What only a receipt names is shown as that receipt is."""
         if any(each.record == line.record for each in handed):
             return replace(line, is_hand_over=True)
@@ -340,17 +342,19 @@ def is_hand_over(visit: ChargedVisit, claim: object = None) -> bool:
     return visit.at_counter and not claim and bool(named) and all(map(bill_name, named))
 
 
-def _hand_overs_in(visit: ChargedVisit) -> list[HandOver]:
-    return [HandOver(at, name.encode()) for at, each in visit.parts if (name := bill_name(each))]
+def _hand_overs_in(visit: ChargedVisit) -> list[BilledHandOver]:
+    return [
+        BilledHandOver(at, name.encode()) for at, each in visit.parts if (name := bill_name(each))
+    ]
 
 
-def _taken_back(opened: Opened, visit: ChargedVisit) -> list[HandOver]:
+def _taken_back(opened: Opened, visit: ChargedVisit) -> list[BilledHandOver]:
     """The day's withdrawn hand-overs, for which a sale may have taken money."""
     withdrawn = _withdrawn(opened).items() if visit.at_counter else ()
     found = {name: at for at, (name, day) in withdrawn if day == visit.first_day}
     # A correction keeps the name, and may have moved the hand-over to another bill.
     standing = {bill_name(each).encode() for _, each in opened.records} if found else set()
-    return [HandOver(at, name) for name, at in found.items() if name not in standing]
+    return [BilledHandOver(at, name) for name, at in found.items() if name not in standing]
 
 
 def _was_charged(former: set[str] | None, paid_for: HandOverPayments, item: str) -> bool:

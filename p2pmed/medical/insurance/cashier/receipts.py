@@ -32,7 +32,7 @@ from p2pmed.medical.insurance.cashier.rules import (
     IssueReceipt,
     Paid,
     ReceiptRow,
-    SettledLine,
+    ReceiptShare,
     SettleHandOver,
 )
 from p2pmed.medical.insurance.cashier.views import issued
@@ -61,7 +61,7 @@ class Settlement(Discreet, kw_only=True):
 
     secret: bytes
     """The hand-over's secret name."""
-    settled: SettledLine
+    settled: ReceiptShare
     line: int = 0
     """The number of the receipt's line that belongs to the hand-over, from 1; 0 if none does."""
 
@@ -187,7 +187,7 @@ class ReceiptBook:
                 # Other facilities that read the record know the secret too.
                 if not receipt or receipt.place != place or self.is_cancelled(row.body.receipt):
                     continue
-                if settled := decrypt(key, row.body.sealed, row.author, SettledLine):
+                if settled := decrypt(key, row.body.sealed, row.author, ReceiptShare):
                     one = Settlement(secret=secret, settled=settled, line=row.body.line)
                     yield row.body.receipt, one
 

@@ -18,7 +18,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect, Trait
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.parties import Readers
 from p2pmed.medical.record.traits import PublicReason, SealedFor
@@ -96,10 +96,10 @@ class SettleHandOver(Wire):
     line: Count
     """The number of the receipt's line that belongs to the hand-over, from 1; 0 if none does."""
     sealed: bytes
-    """A ``SettledLine``, under a key that is derived from the hand-over's secret name."""
+    """A ``ReceiptShare``, under a key that is derived from the hand-over's secret name."""
 
 
-class SettledLine(Wire):
+class ReceiptShare(Wire):
     """What a receipt counts for on the bill of a hand-over."""
 
     currency: Currency
@@ -151,7 +151,7 @@ SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
     since=6,
     title="receipt for a payment",
     concerns=INVOLVED,
-    traits=(SealedFor.FACILITY, Effect.ADDS, Trait.READ_TO_LOOK_BACK),
+    traits=(SealedFor.FACILITY, EffectOnReads.ADDS, Trait.READ_TO_LOOK_BACK),
 )
 def _issue(act: Act[IssueReceipt], view: View) -> None:
     """It names no patient, and gets the next number of its author's log."""
@@ -183,7 +183,7 @@ def _check_own_receipt(act: Act[CancelReceipt] | Act[SettleHandOver], view: View
     since=12,
     concerns=INVOLVED,
     title="payment for a hand-over",
-    traits=(SealedFor.NAMED, Effect.ADDS),
+    traits=(SealedFor.NAMED, EffectOnReads.ADDS),
 )
 def _settle(act: Act[SettleHandOver], view: View) -> None:
     """Refused `reference_mismatch` for an unknown receipt, `not_the_party` for one of another
@@ -211,6 +211,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "another place.",
         title="cancellation of a receipt",
         concerns=INVOLVED,
-        traits=(PublicReason(), Effect.ADDS),
+        traits=(PublicReason(), EffectOnReads.ADDS),
     ),
 )

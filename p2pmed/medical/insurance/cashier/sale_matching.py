@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
 from p2pmed.medical.insurance.cashier.receipts import Settlement
-from p2pmed.medical.insurance.cashier.rules import Paid, PaidLine, SettledLine
+from p2pmed.medical.insurance.cashier.rules import Paid, PaidLine, ReceiptShare
 from p2pmed.medical.insurance.cashier.settlements import OpenHandOver
 from p2pmed.medical.insurance.cashier.visit_bill import spread
 from p2pmed.sentences import joined, say, say_check
@@ -81,7 +81,7 @@ class SaleMatch:
             due = line.due if len(units) == 1 else None
             own = PaidLine(each.line.item, each.line.name, each.line.quantity, None, 0, due, paid)
             self.settles.append(
-                Settlement(secret=each.secret, settled=SettledLine(self._sale.currency, own))
+                Settlement(secret=each.secret, settled=ReceiptShare(self._sale.currency, own))
             )
         self.to_do.append(
             say("{0} is now paid on the bill of {1}.", item, self._whose(hand_overs[0]))

@@ -28,7 +28,7 @@ from p2pmed.medical.insurance.cashier.rules import (
     Paid,
     PaidLine,
     ReceiptRow,
-    SettledLine,
+    ReceiptShare,
 )
 from p2pmed.medical.insurance.cashier.visit_bill import (
     UNNAMED,
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
 
 
-class HandOver(Discreet):
+class BilledHandOver(Discreet):
     """A medicine that was handed over without a visit, on some bill."""
 
     record: bytes
@@ -50,7 +50,7 @@ class HandOver(Discreet):
     """Its secret name, from which receipts derive theirs."""
 
 
-_Noted: TypeAlias = tuple[HandOver, int, PaidLine]
+_Noted: TypeAlias = tuple[BilledHandOver, int, PaidLine]
 """A settlement's hand-over, the number of the receipt's line, and what it counts for."""
 
 
@@ -70,7 +70,7 @@ class HandOverPayments:
         self,
         node: CashierContext,
         book: ReceiptBook,
-        hand_overs: Sequence[HandOver],
+        hand_overs: Sequence[BilledHandOver],
         receipts: dict[bytes, tuple[ReceiptRow, Paid]],
     ) -> None:
         """``receipts`` are those that bear a name of the bill, by their ids."""
@@ -107,7 +107,7 @@ class HandOverPayments:
         return item in settled or any(item in each for each in self._at_pharmacy.values())
 
     @cached_property
-    def _at_pharmacy(self) -> dict[HandOver, tuple[str, ...]]:
+    def _at_pharmacy(self) -> dict[BilledHandOver, tuple[str, ...]]:
         """What a customer's bill may call each hand-over: the record may have another name."""
         found = {}
         for each in self._hand_overs:
@@ -131,7 +131,7 @@ class HandOverPayments:
             elif hand_over := self._names.get(names[number]):
                 yield self._as_charged(hand_over, line)
 
-    def _as_charged(self, hand_over: HandOver, line: PaidLine) -> PaidLine:
+    def _as_charged(self, hand_over: BilledHandOver, line: PaidLine) -> PaidLine:
         """Another computer, or a person at the counter, may have called it by another name."""
         if line.item == OWED:
             return line
@@ -150,7 +150,7 @@ class HandOverPayments:
         same.sort(key=lambda each: each.record not in self._charges)
         return self._as_charged(same[0], line) if same else line
 
-    def _seen(self, hand_overs: Collection[HandOver], item: str) -> list[PaidLine]:
+    def _seen(self, hand_overs: Collection[BilledHandOver], item: str) -> list[PaidLine]:
         """An item's lines that are found by these hand-overs' names alone, as a pharmacy does."""
         named = [
             receipt
@@ -167,7 +167,7 @@ class HandOverPayments:
         items = next((e.items for e in self._charges.values() if item in e.items), (item,))
         return [each for each in lines if each.item in items]
 
-    def _is_paid(self, hand_over: HandOver, line: BillLine) -> bool:
+    def _is_paid(self, hand_over: BilledHandOver, line: BillLine) -> bool:
         """Whether its own name shows it as paid; a bill shares money out among equal items."""
         return sum(map(signed_units, self._seen([hand_over], line.item))) > 0
 
@@ -188,12 +188,12 @@ class HandOverPayments:
         if named not in self._at_pharmacy:  # else the pharmacy finds the receipt itself
             found += (*self._debts_taken_over(), *self._refunds(bill))
         return [
-            Settlement(secret=each.secret, settled=SettledLine(bill.currency, line), line=number)
+            Settlement(secret=each.secret, settled=ReceiptShare(bill.currency, line), line=number)
             for each, number, line in found
         ]
 
     def _covered(
-        self, hand_over: HandOver, bill: VisitBill, free: dict[int, PaidLine]
+        self, hand_over: BilledHandOver, bill: VisitBill, free: dict[int, PaidLine]
     ) -> Iterator[_Noted]:
         """The hand-over's line. After a claim or a part payment, only this bill has its money."""
         for line in (e for e in bill.lines if e.record == hand_over.record):
@@ -221,7 +221,7 @@ class HandOverPayments:
                 back = line.left * excess // line.quantity
                 yield own[0], 0, PaidLine(line.item, line.name, excess, None, 0, None, back)
 
-    def _items_of(self, hand_over: HandOver) -> tuple[str, ...]:
+    def _items_of(self, hand_over: BilledHandOver) -> tuple[str, ...]:
         priced = self._charges.get(hand_over.record)
         return priced.items if priced else self._at_pharmacy[hand_over]
 

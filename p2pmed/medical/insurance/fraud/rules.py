@@ -6,7 +6,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -91,7 +91,7 @@ def _check(act: Act[FraudNote], view: View) -> Checked:
     everywhere=True,
     roles=CARERS | roles(Role.INSURER),
     since=6,
-    concerns=Concerns(reach=Reach.INVOLVED, public_from=roles(Role.INSURER)),
+    concerns=Concerns(reach=EntryReach.INVOLVED, public_from=roles(Role.INSURER)),
     traits=(SealedFor.NAMED,),
 )
 def _note(act: Act[FraudNote], view: View) -> None:

@@ -11,12 +11,12 @@ from typing import Final
 
 from p2pmed.functions.function import CLINICS, Function
 from p2pmed.functions.hooks import Link, Switch
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.roles import Role
 
 FUNCTION: Final = Function(
     name="payments",
-    turn=Turn.NONE,  # its accounts have a log and a lock of their own
+    turn=TurnMode.NONE,  # its accounts have a log and a lock of their own
     help="an insurer's books: what is owed, payments, statements, sealed quarters",
     service="p2pmed.medical.insurance.payments.service:Payments",
     attribute="payments",

@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.published import Offers
 from p2pmed.kinds.reasons import Rejection
@@ -89,7 +89,7 @@ def _parties(body: RebateOffer | RebateNote, state: Readable) -> list[bytes]:
     return [row.payer, row.offer.payee] if row else []
 
 
-_OF_PARTIES: Final = Concerns(reach=Reach.INVOLVED, readers=_parties)
+_OF_PARTIES: Final = Concerns(reach=EntryReach.INVOLVED, readers=_parties)
 
 
 @_transaction("rebates.offer", RebateOffer, _check_offer, concerns=_OF_PARTIES)

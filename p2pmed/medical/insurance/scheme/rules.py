@@ -13,7 +13,7 @@ from typing import Annotated, Any, Final, Generic, TypeAlias, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import no_patient
 from p2pmed.kinds.fields import Amount, Code, Day, Pseudonym
 from p2pmed.kinds.published import Offers
@@ -522,7 +522,7 @@ def _kind(
 _BOTH: Final = CARERS | INSURERS
 _OF_PARTY: Final = "Readers heed it from the insurer, or from a place that signed the product."
 _OF_FAMILY: Final = Concerns(
-    reach=Reach.INVOLVED, public_from=INSURERS, topics=lambda body: [body.family]
+    reach=EntryReach.INVOLVED, public_from=INSURERS, topics=lambda body: [body.family]
 )
 _OF_INSURER: Final = "Readers heed it from the family's insurer."
 _SETTLE: Final = _kind(
@@ -594,7 +594,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         _show,
         frozenset(),
         "Only a reader of the claim has its key.",
-        concerns=Concerns(reach=Reach.INVOLVED, readers=_shown_to),
+        concerns=Concerns(reach=EntryReach.INVOLVED, readers=_shown_to),
         traits=(SealedFor.ADMITTED, ReadersChange.SHARED),
     ),
 )

@@ -17,7 +17,7 @@ from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.lane import accounts_log_of
@@ -115,7 +115,7 @@ class Closure:
         confirm="plan",
         good="finished",
         does="Start",
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def run(
         self,

@@ -25,7 +25,7 @@ from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.table_files import LeftOut, table_lines
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import box_id
@@ -433,7 +433,14 @@ class Reports:
         self._must_read_records()
         return await reading.paper_referrals(self._node, today(self._node), days, patience_s)
 
-    @act(CARE, example="2027-03", words=words.signed, does="Sign", reads_to="list", turn=Turn.NONE)
+    @act(
+        CARE,
+        example="2027-03",
+        words=words.signed,
+        does="Sign",
+        reads_to="list",
+        turn=TurnMode.NONE,
+    )
     async def sign(
         self, period: When = "", *, seen: Annotated[str, Says(hidden=True)] = ""
     ) -> Signed:
@@ -626,7 +633,7 @@ class Reports:
         words=words.delivered,
         good="good",
         does="Send",
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def send(
         self,

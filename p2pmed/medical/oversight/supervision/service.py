@@ -14,7 +14,7 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.lane import is_copy_log
@@ -81,7 +81,7 @@ class Supervision:
             has_entries=seals.any_before(desk.logs, self._lanes(office), until),
         )
 
-    @act(ADMINISTRATOR, example="2027-03", reads_to="decide", turn=Turn.NONE)
+    @act(ADMINISTRATOR, example="2027-03", reads_to="decide", turn=TurnMode.NONE)
     async def seal(
         self,
         period: Month = "",

@@ -28,7 +28,7 @@ from p2pmed.functions.finding import day_text, find_one, moment_text
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.roles import ANYBODY, CARE, DESK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import Cost
@@ -373,7 +373,7 @@ class Cards:
 
     # --- making -----------------------------------------------------------------------------
 
-    @counts_as("register", turn=Turn.NONE)
+    @counts_as("register", turn=TurnMode.NONE)
     async def enrol(
         self,
         demographics: Any,

@@ -22,7 +22,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import CategoryName
@@ -204,7 +204,14 @@ class Closing:
             raw, usual = await by_size(len(raw), _unlabelled, raw)
             return await self._with_copies(patient, record, raw, usual)
 
-    @act(CARE, example="--close", words=words.exposed, does="Look", reads_to="list", turn=Turn.NONE)
+    @act(
+        CARE,
+        example="--close",
+        words=words.exposed,
+        does="Look",
+        reads_to="list",
+        turn=TurnMode.NONE,
+    )
     async def exposed(
         self,
         *,

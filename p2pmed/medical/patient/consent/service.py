@@ -25,7 +25,7 @@ from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
@@ -836,7 +836,7 @@ class Consent:
         example="--category surgery --to device --to facility",
         words=policy,
         does="Show or save",
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def hand_out(
         self,
@@ -861,7 +861,7 @@ class Consent:
         name="facility",
         example="--device 'Ward 1' --device 'Ward 2'",
         words=renewed,
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def renew(
         self,
@@ -903,7 +903,7 @@ class Consent:
             waits=clinic_of(self._node.desk).is_apart,
         )
 
-    @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines, turn=Turn.NONE)
+    @act(ADMINISTRATOR, name="pharmacy", does="Save", words=pharmacy_lines, turn=TurnMode.NONE)
     async def separate_pharmacy(
         self,
         *,
@@ -925,7 +925,7 @@ class Consent:
         confirm="unshared",
         does="Save",
         words=shared_lines,
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def share_restricted(self) -> UnsharedKeys:
         """Let all of this clinic's computers read and write its patients' restricted entries.

@@ -33,7 +33,7 @@ from p2pmed.functions.finding import by_digits
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import persons, sealing
 from p2pmed.identity.joint import deal
@@ -587,7 +587,7 @@ class Emergencies:
         words=seconded,
         good="seconded",
         does="Ask",
-        turn=Turn.NONE,
+        turn=TurnMode.NONE,
     )
     async def ask_colleague(
         self,

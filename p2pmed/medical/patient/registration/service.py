@@ -30,7 +30,7 @@ from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.program_arguments import check_names
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import Card, CategoryName, Patient, PatientRecord, ReaderKey
@@ -152,7 +152,7 @@ class Registration:
 
     # --- writing ----------------------------------------------------------------------------
 
-    @counts_as("receive", turn=Turn.NONE)
+    @counts_as("receive", turn=TurnMode.NONE)
     async def register(
         self,
         demographics: Demographics | bytes | None = None,
@@ -287,7 +287,7 @@ class Registration:
 
         return [*drafts, Draft(body=body, subject=pseudonym)]
 
-    @counts_as("write", turn=Turn.NONE)
+    @counts_as("write", turn=TurnMode.NONE)
     async def add(
         self,
         record: Clinical | bytes,
@@ -832,7 +832,7 @@ class Registration:
         words=words.added,
         partly=True,
         reads_to="show",
-        turn=Turn.SHARED,
+        turn=TurnMode.SHARED,
     )
     async def write(
         self,

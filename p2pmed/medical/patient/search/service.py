@@ -22,7 +22,7 @@ from p2pmed.functions.dated import OneOrMore, TextOrDate
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.search import words as told
@@ -481,7 +481,7 @@ class Search:
             found = await self.records(code=code, drug=meant, limit=limit)
         return RecordsFound(tuple(RecordFound(patient=r.patient, record=r.record) for r in found))
 
-    @act(ADMINISTRATOR, name="index", does="Start", turn=Turn.NONE)
+    @act(ADMINISTRATOR, name="index", does="Start", turn=TurnMode.NONE)
     async def index_all(
         self,
         *,

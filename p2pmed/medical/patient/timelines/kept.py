@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from p2pmed.errors import Denied, OutOfReach, RottenRow
 from p2pmed.functions.hooks import Result, Withdrawal
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access import lookups
@@ -176,9 +176,9 @@ class KeptTimelines:
             return
         kinds = self._new_kinds(logs) if logs is self._logs else None
         types = self._node.desk.types
-        if kinds is None or not types.having(Effect).issuperset(kinds):
+        if kinds is None or not types.having(EffectOnReads).issuperset(kinds):
             self.forget()
-        elif not types.having(Effect.ADDS).isdisjoint(kinds):
+        elif not types.having(EffectOnReads.ADDS).isdisjoint(kinds):
             self._added += 1
         lanes = logs.grown_since(self._grown) if logs is self._logs else logs
         self._next |= {lane.key: lane.next_seq for lane in lanes}

@@ -24,7 +24,7 @@ from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.table_files import table_lines
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.credentials import covers
 from p2pmed.medical.catalogue import PROBLEMS, Row
 from p2pmed.medical.oversight.reports import reading
@@ -216,7 +216,7 @@ class Outbreaks:
     def _mark(self) -> str:
         return thresholds.mark_of(self.table().thresholds)
 
-    @act(CARE, does="Send", reads_to="list", turn=Turn.NONE)
+    @act(CARE, does="Send", reads_to="list", turn=TurnMode.NONE)
     async def send(self) -> Sent:
         """Seal this facility's weekly counts for the county, where they have changed."""
         await self._node.codes.current()

@@ -23,7 +23,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.functions.partly_saved import reached
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.sheet_tables import Sheet
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import sealing
 from p2pmed.identity.credentials import covers
@@ -219,7 +219,7 @@ class Sums:
         )
         return receipt
 
-    @act(CARE, example="3f2a", words=words.given, turn=Turn.NONE)
+    @act(CARE, example="3f2a", words=words.given, turn=TurnMode.NONE)
     async def give(self, question: Question) -> SumGiven:
         """Count this clinic's figures, and contribute them as shares that nobody can read."""
         async with self._writing:
@@ -243,7 +243,7 @@ class Sums:
             receipt = await self._write_once(body, codec.encode(spent))
             return SumGiven(receipt=receipt, not_counted=gaps)
 
-    @act(CARE | ADMINISTRATOR, does="Send", turn=Turn.NONE)
+    @act(CARE | ADMINISTRATOR, does="Send", turn=TurnMode.NONE)
     async def work(self) -> SumWork:
         """Take the steps that are due; on the network this happens by itself."""
         desk, written = self._node.desk, list[str]()

@@ -46,7 +46,7 @@ LINES_CHARS_MAX: Final = 2_048
 _Ids = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=RECORDS_MAX)]
 
 
-class Outcome(StrEnum):
+class EntryOutcome(StrEnum):
     """What became of an entry that went along with a referral."""
 
     UNCHANGED = "unchanged"
@@ -69,7 +69,7 @@ class NewVersion(Wire):
 class QuoteUpdate(Wire):
     """What the sender now says of an entry that the letter quotes."""
 
-    outcome: Outcome
+    outcome: EntryOutcome
     versions: _Ids
     """The entries that now stand for it."""
     text: Annotated[str, msgspec.Meta(max_length=LINES_CHARS_MAX)]
@@ -85,7 +85,7 @@ class Addendum(Wire):
     """From the receiver: the items of its inbox that somebody has read."""
 
 
-class Quote(Discreet):
+class QuotedEntry(Discreet):
     """An entry that a letter quotes. It is stored among the referral's record keys."""
 
     record: bytes
@@ -114,7 +114,7 @@ class Fate(Discreet, kw_only=True):
     """An entry that went along, as it stands now."""
 
     record: bytes
-    outcome: Outcome
+    outcome: EntryOutcome
     versions: tuple[bytes, ...] = ()
     """Those that stand, and that the referral has brought."""
     cause: bytes = b""
@@ -137,17 +137,17 @@ def line_digest(line: str) -> bytes:
 
 def with_fates(text: str, fates: Iterable[Fate]) -> str:
     """A letter's text, with the new lines of quoted entries in place of those that have changed."""
-    changed = (each for each in fates if each.outcome is not Outcome.UNCHANGED)
+    changed = (each for each in fates if each.outcome is not EntryOutcome.UNCHANGED)
     if not (new := {each.line: each.text for each in changed}):
         return text
     lines = (new.get(line_digest(each), each) for each in text.split("\n"))
     return "\n".join(filter(None, lines))
 
 
-def quotes_in(keys: Mapping[bytes, bytes]) -> list[Quote]:
+def quotes_in(keys: Mapping[bytes, bytes]) -> list[QuotedEntry]:
     """The quoted entries among a referral's record keys."""
     packed = (key for name, key in keys.items() if name == digest("quoted entry", key[:32]))
-    return [Quote(each[:32], each[32:55], bool(each[55])) for each in packed]
+    return [QuotedEntry(each[:32], each[32:55], bool(each[55])) for each in packed]
 
 
 def addendum_draft(node: Records, subject: bytes, key: CategoryKey, addendum: Addendum) -> Draft:
@@ -255,41 +255,41 @@ def _key_id(node: Records, entry: Entry) -> bytes:
 
 def _fate(node: Records, record: bytes, versions: Sequence[bytes], sent: Container[bytes]) -> Fate:
     if _is_withheld(node, versions, sent):
-        return Fate(record=record, outcome=Outcome.WITHHELD, cause=versions[-1])
+        return Fate(record=record, outcome=EntryOutcome.WITHHELD, cause=versions[-1])
     standing = standing_versions(node, versions)
     here = tuple(each for each in standing if each in sent and (each == record or node.find(each)))
     if missing := [each for each in standing if each not in here]:
-        return Fate(record=record, outcome=Outcome.AWAITED, versions=here, cause=missing[-1])
+        return Fate(record=record, outcome=EntryOutcome.AWAITED, versions=here, cause=missing[-1])
     if here == (record,):
-        return Fate(record=record, outcome=Outcome.UNCHANGED, versions=here)
-    outcome = Outcome.CORRECTED if here else Outcome.WITHDRAWN
+        return Fate(record=record, outcome=EntryOutcome.UNCHANGED, versions=here)
+    outcome = EntryOutcome.CORRECTED if here else EntryOutcome.WITHDRAWN
     return Fate(record=record, outcome=outcome, versions=here, cause=(here or versions)[-1])
 
 
 def last_update(
-    node: Records, quote: Quote, key: CategoryKey, sender: str
+    node: Records, quote: QuotedEntry, key: CategoryKey, sender: str
 ) -> tuple[bytes, QuoteUpdate]:
     """What the sender last said of a quoted entry, and the first note that said so."""
-    found = b"", QuoteUpdate(Outcome.UNCHANGED, (quote.record,), "")
+    found = b"", QuoteUpdate(EntryOutcome.UNCHANGED, (quote.record,), "")
     for entry, addendum in addenda_of(node, quote.subject(key), key, sender):
         if addendum.quote and addendum.quote != found[1]:
             found = entry.id, addendum.quote
     return found
 
 
-def fate_of_quote(node: Records, quote: Quote, key: CategoryKey, sender: str) -> Fate:
+def fate_of_quote(node: Records, quote: QuotedEntry, key: CategoryKey, sender: str) -> Fate:
     """What became of a quoted entry: by the sender's word, unless the ledger here knows more."""
     cause, update = last_update(node, quote, key, sender)
     outcome, told = update.outcome, [quote.record, *update.versions]
     versions = [*dict.fromkeys(e for one in told for e in all_versions(node.state(), one))]
     untold = [each for each in standing_versions(node, versions) if each not in told]
-    if outcome is Outcome.WITHHELD:
+    if outcome is EntryOutcome.WITHHELD:
         return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line)
     if _is_withheld(node, versions, told):
-        outcome, cause = Outcome.WITHHELD, versions[-1]
+        outcome, cause = EntryOutcome.WITHHELD, versions[-1]
     elif untold:
-        outcome, cause = Outcome.AWAITED, untold[-1]
+        outcome, cause = EntryOutcome.AWAITED, untold[-1]
     elif update.versions and not standing_versions(node, update.versions):
-        outcome, cause = Outcome.WITHDRAWN, versions[-1]
-    text = update.text if outcome is Outcome.CORRECTED else ""
+        outcome, cause = EntryOutcome.WITHDRAWN, versions[-1]
+    text = update.text if outcome is EntryOutcome.CORRECTED else ""
     return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line, text=text)

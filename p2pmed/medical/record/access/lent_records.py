@@ -23,7 +23,7 @@ from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.addenda import (
     Addendum,
     Fate,
-    Quote,
+    QuotedEntry,
     SentRecords,
     addenda_of,
     addendum_draft,
@@ -159,7 +159,7 @@ class LentRecords:
             self._sent[referral] = SentRecords(node, held[1], later)
         return self._sent[referral]
 
-    def quotes(self, patient: bytes, referral: bytes) -> list[Quote]:
+    def quotes(self, patient: bytes, referral: bytes) -> list[QuotedEntry]:
         """The entries that a referral's letter quotes."""
         return quotes_in(self._keys(patient, referral))
 

@@ -13,14 +13,14 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
+from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Gtin, Serial, check_gtin
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.traits import SealedFor
@@ -203,9 +203,9 @@ def _seen_and_held(state: Readable, since_ms: int) -> Iterator[tuple[str, str]]:
     SeenPack,
     follows=_before_seen,
     roles=STOCKISTS,
-    concerns=Concerns(reach=Reach.INVOLVED, links=_seen_and_held),
+    concerns=Concerns(reach=EntryReach.INVOLVED, links=_seen_and_held),
     title="scan of a pack at another place",
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _seen(act: Act[SeenPack], view: View) -> None:
     """Never refused: news of the pack may come later."""
@@ -240,7 +240,7 @@ def _check_settle(act: Act[SettleSeen], view: View) -> Checked:
     roles=STOCKISTS,
     title="decision on a scanned pack",
     concerns=INVOLVED,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _settle(act: Act[SettleSeen], view: View) -> None:
     """Refused `reference_missing` without what was seen, and `discrepancy_resolved` for one that

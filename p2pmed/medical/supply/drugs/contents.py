@@ -16,7 +16,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, shares_shelf
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
@@ -88,7 +88,7 @@ def _check(act: Act[PackContents], view: View) -> Checked:
     refusals=DrugRefusal,
     since=6,
     concerns=INVOLVED,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _contents(act: Act[PackContents], view: View) -> None:
     """Refused `unit_unknown`, `unit_dispensed`, `pack_gone`, `unit_not_held`, `reference_mismatch`

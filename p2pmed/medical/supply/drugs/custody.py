@@ -18,13 +18,13 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import Concerns, Reach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
 from p2pmed.kinds.roles import CARERS, Role, roles
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.lane import is_side_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
@@ -191,7 +191,7 @@ def packs_named(body: Any, state: Readable) -> int:
     _check_ship,
     prunable=True,
     follows=_before_ship,
-    concerns=Concerns(reach=Reach.INVOLVED, to=lambda body: body.to, is_traced=True),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.to, is_traced=True),
     changes=packs_named,
     everywhere=True,
     in_turn=True,
@@ -199,7 +199,7 @@ def packs_named(body: Any, state: Readable) -> int:
     roles=STOCKISTS | roles(Role.AUTHORITY),
     since=4,
     title="shipment of packs",
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _ship(act: Act[Ship], view: View) -> None:
     """Refused `member_unknown`, `unit_unknown`, `unit_dispensed`, `unit_not_held` unless all packs
@@ -276,7 +276,7 @@ def _apply_receive(act: Act[Any], view: View) -> None:
     SHIPMENTS.put(view, shipment, body.shipment)
 
 
-_TRACED: Final = Concerns(reach=Reach.INVOLVED, is_traced=True)
+_TRACED: Final = Concerns(reach=EntryReach.INVOLVED, is_traced=True)
 _RECEIVE: Final = Kind(
     name="drug.receive",
     prunable=True,
@@ -293,7 +293,7 @@ _RECEIVE: Final = Kind(
     "`shipment_not_for_us`, `shipment_received` (a discrepancy if the sender took it back).",
     title="receipt of packs",
     concerns=_TRACED,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (
@@ -318,6 +318,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="As version 1, for some packs of the shipment; the rest stays on its way. Refused "
         "`reference_mismatch` for a pack that is not, or no longer, on its way in it.",
         concerns=_TRACED,
-        traits=(Effect.ADDS,),
+        traits=(EffectOnReads.ADDS,),
     ),
 )

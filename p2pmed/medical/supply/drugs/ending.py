@@ -25,7 +25,7 @@ from p2pmed.kinds.fields import (
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.boxes import take_out
 from p2pmed.medical.supply.drugs.custody import (
@@ -57,7 +57,7 @@ _transaction: Final = Family(
     in_turn=True,
     refusals=DrugRefusal,
     since=5,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 
 Some = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]

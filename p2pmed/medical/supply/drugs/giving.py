@@ -14,7 +14,7 @@ import msgspec
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs import rivals
@@ -152,7 +152,7 @@ _KINDS_5: Final[tuple[Kind[Any], ...]] = (
         since=5,
         rules="As version 2 of drug.dispense, for some of what is in a pack. Refused `units_over`, "
         "and `reference_mismatch` where the pack was opened with another size.",
-        traits=(SealedFor.ADMITTED, Effect.ADDS),
+        traits=(SealedFor.ADMITTED, EffectOnReads.ADDS),
     ),
 )
 _APPLY: Final = partial(_apply_hand_over, dated=True)

@@ -13,7 +13,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.boxes import (
     CONTENTS,
@@ -36,7 +36,7 @@ _transaction: Final = Family(
     roles=STOCKISTS,
     refusals=DrugRefusal,
     since=5,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 
 Packs = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]

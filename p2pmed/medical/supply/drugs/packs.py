@@ -39,7 +39,7 @@ from p2pmed.kinds.fields import (
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal, always
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
-from p2pmed.kinds.traits import Effect, Trait
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply.drugs import rivals
@@ -79,7 +79,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
 DISPENSE_SCOPE: Final = "dispense"
-_transaction: Final = Family(everywhere=True, traits=(Effect.ADDS,))
+_transaction: Final = Family(everywhere=True, traits=(EffectOnReads.ADDS,))
 
 
 class Commission(Wire):
@@ -352,7 +352,7 @@ DISPENSE: Final = Kind(
     "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
     title="hand-over of a pack",
     concerns=INVOLVED,
-    traits=(SealedFor.ADMITTED, Effect.ADDS),
+    traits=(SealedFor.ADMITTED, EffectOnReads.ADDS),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

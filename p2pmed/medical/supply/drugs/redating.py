@@ -17,7 +17,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Day, Gtin, Lot, check_gtin
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX
 from p2pmed.medical.supply.drugs.rows import (
@@ -82,7 +82,7 @@ def _check(act: Act[Redate], view: View) -> Checked:
     since=5,
     title="new expiry date of a lot",
     concerns=INVOLVED,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _redate(act: Act[Redate], view: View) -> None:
     """Refused `unit_unknown` without a pack of the lot, `reference_mismatch` for more than 500,

@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
+from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declaring import Family, well_formed
 from p2pmed.kinds.fields import SET_82, Code, Day, Serial, gtin_check_digit
 from p2pmed.kinds.reasons import Rejection
@@ -385,7 +385,7 @@ def _registered(body: Any, state: Readable) -> Iterator[bytes]:
     follows=_registered,
     ordered=False,
     roles=KEEPERS,
-    concerns=Concerns(reach=Reach.INVOLVED, to=_to),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=_to),
 )
 def _event(act: Act[DeviceEvent], view: View) -> None:
     """Never refused: what happened to a device is worked out from all events."""

@@ -27,7 +27,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act, is_on_page
 from p2pmed.functions.importing.publishing import write_table
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, COUNTER, PRESCRIBER, STOCK
-from p2pmed.functions.turns import Turn
+from p2pmed.functions.turns import TurnMode
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.partly import partly
@@ -426,7 +426,7 @@ class Medicines:
         writes_words=True,
         partly=True,
         reads_to="show",
-        turn=Turn.SHARED,
+        turn=TurnMode.SHARED,
     )
     async def give(
         self,

@@ -29,7 +29,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Value
@@ -166,7 +166,7 @@ _PAID: Final = Table("paid_price", PaidRow, b"py")
 """Key: GTIN (14) + the transaction that moved it (32)."""
 _MISTAKES: Final = Table("price_mistake", MistakeRow, b"pm")
 """Key: GTIN (14) + the transaction that set the price (32) + the mistake's own (32)."""
-_transaction: Final = Family(everywhere=True, since=5, traits=(Effect.ADDS,))
+_transaction: Final = Family(everywhere=True, since=5, traits=(EffectOnReads.ADDS,))
 
 
 def listed_price(view: Readable, gtin: str, place: str, day: int) -> ListPrice | None:
@@ -325,7 +325,7 @@ def _list(act: Act[PriceList], view: View) -> None:
     roles=OVERSEERS,
     by_colleagues=True,
     since=10,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _loose(act: Act[LoosePrices], view: View) -> None:
     """Its periods must begin before they end. Of it and a price list, the latest price of the
@@ -345,7 +345,7 @@ def _loose(act: Act[LoosePrices], view: View) -> None:
     by_colleagues=True,
     since=12,
     title="correction of a price",
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _mistake(act: Act[PriceMistake], view: View) -> None:
     """Of several corrections of one price for a place, the latest counts."""

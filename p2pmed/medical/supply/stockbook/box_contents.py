@@ -22,22 +22,22 @@ _COUNT: Final = r"(?P<count>[1-9][0-9]{0,2})[^\W\dx]*"
 _WRITTEN: Final = (rf"{_ML}(?: ?[*x×] ?{_COUNT})?", rf"{_COUNT} ?[*x×] ?{_ML}")
 
 
-class BoxContents(NamedTuple):
+class UnitsInBox(NamedTuple):
     """The units in a box; and the millilitres in each of its vials, if it has several."""
 
     units: int
     vial: int = 0
 
 
-def _with_volume(text: str) -> BoxContents | None:
+def _with_volume(text: str) -> UnitsInBox | None:
     for pattern in _WRITTEN:
         if found := re.fullmatch(pattern, text.strip(), re.IGNORECASE):
             ml, count = int(found["ml"]), int(found["count"] or 1)
-            return BoxContents(ml * count, ml if count > 1 else 0)
+            return UnitsInBox(ml * count, ml if count > 1 else 0)
     return None
 
 
-def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> BoxContents:
+def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> UnitsInBox:
     """``is_box`` says that it is no bottle. Raises ``Invalid`` for what can mean two things."""
     liquid = row.code if row and row.unit is MedicineUnit.ML else ""
     if liquid and (written := _with_volume(text)):
@@ -47,10 +47,10 @@ def read_box(desk: Desk, text: str, row: Medicine | None, *, is_box: bool) -> Bo
     if liquid and is_box and 0 < size <= VIALS_MAX and size != own_size(desk, liquid, "box"):
         hint = say("write {0} ml, or the size of a vial too, such as 10 ml x {0}", size)
         raise Invalid(say("are those millilitres in a box, or vials?"), hint=hint)
-    return BoxContents(size)
+    return UnitsInBox(size)
 
 
-async def name_vials(desk: Desk, code: str, contents: BoxContents) -> None:
+async def name_vials(desk: Desk, code: str, contents: UnitsInBox) -> None:
     """Let a liquid that came in boxes of vials be counted and sold by the vial too."""
     item = item_at(desk, code)
     if item and contents.vial not in (0, own_size(desk, code, "vial")):

@@ -13,7 +13,7 @@ from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Newest, Table
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.stockbook.rules import (
     KEEPERS,
@@ -72,7 +72,7 @@ LOT_COUNTS: Final = Table("stock_lot_count", LotCount, b"kC")
 """Key: as a balance, with the count's id in place of the gift."""
 SETTLED: Final = Table("stock_settled", _Settled, b"kS")
 """Key: as ``LOT_COUNTS``."""
-_transaction: Final = Family(roles=KEEPERS, since=11, traits=(Effect.ADDS,))
+_transaction: Final = Family(roles=KEEPERS, since=11, traits=(EffectOnReads.ADDS,))
 
 
 def newest_count(state: Readable, shelf: End, item: str, lot: str) -> LotCount | None:

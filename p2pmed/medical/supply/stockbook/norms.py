@@ -23,7 +23,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.kinds.tables import Newest, put_newest
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Count, Wire
@@ -140,7 +140,7 @@ def _check(act: Act[StockNorms], view: View) -> Checked:
     ordered=False,
     roles=OVERSEERS,
     since=5,
-    traits=(Effect.ADDS,),
+    traits=(EffectOnReads.ADDS,),
 )
 def _norms(act: Act[StockNorms], view: View) -> None:
     """Refused if a name stands twice in it; of each name, the newest line counts."""

@@ -15,7 +15,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.identity.credentials import covers
-from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
+from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.published import Published
@@ -23,7 +23,7 @@ from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
 from p2pmed.kinds.roles import STAFF, SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.telling import Told
 from p2pmed.medical.record.traits import SealedFor
@@ -461,7 +461,7 @@ def _ends(move: Move) -> tuple[End, End]:
 
 KEEPERS: Final[frozenset[str]] = STAFF | SUPERVISORS | roles(Role.MANUFACTURER)
 """Who keeps stock."""
-_transaction: Final = Family(roles=KEEPERS, since=5, traits=(Effect.ADDS,))
+_transaction: Final = Family(roles=KEEPERS, since=5, traits=(EffectOnReads.ADDS,))
 
 
 def answers_for(author: Member, place: str) -> bool:
@@ -539,7 +539,7 @@ def _addressee(body: StockMove) -> str:
     StockMove,
     _check_moves,
     ordered=False,
-    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=topics_of, needs=_dating),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=_addressee, topics=topics_of, needs=_dating),
     prunable=True,
     title="movement of stock",
     traits=(SealedFor.ADMITTED,),

@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, Reach
+from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
 from p2pmed.kinds.declaring import Family, well_formed
 from p2pmed.kinds.fields import Code, Serial, twice_fault
 from p2pmed.kinds.reasons import Rejection
@@ -213,7 +213,7 @@ def _addressee(body: WasteGive) -> str:
     "waste.give",
     WasteGive,
     well_formed,
-    concerns=Concerns(reach=Reach.INVOLVED, to=_addressee, topics=lambda body: body.bags),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=_addressee, topics=lambda body: body.bags),
     title="hand-over of waste",
 )
 def _give(act: Act[WasteGive], view: View) -> None:
@@ -256,7 +256,7 @@ def _take(act: Act[WasteTake], view: View) -> None:
     "waste.treat",
     WasteTreat,
     well_formed,
-    concerns=Concerns(reach=Reach.INVOLVED, topics=lambda body: body.bags),
+    concerns=Concerns(reach=EntryReach.INVOLVED, topics=lambda body: body.bags),
 )
 def _treat(act: Act[WasteTreat], view: View) -> None:
     """Refused only if a bag stands twice in it."""
@@ -273,7 +273,7 @@ def _settle_follows(body: WasteSettle, state: Readable) -> Iterator[bytes]:
     WasteSettle,
     well_formed,
     follows=_settle_follows,
-    concerns=Concerns(reach=Reach.INVOLVED, topics=lambda body: [body.bag]),
+    concerns=Concerns(reach=EntryReach.INVOLVED, topics=lambda body: [body.bag]),
 )
 def _settle(act: Act[WasteSettle], view: View) -> None:
     """It closes a bag whatever that lacks; the reason stays beside it."""

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from itertools import product
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from p2pmed.kinds.concerns import Concerns, Reach, topic_of
+from p2pmed.kinds.concerns import Concerns, EntryReach, topic_of
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.lane import is_side_log
@@ -82,7 +82,7 @@ class Recipients:
         if not self._may_be_sent(entry):
             return
         concerns, here = self._concerns(entry), self._place(entry)
-        if concerns.reach is Reach.LOCAL:
+        if concerns.reach is EntryReach.LOCAL:
             yield from self._send_cited(entry)
             return
         is_first = concerns.is_awaited or self._node.registry.is_urgent(entry)
@@ -246,7 +246,7 @@ class Recipients:
     def _reaches_facility(self, entry: Entry, concerns: Concerns) -> bool:
         author = member(self._state, entry.author) if concerns.public_from else None
         is_public = author is not None and not concerns.public_from.isdisjoint(author.roles)
-        return is_public or concerns.reach is Reach.FACILITY
+        return is_public or concerns.reach is EntryReach.FACILITY
 
     # --- subjects ---------------------------------------------------------------------------
 
@@ -425,7 +425,7 @@ class Recipients:
     def _may_be_sent(self, entry: Entry) -> bool:
         """Not what no other ledger executes, nor what the county has refused or cannot connect."""
         kind = self._node.registry.find(entry.kind, entry.envelope.kind_version)
-        is_held_back = kind is not None and kind.concerns.reach is Reach.LOCAL
+        is_held_back = kind is not None and kind.concerns.reach is EntryReach.LOCAL
         if (kind and kind.local) or (is_held_back and not self._lists.citing(entry.id)):
             return False
         is_connected = all(map(self._node.logs.place, entry.envelope.refs))

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 import msgspec
 
 from p2pmed.functions.finding import own_place
-from p2pmed.kinds.traits import Effect
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.revisions import revision, revision_count
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.patient.registration.feed.current import CurrentRecords
@@ -201,7 +201,7 @@ class ChangeFeed(Stream[FeedEvent]):
             if cause is None:
                 return None
             if cause is not _NOTHING and cause.kind not in self._node.desk.types.having(
-                Effect.NONE
+                EffectOnReads.NONE
             ):
                 if self._with_chart and cause.kind.startswith(TABLES):
                     self._swept = b""
