@@ -27,6 +27,7 @@ from p2pmed.medical.care.vaccines.outreach import (
     vial_of,
 )
 from p2pmed.medical.care.vaccines.vial_service import OPEN_HOURS, Item, VialDesk
+from p2pmed.medical.supply.shops import shop_of
 from p2pmed.medical.supply.stockbook import (
     counted,
     find_goods,
@@ -98,7 +99,8 @@ class VaccineSums:
         places = sorted({row.place for _, row in MEMBERS.scan(state) if covers(own, row.place)})
         found = [
             replace(each, team=place)
-            for place in places
+            for facility in places
+            for place in (facility, shop_of(facility))
             for each in summed(team_days(self._desk, place, first, until=last))
         ]
         return VaccineUse(

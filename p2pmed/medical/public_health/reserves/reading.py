@@ -9,15 +9,17 @@ from math import floor
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import day_text, own_place
+from p2pmed.functions.finding import day_text
 from p2pmed.identity.credentials import covers
 from p2pmed.medical.public_health.reserves.answers import AtHand, Transfer
 from p2pmed.medical.public_health.reserves.planning import Level, lapsing
 from p2pmed.medical.public_health.reserves.rules import CANCELLED, NEEDS, TRANSFERS, TransferRow
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import MONTH_DAYS
+from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import NO_STOCK, SHELVES, End, Kept, counted, item_of, norm
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
+from p2pmed.medical.supply.stockbook.queries import rows_by_item
 from p2pmed.sentences import say, say_as
 
 if TYPE_CHECKING:
@@ -86,13 +88,13 @@ def levels_at(
     desk: Desk, place: str, loose: LooseGoods, orders: Sequence[Transfer]
 ) -> Iterator[tuple[Level, AtHand]]:
     """Each item that a place has had, wants or awaits."""
-    state, today, here = desk.state(), desk.days.this_day(), place == own_place(desk)
+    state, today, here = desk.state(), desk.days.this_day(), place == store_place(desk)
     pending = loose.pending() if here else ()
     changes, names = stock_changes(desk, pending, today - USE_DAYS, today, place)
     stock = stockbook.usable_stock(desk, loose.waiting(), place)
     least, shelves = stockbook.least_of(state, place), stockbook.shelves(state, place)
-    needs = {row.need.item: row.need for _, row in NEEDS.scan(state, f"{place}\0".encode())}
-    needs = {code: need for code, need in needs.items() if need.daily or need.reserved}
+    stated = rows_by_item(NEEDS, state, place)
+    needs = {code: row.need for code, row in stated.items() if row.need.daily or row.need.reserved}
     coming, promised = Counter[str](), Counter[str]()
     for code, there in (*stock.loose.items(), *stock.packs.items()):
         coming[code] += there.coming

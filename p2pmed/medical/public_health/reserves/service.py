@@ -24,6 +24,7 @@ from p2pmed.medical.public_health.reserves.rules import (
 )
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.behind import is_behind
+from p2pmed.medical.supply.shops import facility_of, shop_of, shops_at, store_place
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
@@ -33,6 +34,7 @@ from p2pmed.medical.supply.stockbook import (
     in_lot_packs,
     read_quantity,
 )
+from p2pmed.medical.supply.stockbook.queries import level_name
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -77,9 +79,10 @@ class Reserves:
         code = stockbook.find_goods(desk, item).code if item else ""
         orders = [e for e in reading.transfers_under(desk, office) if code in ("", e.code)]
         members = [r for _, r in MEMBERS.scan(state) if covers(office, r.place) and not r.revoked]
+        places = {row.place for row in members if row.place}
         found = [
             (level, line)
-            for at in sorted({row.place for row in members if row.place})
+            for at in sorted(places | {shop_of(each) for each in places if shops_at(state, each)})
             for level, line in reading.levels_at(desk, at, self._node.medicines.loose, orders)
             if code in ("", line.code)
         ]
@@ -102,6 +105,8 @@ class Reserves:
     def _proposals(
         self, found: Sequence[tuple[planning.Level, AtHand]], short: int, cover: int
     ) -> Iterator[Proposal]:
+        # No transfer can be ordered from or to a shop.
+        found = [(level, line) for level, line in found if line.place == facility_of(line.place)]
         for code in sorted({line.code for _, line in found if line.short}):
             item = stockbook.item_of(self._desk.state(), code)
             if item is None:
@@ -137,12 +142,13 @@ class Reserves:
             raise Invalid("state a daily need or a flow, or what is reserved")
         if flow is not None and not (goods.item and _is_gas(goods.item)):
             raise Invalid.of("flow", "this item is not counted in litres")
-        row = NEEDS.get(desk.state(), f"{own_place(desk)}\0{goods.code}".encode())
+        name = level_name(store_place(desk), goods.code)
+        row = NEEDS.get(desk.state(), f"{own_place(desk)}\0{name}".encode())
         a_day, kept = (row.need.daily, row.need.reserved) if row else (0, 0)
         if daily or flow is not None:
             a_day = read_quantity(daily, goods.item) if flow is None else flow * MINUTES_A_DAY
         kept = read_quantity(reserved, goods.item) if reserved else kept
-        body = ResourceNeed(item=goods.code, day=desk.days.this_day(), daily=a_day, reserved=kept)
+        body = ResourceNeed(item=name, day=desk.days.this_day(), daily=a_day, reserved=kept)
         return await desk.submit(built(lambda: body))
 
     @act(PRESCRIBER | ADMINISTRATOR, example="ors 200 shan/north shan/mu", reads_to="decide")
@@ -239,8 +245,10 @@ class Reserves:
         row = TRANSFERS.get(self._desk.state(), transfer)
         if row is None:
             raise NotFound.of("entry", "unknown here")
-        if (place := getattr(row.order, end)) != own_place(self._desk):
-            raise Denied(say("only {0} can do this", place))
+        if (place := getattr(row.order, end)) != store_place(self._desk):
+            is_shop = place == own_place(self._desk)
+            hint = "this computer keeps the shop's shelf: use the clinic's" if is_shop else ""
+            raise Denied(say("only {0} can do this", place), hint=hint)
         return row
 
     def _place(self, text: str, *, below: bool = False) -> str:

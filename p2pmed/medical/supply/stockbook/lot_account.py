@@ -42,7 +42,10 @@ from p2pmed.medical.supply.stockbook.waiting import (
 )
 
 PACK: Final = "pack"
-_LEFT_FOR: Final = {Kept.WASTE: "discarded", Kept.WAY: "sent", Kept.OUTSIDE: "sent"}
+_LEFT_FOR: Final = {
+    Kept.WASTE: "discarded",
+    **dict.fromkeys((Kept.WAY, Kept.OUTSIDE, *SHELVES), "sent"),  # a shop's gift goes to a ward
+}
 
 
 class _Part(NamedTuple):

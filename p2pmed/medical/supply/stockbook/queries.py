@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, TypeVar
 
+from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.shops import (
     facility_of,
@@ -29,8 +30,10 @@ from p2pmed.medical.supply.stockbook.rules import (
     line_id,
 )
 from p2pmed.values import Value
+from p2pmed.wire.codec import Wire
 
 _OF_SHOP: Final = "shop:"
+_RowT = TypeVar("_RowT", bound=Wire)
 LATE_DAYS: Final = 180
 """So long before the newest count of a place late entries are looked for."""
 
@@ -119,9 +122,14 @@ def item_of(state: Readable, code: str) -> StockItem | None:
 
 def least_of(state: Readable, place: str) -> dict[str, int]:
     """How much of each item a place wants to have in its store."""
+    return {code: e.least for code, e in rows_by_item(LEVELS, state, place).items() if e.least}
+
+
+def rows_by_item(table: Table[_RowT], state: Readable, place: str) -> dict[str, _RowT]:
+    """The rows of a facility, or of its shop, in a table keyed by facility and ``level_name``."""
     start = f"{facility_of(place)}\0{level_name(place, '')}".encode()
-    levels = ((key.decode(), row.least) for key, row in LEVELS.scan(state, start))
-    return {code: least for code, least in levels if least and not code.startswith(_OF_SHOP)}
+    rows = ((key.decode(), row) for key, row in table.scan(state, start))
+    return {code: row for code, row in rows if not code.startswith(_OF_SHOP)}
 
 
 def level_name(place: str, item: str) -> str:

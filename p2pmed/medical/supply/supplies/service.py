@@ -18,6 +18,7 @@ from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.medical.supply.drugs import typed_expiry
+from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
     Asked,
     End,
@@ -28,6 +29,7 @@ from p2pmed.medical.supply.stockbook import (
     end_text,
     find_end,
     find_goods,
+    held_in,
     in_lot_packs,
     moved_lines,
     moves_of_gift,
@@ -54,7 +56,7 @@ from p2pmed.medical.supply.supplies.rules import (
     Pledged,
     received,
 )
-from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here
+from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here, stores_at
 from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import replace
 
@@ -194,7 +196,7 @@ class Supplies:
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
             source=End(place=place, kind=Kept.OUTSIDE),
-            target=End(place=place, kind=Kept.STORE),
+            target=End(place=store_place(self._desk), kind=Kept.STORE),
             gift=gift,
             evidence=evidence,
         )
@@ -282,7 +284,11 @@ class Supplies:
         """Hand out what was allocated, or what the quota of this place allows."""
         desk, place = self._desk, own_place(self._desk)
         goods, end = find_goods(desk, item), find_end(desk, to, place)
-        store = End(place=place, kind=Kept.STORE)
+        store = End(place=store_place(desk), kind=Kept.STORE)
+        held = held_in(desk.state(), store.place, item=goods.code)
+        lots = [e.lot for e in held if (e.end, e.gift) == (store, gift) and e.quantity > 0]
+        if len(lots) == 1 and not goods.lot:  # bought lots may lie beside it
+            goods = replace(goods, lot=lots[0])
         goods, assumed = in_lot_packs(desk, goods, quantity, store)
         wanted = read_quantity(quantity, goods.item)
         left = left_for(desk, gift, goods.code, place, end)
@@ -330,12 +336,13 @@ class Supplies:
 
 
 def given_out(desk: Desk, gift: bytes, item: str, place: str) -> Counter[End]:
-    """How much of a gift left the store of a place, by where it went."""
-    store, found = End(place=place, kind=Kept.STORE), Counter[End]()
-    for _, row in moves_of_gift(desk, place, gift):
-        for move in row.moves:
-            if (move.gift, move.item, move.source) == (gift, item, store):
-                found[allotted_to(move.target)] += move.quantity
+    """How much of a gift left the stores of a facility and its shop, by where it went."""
+    stores, found = stores_at(place), Counter[End]()
+    for store in stores:
+        for move in (e for _, row in moves_of_gift(desk, store.place, gift) for e in row.moves):
+            to = allotted_to(move.target)
+            if (move.gift, move.item, move.source) == (gift, item, store) and to not in stores:
+                found[to] += move.quantity
     return found
 
 

@@ -8,6 +8,7 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from p2pmed.errors import NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
+from p2pmed.medical.supply.shops import shop_of, store_place
 from p2pmed.medical.supply.stockbook import (
     SHELVES,
     End,
@@ -37,7 +38,7 @@ from p2pmed.sentences import joined, say
 def gifts_here(desk: Desk) -> Iterator[Gift]:
     """Those for this place, and those of which it has some, or a quota."""
     place, state = own_place(desk), desk.state()
-    near = {each.gift for each in held_in(state, place)}
+    near = {each.gift for each in held_in(state, store_place(desk))}
     for gift, row in GIFTS.scan(state):
         is_ours = row.pledge.place == place or gift in near or row.by == desk.key
         if is_ours or any(each.to.place == place for each in allocations(desk, gift)):
@@ -53,16 +54,21 @@ def against(desk: Desk, pledge: GiftPledge) -> tuple[str, ...]:
     return tuple(findings(pledge, today, days_to_expiry=days, carton_kg=weight, names=names))
 
 
+def stores_at(place: str) -> tuple[End, ...]:
+    """The stores in which a gift to a facility may lie: its own, and its shop's."""
+    return tuple(End(place=each, kind=Kept.STORE) for each in (place, shop_of(place)))
+
+
 def gift_of(desk: Desk, gift: bytes, row: GiftRow) -> Gift:
     """One gift."""
     state, pledge = desk.state(), row.pledge
     rows, came, left, given = [], 0, 0, allocations(desk, gift)
     for line in pledge.lines:
         item = item_of(state, line.item)
-        store = End(place=pledge.place, kind=Kept.STORE)
         there = sum(
             each.quantity
-            for each in held_in(state, pledge.place)
+            for store in stores_at(pledge.place)
+            for each in held_in(state, store.place)
             if (each.end, each.item, each.gift) == (store, line.item, gift)
         )
         got = received(state, gift, line.item, pledge.place)

@@ -9,7 +9,7 @@ from homes import PASSPHRASE
 from scanned_boxes import scan_in
 from served_pages import pages_of
 
-from p2pmed.errors import Conflict
+from p2pmed.errors import Conflict, Denied
 from p2pmed.medical.oversight.closure.holdings import medical_holdings
 from p2pmed.medical.supply.shops import shop_of
 from p2pmed.medical.supply.stockbook import End, Kept, Move, StockMove
@@ -148,3 +148,52 @@ def test_only_its_own_place_writes_for_a_shop(hamlet):
     body = StockMove(1, (Move("gloves", "", 1, *ends, "received", b"", 0, ""),), (), first=False)
     codes = [hamlet.write(each, body).code for each in ("shop", "north")]
     assert codes == ["applied", "not_the_party"]
+
+
+async def test_a_gift_comes_to_and_leaves_the_shelf_of_whoever_handles_it(village):
+    clinic, shop = village.clinic, village.shop
+    await shop.stock.shop()
+    gift = (await clinic.supplies.pledge("Rotary", (f"{NAME}=100",))).receipt.id
+    await clinic.supplies.accept(gift, reason="it is needed")
+    asked = await clinic.supplies.request(gift, NAME, "30", "ward 2")
+    await village.sync()
+    await shop.stock.receive(NAME, "8", lot="B1")
+    await shop.supplies.receive(gift, NAME, "100", lot="G1")
+    await shop.supplies.approve(asked.id)
+    await shop.supplies.hand_out(gift, NAME, "30", "ward 2")
+    with pytest.raises(Conflict, match="of this gift may go there"):
+        await shop.supplies.hand_out(gift, NAME, "1", "ward 2")
+    await village.sync()
+    assert (lying(clinic), lying(shop)) == (230, 78)
+    [row] = clinic.supplies.gifts().gifts
+    amounts = (row.items[0].received, row.items[0].in_store)
+    assert (row.state, *(each.split()[0] for each in amounts)) == ("received", "100", "70")
+    [account] = await shop.drugs.lot_accounts(row.items[0].code, "G1")
+    assert (account.came, account.here, account.sent, account.missing) == (100, 70, 30, 0)
+
+
+async def test_a_shops_days_left_and_needs_are_its_own(village):
+    clinic, shop = village.clinic, village.shop
+    await shop.stock.shop()
+    await shop.stock.receive(NAME, "48", lot="A1")
+    await clinic.reserves.need(NAME, daily="23")
+    await village.sync()
+    await shop.reserves.need(NAME, daily="24")
+    await village.sync()
+    for node in (clinic, shop):
+        lines = [(e.place, e.usable, e.days_left) for e in node.reserves.show().at_hand]
+        assert lines == [("shan/mu/(shop)", 48, 2), ("shan/mu", 230, 10)]
+
+
+async def test_a_shop_does_not_carry_out_the_clinics_transfer(village, opened_at, meet):
+    clinic, shop = village.clinic, village.shop
+    county = await opened_at("county", "county", "shan")
+    north = await opened_at("north", "clinic", "shan/north")
+    await shop.stock.shop()
+    await meet(clinic, shop, county, north)
+    order = await county.reserves.sign(NAME, "50", "shan/mu", "shan/north")
+    await meet(clinic, shop, county)
+    with pytest.raises(Denied, match="only shan/mu"):
+        await shop.reserves.send(order.id)
+    await clinic.reserves.send(order.id)
+    assert (lying(clinic), lying(shop)) == (180, 0)
