@@ -28,8 +28,6 @@ The first after a pause leaves at once. Each costs a message per peer, hence the
 HAVE_LATE_MS: Final = 100
 """The longest wait of a ``Have`` that nobody needs now: a heartbeat, a tenth of an election."""
 
-Run = tuple[LaneKey, int, list[bytes]]
-
 
 class Broadcast:
     """What is in flight to whom, and which lanes to tell of."""

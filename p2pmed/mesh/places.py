@@ -84,11 +84,6 @@ def signer_id(device: bytes) -> bytes:
     return digest("listed signer", device)[:12]
 
 
-def has_list(state: Readable) -> bool:
-    """Whether any county has listed its places, as none does before edition 7."""
-    return any(_LISTS.scan(state))
-
-
 def listed(state: Readable, logs: Logs, county: bytes = b"") -> dict[str, Listed]:
     """What was last said of each place, by one county or by any.
 

@@ -19,7 +19,7 @@ Byte-exact: ``spec/snapshot.md``.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 import msgspec
 
@@ -133,20 +133,6 @@ class Kept(Wire, tag=79):
     incarnation: Bytes16
     start: Count
     held: Bytes32
-
-
-SnapshotMessage: TypeAlias = (
-    OutlineAsk
-    | Outline
-    | PartAsk
-    | PartRows
-    | OrderAsk
-    | Orders
-    | BodyAsk
-    | Bodies
-    | KeepAsk
-    | Kept
-)
 
 
 class Standing(Value):

@@ -35,10 +35,8 @@ ERASABLE: Final = {"erasable": True}
 Bytes16 = Annotated[bytes, msgspec.Meta(min_length=16, max_length=16)]
 Bytes32 = Annotated[bytes, msgspec.Meta(min_length=32, max_length=32)]
 Bytes64 = Annotated[bytes, msgspec.Meta(min_length=64, max_length=64)]
-Id = Bytes32
-"""A BLAKE2b-256 hash or an Ed25519 public key."""
 OptionalId = Annotated[bytes, msgspec.Meta(max_length=32)]
-"""An ``Id``, or empty; a length between is refused where it is used."""
+"""A hash or a public key, or empty; a length between is refused where it is used."""
 Count = Annotated[int, msgspec.Meta(ge=0, le=2**53)]
 TimeMs = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 """Milliseconds since 1970, UTC."""

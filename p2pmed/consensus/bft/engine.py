@@ -133,7 +133,6 @@ class BftEngine:
         self._recover(records)
         self._greeting = Greeting(
             epoch=epoch,
-            seat=seat,
             live=live,
             ballots=ballots,
             journal=self._journal,

@@ -76,7 +76,6 @@ class Greeting:
         self,
         *,
         epoch: Epoch,
-        seat: int,
         live: Live,
         ballots: Ballots,
         journal: Journal,
@@ -85,7 +84,7 @@ class Greeting:
         amnesic: bool,
         resumed: bool,
     ) -> None:
-        self._seats, self._quorum, self._seat = len(epoch.validators), epoch.quorum, seat
+        self._seats, self._quorum = len(epoch.validators), epoch.quorum
         self._live, self._ballots, self._journal = live, ballots, journal
         self._outbox, self._rng = outbox, rng
         self._answers: dict[int, tuple[int, int]] = {}

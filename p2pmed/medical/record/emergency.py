@@ -171,12 +171,6 @@ def emergency_keys(view: Readable, place: str) -> list[EmergencyKeyRow]:
     return rows
 
 
-def current_emergency_key(view: Readable, place: str) -> bytes | None:
-    """The X25519 key that registrations at ``place`` wrap to, or ``None``."""
-    rows = emergency_keys(view, place)
-    return rows[-1].public if rows else None
-
-
 def emergency_of(view: Readable, grantee: bytes) -> str | None:
     """The place whose emergency key (of any epoch) has this ``box_id``, or ``None``."""
     row = BOXES.get(view, grantee)

@@ -205,7 +205,7 @@ class Spelling(Discreet, array_like=True):
         )
 
     def likeness(self, other: Spelling) -> int:
-        """As the function ``likeness``."""
+        """How alike two names are, 0 to 100: equal letters, equal sounds, or shared pairs."""
         if not self.distinct or not other.distinct:
             return 0
         if self.letters == other.letters:
@@ -220,13 +220,6 @@ class Spelling(Discreet, array_like=True):
         return (
             self.distinct <= other.distinct if self.length <= other.length else other.is_part(self)
         )
-
-
-def likeness(one: Name, other: Name) -> int:
-    """How alike two names are, 0 to 100: equal letters, equal sounds, or shared pairs."""
-    if one and other and letters(one) == letters(other):
-        return 100
-    return Spelling.of(one).likeness(Spelling.of(other))
 
 
 def are_one_name(one: Name, other: Name) -> bool:

@@ -6,14 +6,13 @@ It stays the same when keys are rotated: it comes from the oldest key of its cat
 Implements ``spec/search.md``, clauses 35 to 39.
 
 What it does not hide: that one device wrote two transactions within a minute of one another.
-``mixed`` takes the order away from what is sent together; how much time still tells is
-measured in ``tests/medical/record/test_leakage.py`` and told in the documentation.
+How much that tells is measured in ``tests/medical/record/test_linkage.py``, and stated in
+``spec/threats.md``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 from p2pmed.errors import Denied
 from p2pmed.medical.record.consent import Purpose
@@ -28,8 +27,6 @@ PURPOSES: Final = {
 }
 """Whose key makes the pseudonym; care itself uses the one of the registration."""
 PSEUDONYM_BYTES: Final = 16
-
-T = TypeVar("T")
 
 
 def purpose_pseudonym(ring: KeyRing, purpose: Purpose, audience: str) -> bytes:
@@ -50,8 +47,3 @@ def purpose_pseudonym(ring: KeyRing, purpose: Purpose, audience: str) -> bytes:
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))
     info = cbor.encode(["p2pmed/1 pseudonym", purpose.value, audience])
     return oldest.derive(salt=ring.patient, info=info)[:PSEUDONYM_BYTES]
-
-
-def mixed(things: Iterable[T], pseudonym: Callable[[T], bytes]) -> list[T]:
-    """``things`` in the order of their pseudonyms, so that their order tells nothing else."""
-    return sorted(things, key=pseudonym)

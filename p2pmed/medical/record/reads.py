@@ -59,7 +59,7 @@ class AuditRead(Wire):
     """By which leave: grants, or an emergency; empty: the patient's own card."""
     count: Annotated[int, msgspec.Meta(ge=1, le=READS_MAX)]
     root: Bytes32
-    """Merkle root over ``read_leaf`` of each record, category by category."""
+    """Merkle root over the records' ``read_leaves``, category by category."""
     sealed: Annotated[
         bytes,
         msgspec.Meta(min_length=sealing.WRAP_BYTES, max_length=DETAILS_BYTES_MAX, extra=ERASABLE),
@@ -84,13 +84,8 @@ class ReadDetails(Wire):
         ]
 
 
-def read_leaf(seed: bytes, category: Category, record: bytes) -> bytes:
-    """What stands under the root for one record: not to be guessed without ``seed``."""
-    return read_leaves(seed, [(category, record)])[0]
-
-
 def read_leaves(seed: bytes, records: Iterable[tuple[Category, bytes]]) -> list[bytes]:
-    """``read_leaf`` of each category and record."""
+    """What stands under the root for each record: not to be guessed without ``seed``."""
     names = {each: each.value.encode() for each in Category}
     parts = [record[:NAME_BYTES] + names[category] for category, record in records]
     return hash_each(parts, prefix=seed, purpose="p2pmed read")

@@ -260,7 +260,6 @@ class _ReadOnly:
     """A ``world.Disk`` over the audited file; nothing is ever staged."""
 
     def __init__(self, source: Source) -> None:
-        self._source = source
         self.get = source.get
         self.scan = source.scan
 

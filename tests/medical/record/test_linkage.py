@@ -16,7 +16,7 @@ import pytest
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import KeyRing
-from p2pmed.medical.record.pseudonyms import mixed, purpose_pseudonym
+from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.records import Place, seal_record
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.wire import codec
@@ -70,7 +70,7 @@ def clinic(send: str, seed: int) -> tuple[list[Seen], list[Seen]]:
             visits.append(Seen(patient, at, size, who))
             later = at + MINUTE if send == "each" else (day + 1) * DAY
             batch.append(Seen(insured, later, sealed_size(ring, insured, 2, entropy), who))
-        exports += mixed(batch, lambda one: one.subject) if send == "mixed" else batch
+        exports += sorted(batch, key=lambda one: one.subject) if send == "mixed" else batch
     return visits, exports
 
 

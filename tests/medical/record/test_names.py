@@ -11,12 +11,12 @@ from hypothesis import strategies as st
 from published import DATA
 
 from p2pmed.medical.record.names import (
+    Spelling,
     birth_variants,
     divided_words,
     folded,
     identifier,
     letters,
-    likeness,
     name_words,
     resident_id,
     resident_id_fault,
@@ -24,6 +24,11 @@ from p2pmed.medical.record.names import (
     whole_sounds,
 )
 from p2pmed.medical.record.romanise import pinyin
+
+
+def likeness(one, other):
+    return Spelling.of(one).likeness(Spelling.of(other))
+
 
 ONE_NAME = (
     (

@@ -9,7 +9,7 @@ from p2pmed.identity.stretching import CHEAP
 from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
-from p2pmed.medical.record.pseudonyms import PURPOSES, mixed, purpose_pseudonym
+from p2pmed.medical.record.pseudonyms import PURPOSES, purpose_pseudonym
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.values import replace
@@ -78,12 +78,6 @@ def test_another_patient_s_keys_make_another() -> None:
     """Even under one pseudonym of care: it is the key that decides."""
     one = purpose_pseudonym(ring(b"one"), Purpose.RESEARCH, "study")
     assert one != purpose_pseudonym(ring(b"two"), Purpose.RESEARCH, "study")
-
-
-def test_mixed_things_are_in_the_order_of_their_pseudonyms() -> None:
-    """So that the order of what is sent together says nothing of when it was made."""
-    things = [b"c", b"a", b"b"]
-    assert mixed(things, lambda thing: thing) == [b"a", b"b", b"c"]
 
 
 @pytest.mark.promise("privacy.md", "Of each patient")

@@ -102,21 +102,6 @@ def _loinc(concept: Any) -> Iterable[str]:
                 yield code
 
 
-def warnings(
-    orders: Iterable[str],
-    results: Iterable[Examined],
-    *,
-    now_ms: int,
-    windows: Mapping[str, int] = WINDOW_DAYS,
-    default_days: int = DEFAULT_DAYS,
-) -> list[Warned]:
-    """For each ordered LOINC code, the newest result inside its window, if there is one."""
-    found = newest_results(
-        orders, results, now_ms=now_ms, windows=windows, default_days=default_days
-    )
-    return [each for each in found if each.is_recent]
-
-
 def newest_results(
     orders: Iterable[str],
     results: Iterable[Examined],

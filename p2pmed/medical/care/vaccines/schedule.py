@@ -38,9 +38,6 @@ class Span(Wire):
         return bool(self.months or self.days)
 
 
-NOTHING: Final = Span()
-
-
 class DoseRule(Wire):
     """One dose of a series."""
 

@@ -27,7 +27,6 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from p2pmed.aio.threads import by_size
 from p2pmed.aio.turns import give_way
-from p2pmed.engine import Entropy
 from p2pmed.errors import P2pmedError, StorageError
 from p2pmed.functions.partly_saved import reached
 from p2pmed.medical.exchange.fhir_files.read_apart import Documents
@@ -114,7 +113,6 @@ class Importer:
         self._node = node
         self._report = report
         self._answers = answers or Answers()
-        self._entropy: Entropy = node.desk.entropy
         self._journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
         self._persons = Persons(node, self._journal, self._answers, memory)
         self._writer = Writer(node, self._journal, self._persons, self.counts)

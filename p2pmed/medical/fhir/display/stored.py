@@ -7,17 +7,15 @@ Rule: pure; takes what is there and never fails on what is not. What it says, in
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any
 
-from p2pmed.medical.fhir.display import LINE_CHARS_MAX, describe, person_name
+from p2pmed.medical.fhir.display import describe, person_name
 from p2pmed.medical.fhir.display.parts import one_line, plain
 from p2pmed.medical.fhir.json import members_of
 
-CHARS_MAX: Final = LINE_CHARS_MAX
-
 
 def describe_resource(raw: bytes) -> str:
-    """What a resource says, at most ``CHARS_MAX`` characters: words, value, how it stands."""
+    """What a resource says, at most ``LINE_CHARS_MAX`` characters: words, value, how it stands."""
     return describe(members_of(raw)).line()
 
 

@@ -23,7 +23,6 @@ from p2pmed.wire.codec import Wire
 
 __all__ = ["NormLine", "Norms", "PublishedNorms", "StockNorms", "write"]
 
-KIND: Final = "stock.move"
 MEANINGS: Final = {
     "device.faulty-days": say("days after which a fault counts as long"),
     "gift.carton-kg": say("heaviest carton of a gift, in kg"),

@@ -52,7 +52,6 @@ class StateImport(Component):
         self._left_out = (b"", 0)
         """Ledger and height of a state that was not taken, for blocks may do."""
         self._snapshots = snapshots
-        self._logs = replica.logs
         self._chains = replica.chains
         self._ledgers = replica.ledgers
 

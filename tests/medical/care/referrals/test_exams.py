@@ -9,7 +9,7 @@ from p2pmed.medical.care.referrals.exams import (
     WINDOW_DAYS,
     Examined,
     codes_of,
-    warnings,
+    newest_results,
 )
 
 DAY = 86_400_000
@@ -31,7 +31,8 @@ def result(code: str, days_ago: int | None, /, **fields: object) -> Examined:
 
 
 def told(orders: list[str], *results: Examined) -> list[tuple[str, int]]:
-    return [(each.code, each.days) for each in warnings(orders, results, now_ms=NOW)]
+    found = newest_results(orders, results, now_ms=NOW)
+    return [(each.code, each.days) for each in found if each.is_recent]
 
 
 def test_a_result_warns_inside_its_window_only() -> None:

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from p2pmed.medical.fhir.display import LINE_CHARS_MAX
 from p2pmed.medical.fhir.display.stored import (
-    CHARS_MAX,
     describe_person,
     describe_resource,
     is_directory,
@@ -56,7 +56,7 @@ def test_no_resource_is_too_odd_to_describe(value: Any) -> None:
     """One short line comes of any JSON, and an empty one of what is none."""
     raw = json.dumps(value).encode()
     words = describe_resource(raw)
-    assert len(words) <= CHARS_MAX
+    assert len(words) <= LINE_CHARS_MAX
     assert all(map(_fits_a_line, words))
     assert set(describe_person(raw)) == {"name", "birth_date", "gender", "died"}
     assert describe_resource(raw[:-1] + b"\xff") == ""
