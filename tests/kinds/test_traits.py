@@ -7,6 +7,7 @@ from p2pmed.kinds import transaction
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.registry import Registry
 from p2pmed.kinds.traits import EffectOnReads, Readership, Trait
+from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.wire.codec import Wire
@@ -26,6 +27,13 @@ def field_names(hint):
         for field in msgspec.structs.fields(hint):
             names += [field.name, *field_names(field.type)]
     return names
+
+
+def classes_in(hint):
+    inner = list(get_args(hint))
+    if isinstance(hint, type) and issubclass(hint, msgspec.Struct):
+        inner += [field.type for field in msgspec.structs.fields(hint)]
+    return {hint}.union(*map(classes_in, inner))
 
 
 def test_a_built_in_type_with_sealed_content_must_say_who_gets_it():
@@ -48,6 +56,15 @@ def test_sealed_content_deep_in_a_body_has_its_one_readership_too():
             )
     assert found["fraud.note"] == {SealedFor.NAMED}
     assert [name for name, said in found.items() if len(said) != 1] == []
+
+
+def test_what_is_sealed_for_a_facility_has_wraps_that_sharing_finds():
+    found = {}
+    for kind in built_in_kinds(medicine=True):
+        if {SealedFor.FACILITY, SealedFor.ADMITTED}.intersection(kind.traits):
+            found.setdefault(kind.name, set()).update(classes_in(kind.body))
+    others = {name for name, classes in found.items() if Wrapped not in classes}
+    assert others == {"access.decline", "report.sign", "payments.extract"}  # see ``_wraps_in``
 
 
 def test_a_types_traits_are_added_to_its_familys():

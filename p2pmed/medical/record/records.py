@@ -41,7 +41,7 @@ from p2pmed.medical.record.sealed import (
     seal_body,
 )
 from p2pmed.medical.record.standing import is_reader
-from p2pmed.medical.record.traits import PublicReason, ReadersChange, SealedFor
+from p2pmed.medical.record.traits import InViews, PublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
@@ -396,7 +396,11 @@ def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
 
 
 @_transaction(
-    "record.part", Part, _check_part, prunable=True, traits=(SealedFor.RECORD, EffectOnReads.ADDS)
+    "record.part",
+    Part,
+    _check_part,
+    prunable=True,
+    traits=(SealedFor.RECORD, EffectOnReads.ADDS, InViews.SKIPPED),
 )
 def _part(act: Act[Part], view: View) -> None:
     """Refused unless it names a patient and its index is below the total.

@@ -37,7 +37,7 @@ from p2pmed.medical.record.patients import about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.standing import is_manager
-from p2pmed.medical.record.traits import ReadersChange
+from p2pmed.medical.record.traits import InViews, ReadersChange
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
@@ -260,7 +260,11 @@ def _check_receipt(act: Act[ShredReceipt], view: View) -> Rejection | None:
 
 
 @transaction(
-    "shred.receipt", ShredReceipt, _check_receipt, ordered=False, traits=(Trait.AUTOMATIC,)
+    "shred.receipt",
+    ShredReceipt,
+    _check_receipt,
+    ordered=False,
+    traits=(Trait.AUTOMATIC, InViews.SKIPPED),
 )
 def _receipt(act: Act[ShredReceipt], view: View) -> None:
     """Refused unless it names an erasure of the patient.

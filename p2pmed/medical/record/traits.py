@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from enum import StrEnum, auto
+from enum import Enum, StrEnum, auto
 
 from p2pmed.kinds.traits import Readership
 from p2pmed.values import Value
@@ -16,7 +16,8 @@ class SealedFor(Readership):
     NAMED = auto()
     """Those to whom its author wraps it, or who hold the key of the entry that it belongs to."""
     FACILITY = auto()
-    """As ``NAMED``, and each later laptop of their facility (``oversight/facility/sharing.py``)."""
+    """As ``NAMED``, and each later laptop of their facility (``oversight/facility/sharing.py``).
+    Its body holds each wrap as a ``Wrapped``, by which that finds it."""
     ADMITTED = auto()
     """As ``FACILITY``, but it may tell of a restricted illness: a later laptop needs an admission,
     and an open policy."""
@@ -38,6 +39,13 @@ class ReadersChange(StrEnum):
     UNSHARED = auto()
     REFILED = auto()
     ERASED = auto()
+
+
+class InViews(Enum):
+    """How the views of records treat an entry (``runtime/views/following.py``)."""
+
+    SKIPPED = auto()
+    """It rebuilds no patient's rows. ``EffectOnReads.NONE`` implies this."""
 
 
 class PublicReason(Value):

@@ -33,6 +33,7 @@ import msgspec
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import Locked, OutOfReach
 from p2pmed.functions.views import View
+from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.logs import REVISED
 from p2pmed.ledger.partly import partly
@@ -47,6 +48,7 @@ from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.records import all_versions, first_version, record_row
 from p2pmed.medical.record.refiling import REFILE
+from p2pmed.medical.record.traits import InViews
 from p2pmed.medical.runtime.views.store import Store
 from p2pmed.mesh.colleagues import (
     is_at,
@@ -78,8 +80,6 @@ SCHEMA: Final = (
 ``unsettled``: entries that are provisionally refused, or came ahead of their log."""
 COLUMNS: Final = ("patient", "record", "category")
 
-QUIET: Final = ("audit.", "index.", "match.", "record.part", "shred.receipt")
-"""Types after which every record says what it said before."""
 VERSIONS: Final = frozenset({"record.add", "record.amend", "record.retract", "record.reseal"})
 LINKS: Final = frozenset({"patient.link", "patient.unlink"})
 STEP: Final = 64
@@ -106,6 +106,9 @@ class Follower:
         self.closed_places = frozenset[str]()
         self.deletions = object()
         """Replaced whenever a patient's rows are deleted, as they are when a right ends."""
+        types = node.desk.types
+        self._skipped = types.having(EffectOnReads.NONE) | types.having(InViews.SKIPPED)
+        """Types after which every record says what it said before."""
         self._seen: object = None
         self._until = 0
         rows = self.store.sql.execute("SELECT * FROM followed").fetchall()
@@ -298,7 +301,7 @@ class Follower:
             at = self._final.get(lane.key, 0)
             end = min(self._ordered(lane.key), lane.next_seq, at + STEP)
             if home is not None and at < end:
-                for entry in filter(_matters, self.logs.entries(lane.key, at, end)):
+                for entry in filter(self._matters, self.logs.entries(lane.key, at, end)):
                     verdict = home.chain.verdict_of(entry)
                     if verdict is None or not verdict.applied:
                         self.reset([entry.envelope.subject])
@@ -310,7 +313,7 @@ class Follower:
         disk = self._node.desk.disk
         names = [name for name, _ in islice(rows_under(disk, Space.LOCAL, REVISED), 4 * STEP)]
         told = [name.partition(b" ") for name in names]
-        self.reset({who: None for kind, _, who in told if not kind.decode().startswith(QUIET)})
+        self.reset({who: None for kind, _, who in told if kind.decode() not in self._skipped})
         if names:
             self.store.commit(scrub=True)  # durable before the notes are deleted
         for name in names:
@@ -325,7 +328,7 @@ class Follower:
             self.store.sql.execute("DELETE FROM unsettled WHERE entry = ?", (name,))
         for name in sorted(now - before.keys()):
             entry = self.logs.ahead.get(name) or self.logs.find(name)
-            patient = entry.envelope.subject if entry and _matters(entry) else b""
+            patient = entry.envelope.subject if entry and self._matters(entry) else b""
             self.reset(filter(None, [patient]))
             self.store.sql.execute("INSERT INTO unsettled VALUES (?, ?)", (name, patient))
 
@@ -338,8 +341,11 @@ class Follower:
         row = lane.to_bytes(), seq, self.logs.id_at(lane, seq - 1), final
         self.store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
 
+    def _matters(self, entry: Entry) -> bool:
+        return bool(entry.envelope.subject) and entry.kind not in self._skipped
+
     def _take(self, entry: Entry) -> None:
-        if not _matters(entry):
+        if not self._matters(entry):
             return
         patient = entry.envelope.subject
         if entry.kind in LINKS:
@@ -483,10 +489,6 @@ class Follower:
         self._until = min(self._until, until or NEVER)
         sql = "INSERT OR IGNORE INTO registration VALUES (?, ?, ?, ?, ?)"
         return self.store.sql.execute(sql, row).rowcount == 1
-
-
-def _matters(entry: Entry) -> bool:
-    return bool(entry.envelope.subject) and not entry.kind.startswith(QUIET)
 
 
 def is_ours(node: Viewed, entry: Entry) -> bool:
