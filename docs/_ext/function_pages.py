@@ -174,7 +174,9 @@ def pages() -> dict[str, str]:
 
 def _page(name: str, functions: Sequence[Function], results: Results) -> str:
     about = cell(functions[0].help)
-    parts = [f"# {name}", f"{about[:1].upper()}{about[1:]}.", INTRODUCTIONS[name].strip()]
+    parts = [f"# {name}", f"{about[:1].upper()}{about[1:]}."]
+    if name in INTRODUCTIONS:
+        parts.append(INTRODUCTIONS[name].strip())
     parts.append(_guides(functions) + KEY)
     for function in functions:
         for act in function.acts():
