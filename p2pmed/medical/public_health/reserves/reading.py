@@ -16,10 +16,10 @@ from p2pmed.medical.public_health.reserves.planning import Level, lapsing
 from p2pmed.medical.public_health.reserves.rules import CANCELLED, NEEDS, TRANSFERS, TransferRow
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import MONTH_DAYS
-from p2pmed.medical.supply.shops import store_place
+from p2pmed.medical.supply.shops import shop_of, shops_at, store_place
 from p2pmed.medical.supply.stockbook import NO_STOCK, SHELVES, End, Kept, counted, item_of, norm
 from p2pmed.medical.supply.stockbook.flows import measures, stock_changes
-from p2pmed.medical.supply.stockbook.queries import rows_by_item
+from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say, say_as
 
 if TYPE_CHECKING:
@@ -84,6 +84,14 @@ def transfers_under(desk: Desk, office: str) -> list[Transfer]:
     return sorted(listed, key=lambda each: each.day, reverse=True)
 
 
+def stores_under(desk: Desk, office: str) -> list[str]:
+    """The places at or below an office that have a device, and their shops."""
+    state = desk.state()
+    members = (row for _, row in MEMBERS.scan(state) if row.place and not row.revoked)
+    places = {row.place for row in members if covers(office, row.place)}
+    return sorted(places | {shop_of(each) for each in places if shops_at(state, each)})
+
+
 def levels_at(
     desk: Desk, place: str, loose: LooseGoods, orders: Sequence[Transfer]
 ) -> Iterator[tuple[Level, AtHand]]:
@@ -93,7 +101,7 @@ def levels_at(
     changes, names = stock_changes(desk, pending, today - USE_DAYS, today, place)
     stock = stockbook.usable_stock(desk, loose.waiting(), place)
     least, shelves = stockbook.least_of(state, place), stockbook.shelves(state, place)
-    stated = rows_by_item(NEEDS, state, place)
+    stated = stockbook.rows_by_item(NEEDS, state, place)
     needs = {code: row.need for code, row in stated.items() if row.need.daily or row.need.reserved}
     coming, promised = Counter[str](), Counter[str]()
     for code, there in (*stock.loose.items(), *stock.packs.items()):

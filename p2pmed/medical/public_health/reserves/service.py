@@ -24,7 +24,7 @@ from p2pmed.medical.public_health.reserves.rules import (
 )
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.behind import is_behind
-from p2pmed.medical.supply.shops import facility_of, shop_of, shops_at, store_place
+from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
@@ -34,7 +34,6 @@ from p2pmed.medical.supply.stockbook import (
     in_lot_packs,
     read_quantity,
 )
-from p2pmed.medical.supply.stockbook.queries import level_name
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -79,10 +78,9 @@ class Reserves:
         code = stockbook.find_goods(desk, item).code if item else ""
         orders = [e for e in reading.transfers_under(desk, office) if code in ("", e.code)]
         members = [r for _, r in MEMBERS.scan(state) if covers(office, r.place) and not r.revoked]
-        places = {row.place for row in members if row.place}
         found = [
             (level, line)
-            for at in sorted(places | {shop_of(each) for each in places if shops_at(state, each)})
+            for at in reading.stores_under(desk, office)
             for level, line in reading.levels_at(desk, at, self._node.medicines.loose, orders)
             if code in ("", line.code)
         ]
@@ -91,7 +89,9 @@ class Reserves:
         return Situation(
             place=office,
             at_hand=tuple(sorted((line for _, line in found), key=_by_urgency)),
-            proposals=tuple(self._proposals(found, short, cover)) if len(treating) > 1 else (),
+            proposals=tuple(self._proposals(_of_facilities(found), short, cover))
+            if len(treating) > 1
+            else (),
             transfers=tuple(orders),
             unknown=tuple(sorted(treating - {line.place for _, line in found})),
             short_days=short,
@@ -105,8 +105,6 @@ class Reserves:
     def _proposals(
         self, found: Sequence[tuple[planning.Level, AtHand]], short: int, cover: int
     ) -> Iterator[Proposal]:
-        # No transfer can be ordered from or to a shop.
-        found = [(level, line) for level, line in found if line.place == facility_of(line.place)]
         for code in sorted({line.code for _, line in found if line.short}):
             item = stockbook.item_of(self._desk.state(), code)
             if item is None:
@@ -142,7 +140,7 @@ class Reserves:
             raise Invalid("state a daily need or a flow, or what is reserved")
         if flow is not None and not (goods.item and _is_gas(goods.item)):
             raise Invalid.of("flow", "this item is not counted in litres")
-        name = level_name(store_place(desk), goods.code)
+        name = stockbook.level_name(store_place(desk), goods.code)
         row = NEEDS.get(desk.state(), f"{own_place(desk)}\0{name}".encode())
         a_day, kept = (row.need.daily, row.need.reserved) if row else (0, 0)
         if daily or flow is not None:
@@ -268,6 +266,13 @@ def _part(typed: str, item: StockItem | None, rest: int) -> int:
 
 def _is_gas(item: StockItem) -> bool:
     return item.units[0].one.casefold().removesuffix("s") in LITRES
+
+
+def _of_facilities(
+    found: Sequence[tuple[planning.Level, AtHand]],
+) -> list[tuple[planning.Level, AtHand]]:
+    """Leave the shops out: no transfer can be ordered from or to one."""
+    return [(level, line) for level, line in found if line.place == facility_of(line.place)]
 
 
 def _by_urgency(line: AtHand) -> tuple[bool, bool, float, str, str]:

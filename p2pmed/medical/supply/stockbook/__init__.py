@@ -73,6 +73,8 @@ if TYPE_CHECKING:  # what other functions may import
         item_of,
         items,
         least_of,
+        level_name,
+        rows_by_item,
         shelves,
     )
     from p2pmed.medical.supply.stockbook.reasons import BROUGHT_ALONG, REFUNDED, Why
@@ -202,6 +204,7 @@ __all__ = [
     "kept_cold",
     "last_arrival",
     "least_of",
+    "level_name",
     "lot_number",
     "lots_after",
     "lots_at",
@@ -223,6 +226,7 @@ __all__ = [
     "read_some_notes",
     "record",
     "rest_changes",
+    "rows_by_item",
     "second_signed",
     "shelves",
     "shelves_now",

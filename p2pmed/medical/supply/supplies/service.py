@@ -29,7 +29,6 @@ from p2pmed.medical.supply.stockbook import (
     end_text,
     find_end,
     find_goods,
-    held_in,
     in_lot_packs,
     moved_lines,
     moves_of_gift,
@@ -56,7 +55,13 @@ from p2pmed.medical.supply.supplies.rules import (
     Pledged,
     received,
 )
-from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here, stores_at
+from p2pmed.medical.supply.supplies.showing import (
+    against,
+    followed,
+    gifts_here,
+    lots_of_gift,
+    stores_at,
+)
 from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import replace
 
@@ -285,8 +290,7 @@ class Supplies:
         desk, place = self._desk, own_place(self._desk)
         goods, end = find_goods(desk, item), find_end(desk, to, place)
         store = End(place=store_place(desk), kind=Kept.STORE)
-        held = held_in(desk.state(), store.place, item=goods.code)
-        lots = [e.lot for e in held if (e.end, e.gift) == (store, gift) and e.quantity > 0]
+        lots = [*+lots_of_gift(desk, gift, goods.code, store)]
         if len(lots) == 1 and not goods.lot:  # bought lots may lie beside it
             goods = replace(goods, lot=lots[0])
         goods, assumed = in_lot_packs(desk, goods, quantity, store)

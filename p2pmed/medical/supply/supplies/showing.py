@@ -59,18 +59,20 @@ def stores_at(place: str) -> tuple[End, ...]:
     return tuple(End(place=each, kind=Kept.STORE) for each in (place, shop_of(place)))
 
 
+def lots_of_gift(desk: Desk, gift: bytes, item: str, store: End) -> Counter[str]:
+    """By lot, how much of a gift's item the book has in a store."""
+    held = held_in(desk.state(), store.place, item=item)
+    return Counter({e.lot: e.quantity for e in held if (e.end, e.gift) == (store, gift)})
+
+
 def gift_of(desk: Desk, gift: bytes, row: GiftRow) -> Gift:
     """One gift."""
     state, pledge = desk.state(), row.pledge
     rows, came, left, given = [], 0, 0, allocations(desk, gift)
     for line in pledge.lines:
         item = item_of(state, line.item)
-        there = sum(
-            each.quantity
-            for store in stores_at(pledge.place)
-            for each in held_in(state, store.place)
-            if (each.end, each.item, each.gift) == (store, line.item, gift)
-        )
+        stored = (lots_of_gift(desk, gift, line.item, each) for each in stores_at(pledge.place))
+        there = sum(map(Counter.total, stored))
         got = received(state, gift, line.item, pledge.place)
         came, left = came + got, left + there
         rows.append(

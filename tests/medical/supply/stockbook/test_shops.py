@@ -197,3 +197,14 @@ async def test_a_shop_does_not_carry_out_the_clinics_transfer(village, opened_at
         await shop.reserves.send(order.id)
     await clinic.reserves.send(order.id)
     assert (lying(clinic), lying(shop)) == (180, 0)
+
+
+async def test_the_use_of_vaccines_has_a_shops_line(village):
+    shop = village.shop
+    await shop.stock.shop()
+    await shop.stock.item("bcg", "BCG", unit="dose", packs=("vial=10",))
+    await shop.stock.receive("bcg", "20", lot="L1")
+    await shop.stock.move("bcg", "10", "team A")
+    await village.sync()
+    lines = village.clinic.vaccines.use().lines
+    assert [each.team for each in lines] == ["shan/mu/(shop)"]
