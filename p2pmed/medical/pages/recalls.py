@@ -92,6 +92,11 @@ def recalled_here(node: Node) -> tuple[RecalledHere, ...]:
     return tuple(each for each in found if each.given)
 
 
+def recalled_to_call(node: Node) -> list[RecalledHere]:
+    """The recalled lots of which a patient of this place has not been reached."""
+    return [each for each in recalled_here(node) if each.reached < each.given]
+
+
 def recalled_on_shelf(node: Node) -> list[tuple[str, str, str]]:
     """Name, lot and stock code of the recalled goods that still lie here; packs have no code."""
     recalls, place = Recalls(node.desk), store_place(node.desk)

@@ -41,8 +41,8 @@ from p2pmed.medical.pages.desks import roles_of
 from p2pmed.medical.pages.recalls import (
     recall_doubts,
     recalled_and_sold,
-    recalled_here,
     recalled_on_shelf,
+    recalled_to_call,
 )
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.patient.chart import spoken_age
@@ -428,7 +428,7 @@ def _recalls(site: Site) -> dict[str, Any]:
     has_devices = any(each.name == "equipment" for each in site.node.offered())
     return {
         "recalled_stock": recalled_on_shelf(site.node) if site.may("stock.move") else (),
-        "recalled": [each for each in recalled_here(site.node) if each.reached < each.given],
+        "recalled": recalled_to_call(site.node),
         "recall_doubts": recall_doubts(site.node),
         "recalled_devices": site.node.equipment.recalled_in_use() if has_devices else (),
     }

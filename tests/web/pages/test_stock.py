@@ -57,7 +57,7 @@ async def test_a_medicine_that_runs_out_is_ordered_also_when_its_amount_is_in_do
     at = node.desk.days.clock_ms(first + 1, 600)
     await node.medicines.give(patient, ZINC, quantity=100, at=at)
     row = cells(await clinic.get("/stock"), ZINC)
-    assert row == ["30 tablets", "", "0.3", "22 boxes Order now"]
+    assert row == ["30 tablets", "", "0.3", "220 tablets (22 boxes) Order now"]
     await node.medicines.give(patient, ZINC, happened=True)
     page = await clinic.get("/stock")
     assert cells(page, ZINC) == ["30 tablets Count it", "", "not known", "at least 220 tablets"]

@@ -21,7 +21,7 @@ from p2pmed.medical.care.prescriptions.shelf_lots import in_units, proposed_lots
 from p2pmed.medical.care.prescriptions.words import NO_ANSWER
 from p2pmed.medical.pages.desks import desks_of
 from p2pmed.medical.pages.form_page import FormPage, add_form
-from p2pmed.medical.pages.recalls import recalled_and_sold, recalled_here, recalled_on_shelf
+from p2pmed.medical.pages.recalls import recalled_and_sold, recalled_on_shelf, recalled_to_call
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.medicines.checks.findings import is_caveat
 from p2pmed.medical.supply.medicines.checks.patient import FREE_COMPLAINTS
@@ -146,6 +146,6 @@ async def _recalls(site: Site) -> dict[str, Any]:
         "sold_lots": sold,
         "sold_recalls": await recalled_and_sold(site.node) if site.may("drugs.patients") else (),
         "recalled_stock": recalled_on_shelf(site.node) if site.may("stock.move") else (),
-        "recalled": [each for each in recalled_here(site.node) if each.reached < each.given],
+        "recalled": recalled_to_call(site.node),
         "loose_lots": [e for e in await site.node.messages.recalled_goods() if e not in sold],
     }

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, Conflict, Invalid, InvalidTransaction
 from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import is_on_page
 from p2pmed.functions.references import references
 from p2pmed.identity.sealing import KEY_BYTES
 from p2pmed.ledger.drafts import Draft
@@ -36,13 +37,20 @@ from p2pmed.medical.supply.medicines.bottles import bottle_size
 from p2pmed.medical.supply.medicines.counter_lots import barred, careful, checked_lots
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.known_products import KnownProducts
-from p2pmed.medical.supply.medicines.listing import NAMES_MAX, fitting, is_supply, spelled_out
+from p2pmed.medical.supply.medicines.listing import (
+    NAMES_MAX,
+    as_item,
+    fitting,
+    is_supply,
+    spelled_out,
+)
 from p2pmed.medical.supply.medicines.names import names_of
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.stockbook import (
     ask_about_amount,
+    counted,
     item_at,
     item_meant,
     items,
@@ -209,10 +217,7 @@ class SoldGoods:
             is_answered=self._is_answered,
             returned=self._taken,
         )
-        self.notes += [
-            *notes,
-            *(say("{0}: lot {1}", say_as("medicine", line.item), e) for e in _named(lots) if e),
-        ]
+        self.notes += [*notes, *self._lot_notes(line, code, lots)]
         if not (count and lowers_stock(lots)):
             self.notes.append(_not_lowered(line))
             return _ALL
@@ -223,6 +228,17 @@ class SoldGoods:
             number, code, lots, source=loose.store, day=day, patient=self._buyer
         )
         return _ALL - Fraction(donated_units(self._desk, loose.store, code, lots), count)
+
+    def _lot_notes(self, line: SoldItem, code: str, lots: Lots) -> list[str]:
+        """Name the lots to hand over. Of several, a page says how much is taken from each."""
+        name, named = say_as("medicine", line.item), _named(lots)
+        if not (is_on_page() and len(named) > 1):
+            return [say("{0}: lot {1}", name, each) for each in named if each]
+        row = self._node.medicines.rows().get(code)
+        item = item_at(self._desk, code) or (as_item(row) if row else None)  # only boxes have come
+        item = item and replace(item, units=item.units[:1])
+        parts = ((counted(item, many), lot) for lot, many in lots if lot and many)
+        return [say("{0}: {1}", name, say("{0}, lot {1}", *each)) for each in parts]
 
     def _ask_if_too_many(self, code: str, count: int, lots: Lots) -> None:
         if self._asks:

@@ -17,7 +17,7 @@ from p2pmed.functions.columns import money
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.pages.person import person_of
-from p2pmed.medical.pages.recalls import recall_doubts, recalled_here
+from p2pmed.medical.pages.recalls import recall_doubts, recalled_to_call
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import Button, Form, Told, add_room, told_of
 from p2pmed.medical.record.access.shared_rows import shares_rows
@@ -165,7 +165,7 @@ async def table_shown(site: Site, request: web.Request) -> dict[str, Any]:
         "is_behind": bool(lines) and may_lack_dispensings(site.node),
         "absent_givers": absent_givers(node),
         "alerts": node.drugs.alerts().packs,
-        "recalled": recalled_here(node),
+        "recalled": recalled_to_call(node),
         "recall_doubts": recall_doubts(node),
         "twice": [*entered_twice(node.desk)],
         "boxed": _boxed_lots(site),

@@ -201,8 +201,10 @@ def _in_words(line: OrderLine, item: StockItem | None, quantity: int) -> str:
 
 
 def _ordered(line: OrderLine, item: StockItem | None) -> str:
-    """In whole packs, where it comes in any."""
+    """In whole packs, where it comes in any; for loose goods also with what these hold."""
     if not line.packs:
         return _in_words(line, item, line.order)
     unit = max(item.units, key=lambda each: each.size) if item else read_unit("pack")
+    if item and line.code:
+        return counted(item, line.packs * unit.size)
     return say_amount(line.packs, unit.one if line.packs == 1 else unit.many)

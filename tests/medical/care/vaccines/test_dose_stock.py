@@ -176,3 +176,16 @@ async def test_doses_that_older_rules_have_booked_stay_booked_once(clinic, monke
         await desk.vaccines.undo(dose)
     await desk.vaccines.evening()
     assert lying(desk) == {"bcg": 50, "penta": 49, "hpv": 50}
+
+
+async def test_a_session_that_ends_before_a_colleagues_note_is_read_leaves_her_dose_alone(clinic):
+    desk, doctor = clinic.desk, clinic.doctor
+    await clinic.sync()
+    await give(doctor, "hpv", lot="L1")
+    await clinic.sync()
+    await desk.vaccines.evening()
+    for _ in range(2):
+        assert (lying(desk)["hpv"], lying(doctor)["hpv"]) == (49, 49)
+        await doctor.medicines.book()
+        await clinic.sync()
+    assert booked(desk)["hpv"] == 49

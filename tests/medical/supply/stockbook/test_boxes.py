@@ -227,3 +227,25 @@ async def test_a_recall_of_boxes_and_loose_goods_is_one_list_of_calls(clinic):
     [serial] = (e.serial for e in (await node.drugs.patients(NAME, "K1")).patients if e.serial)
     called = await node.drugs.called(NAME, "K1", serial, CallOutcome.STOPPED)
     assert (called.reached, called.patients) == (1, 2)
+
+
+async def test_stock_asks_for_calls_only_while_somebody_is_not_reached(clinic):
+    node = clinic.node
+    await scan_in(clinic, NAME, PRODUCT, "K1", 1)
+    patient = (await node.patients.receive(family="Sun", age="50", gender="male")).patient
+    await node.drugs.dispense(trace_code(PRODUCT, 1), None, patient)
+    await node.medicines.recall(NAME, "K1", "contamination")
+    assert "Whom to call" in await clinic.get("/stock")
+    [got] = (await node.drugs.patients(NAME, "K1")).patients
+    await node.drugs.called(NAME, "K1", got.serial, CallOutcome.STOPPED)
+    assert "Whom to call" not in await clinic.get("/stock")
+
+
+async def test_a_sale_from_two_lots_says_their_amounts_and_the_month_has_one_line(clinic):
+    await clinic.node.stock.receive(NAME, "30", lot="A", expiry="2080-01")
+    await scan_in(clinic, NAME, PRODUCT, "K1", 3)
+    await clinic.node.prices.set(NAME, "0.10", currency="CNY")
+    page = words_of((await clinic.post("/cashier", act="sell", item0=NAME, count0="50"))[2])
+    assert re.findall(r"(\d+) tablets, lot (A|K1)", page) == [("30", "A"), ("20", "K1")]
+    lines = (await clinic.get("/stock/month.csv")).splitlines()[1:]
+    assert lines == [f'"{NAME} (tablet)",0,330,50,0,0,280']
