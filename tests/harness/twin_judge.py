@@ -40,6 +40,7 @@ ABOUT_THE_PLACE = {
     "messages.due": {},
     "cashier.unpaid": {},
     "gaps.show": {},
+    "stock.show": {},
 }
 
 

@@ -123,6 +123,7 @@ class TwinStory(Story):
             await self.end_sharing(*dice.choice([(case, first), (other, second)]))
         if dice.random() < 0.3:
             await self.referred_across(first, second)
+        await self.a_delivery(dice.choice([first, second]))
         for site in world.villages:
             await self.judge.compare(site, self.cases)
 
@@ -347,6 +348,19 @@ class TwinStory(Story):
         await self.world.do(site.first, "drugs.dispense", patient=case.id, **pack)
         lot = {"gtin": GTIN, "lot": serial.partition("S")[0], "reason": "contamination"}
         await self.world.do(self.world.county, "drugs.recall", **lot)
+
+    async def a_delivery(self, site):
+        """Loose goods come from the hospital, which may then find that it mistyped their date."""
+        self.told.append(f"a delivery to {site.name}")
+        goods = {"item": "Gauze", "quantity": "10", "lot": "G1"}
+        await self.at_hospital("stock.item", code="Gauze", name="Gauze", unit="roll")
+        await self.at_hospital("stock.receive", expiry="2090-03", **goods)
+        await self.at_hospital("stock.move", to=site.place, **goods)
+        await self.world.spread()
+        await self.world.do(site.first, "stock.receive", sent=True, **goods)
+        if self.dice.random() < 0.7:
+            await self.at_hospital("stock.receive", expiry="2089-03", **goods)
+        await self.world.spread()
 
     # --- mishaps --------------------------------------------------------------------------------
 

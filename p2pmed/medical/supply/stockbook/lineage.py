@@ -18,8 +18,16 @@ from p2pmed.medical.supply.shops import (
     facility_of,
 )
 from p2pmed.medical.supply.stockbook.queries import item_of
-from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept, StockMove, topics_of
-from p2pmed.medical.supply.stockbook.views import entries_of_lot, passed
+from p2pmed.medical.supply.stockbook.rules import (
+    SHELVES,
+    End,
+    Kept,
+    Move,
+    StockMove,
+    deliveries_to,
+    topics_of,
+)
+from p2pmed.medical.supply.stockbook.views import entries_of_lot, passed, sent_to
 
 if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
@@ -61,6 +69,12 @@ async def cite_deliveries(desk: Desk, sent: StockMove) -> None:
         for name in _earlier_entries(desk, item, move.source.place, sent.day, frozenset())
     ]
     await cast("NodeDesk", desk).cite(topics_of(sent), found)
+
+
+async def cite_new_date(desk: Desk, move: Move, entry_id: bytes) -> None:
+    """Have the county send an entry that corrects a lot's expiry date to all who got that lot."""
+    topics = deliveries_to(sent_to(desk, move.item, move.lot))
+    await cast("NodeDesk", desk).cite(topics, [entry_id])
 
 
 def _earlier_entries(

@@ -14,7 +14,7 @@ from p2pmed.medical.supply.shops import (
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
 from p2pmed.medical.supply.stockbook.keeping import unfit, which_lot
-from p2pmed.medical.supply.stockbook.lineage import cite_deliveries
+from p2pmed.medical.supply.stockbook.lineage import cite_deliveries, cite_new_date
 from p2pmed.medical.supply.stockbook.lot_names import dated_lot
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
 from p2pmed.medical.supply.stockbook.publishing import write
@@ -127,15 +127,24 @@ async def record(desk: Desk, asked: Asked) -> Moved:
     """Write it down. Raises ``ConfigError`` where something has to be said first."""
     is_arrival = (asked.source.kind, asked.target.kind) == (Kept.WAY, Kept.STORE)
     if not (is_arrival and came_by_note(desk, asked.goods.code, _lot(desk, asked), asked.quantity)):
-        receipt = await write(desk, body := _written(desk, asked))
-        await cite_deliveries(desk, body)
-        return _told(desk, asked, receipt)
+        return _told(desk, asked, await _write_and_cite(desk, _written(desk, asked)))
     # Its note has brought it from outside, so the shipment ends there.
     outside = End(place=asked.target.place, kind=Kept.OUTSIDE)
     settled = _written(desk, replace(asked, target=outside, reason=Why.RECEIVED))
-    moved = _told(desk, asked, await write(desk, settled))
+    moved = _told(desk, asked, await _write_and_cite(desk, settled))
     told = say("A delivery note has booked this already. If more has come, receive that too.")
     return replace(moved, warnings=(told, *moved.warnings))
+
+
+async def _write_and_cite(desk: Desk, body: StockMove) -> Receipt:
+    """Write a movement of one lot, and see that other places get what they need of it."""
+    move = body.moves[0]
+    is_new_date = move.expiry not in (0, expiry_of(desk.state(), move.item, move.lot))
+    receipt = await write(desk, body)
+    await cite_deliveries(desk, body)
+    if is_new_date:
+        await cite_new_date(desk, move, receipt.id)
+    return receipt
 
 
 def booked_by_note(desk: Desk, asked: Asked) -> Moved | None:

@@ -8,7 +8,7 @@ signs for its own shelves. Implements ``spec/stock.md``, clauses 1 to 7.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from enum import IntEnum
 from typing import Annotated, Any, Final
 
@@ -517,8 +517,13 @@ def _check_moves(act: Act[Any], view: View) -> Checked:
 def topics_of(body: StockMove) -> list[bytes]:
     """Deliveries to a place are a topic, so a sender hears that its goods have come."""
     ends = (end for move in body.moves for end in (move.source, move.target))
-    places = dict.fromkeys(facility_of(end.place) for end in ends if end.kind is Kept.WAY)
-    return [b"on the way to the place " + place.encode() for place in places]
+    return deliveries_to(end.place for end in ends if end.kind is Kept.WAY)
+
+
+def deliveries_to(places: Iterable[str]) -> list[bytes]:
+    """The topics of the deliveries to these places of the book."""
+    facilities = dict.fromkeys(map(facility_of, places))
+    return [b"on the way to the place " + each.encode() for each in facilities]
 
 
 def _dating(body: StockMove, state: Readable) -> list[bytes]:

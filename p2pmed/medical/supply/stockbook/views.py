@@ -202,6 +202,12 @@ def entries_of_lot(
     return _entries(desk, f"place = ? AND lot = ?{which}", place, lot, *more)
 
 
+def sent_to(desk: Desk, item: str, lot: str) -> list[str]:
+    """The places to which the book has a shipment of a lot, from anywhere."""
+    sql = "SELECT DISTINCT place FROM stock_came WHERE item = ? AND lot = ? AND sender != place"
+    return sorted(place for (place,) in desk.views.query(BOOK, sql, (item, lot)))
+
+
 def entries_since(desk: Desk, place: str, item: str, day: int) -> list[tuple[bytes, BookRow]]:
     """List a place's valid stock entries that put an item on a shelf or take it, from a day on."""
     return _entries(desk, "place = ? AND item = ? AND shelved = 1 AND day >= ?", place, item, day)
