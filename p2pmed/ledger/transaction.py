@@ -23,6 +23,7 @@ from typing import Annotated, Any, NamedTuple
 import msgspec
 
 from p2pmed.errors import DecodeError, InvalidTransaction
+from p2pmed.ledger.enclosing import Typed, enclose, unpack
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, REFS_MAX
 from p2pmed.values import Value, replace
 from p2pmed.wire import cbor, codec, cose
@@ -106,6 +107,8 @@ class Entry(Value, eq=False):
     """Of its loose key; empty if it never had one."""
     loose: bytes = b""
     """The loose key; empty if it never had one, or if it was destroyed."""
+    is_enclosed: bool = False
+    """Whether it was signed inside another type (``enclosing.py``); ``envelope`` is unpacked."""
 
     @property
     def is_blank(self) -> bool:
@@ -159,7 +162,8 @@ def sign_entry(
     ``loose`` is the key (``LOOSE_BYTES``) that parts of the body are masked with, or empty.
     Raises ``InvalidTransaction`` or ``DecodeError`` if a reader would refuse it.
     """
-    fields = codec.plain(envelope)[1:]
+    outer = enclose(envelope.kind, envelope.kind_version, envelope.body)
+    fields = codec.plain(_retyped(envelope, outer) if outer else envelope)[1:]
     version = TOMBSTONE if envelope.version == TOMBSTONE else PLAIN
     spelled = [LOOSE, *fields, _mark(loose)] if loose else [version, *fields]
     payload = cbor.encode_new(spelled)
@@ -228,9 +232,16 @@ def _entry(signed: cose.Signed, envelope: Envelope, mark: bytes) -> Entry:
     if bool(signed.loose) != bool(mark) or (loose and _mark(loose) != mark):
         raise DecodeError("a loose key that is not the one that was signed for")
     lane = _lane(signed.signer, envelope.incarnation)
-    return Entry(
+    entry = Entry(
         signed.id, lane, envelope, signed.raw, signed.signature, signed.to_be_signed, mark, loose
     )
+    inner = unpack(envelope.kind, envelope.kind_version, envelope.body)
+    return replace(entry, envelope=_retyped(envelope, inner), is_enclosed=True) if inner else entry
+
+
+def _retyped(envelope: Envelope, typed: Typed) -> Envelope:
+    kind, version, body = typed
+    return msgspec.structs.replace(envelope, kind=kind, kind_version=version, body=body)
 
 
 def batches(raws: Iterable[bytes]) -> Iterator[tuple[bytes, ...]]:

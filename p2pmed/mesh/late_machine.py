@@ -92,7 +92,7 @@ class History(Villages, Protocol):
 
 def _lacked_something(state: Readable, entry: Entry, kind: Kind[Any], first: str | None) -> bool:
     """Whether an entry got its first verdict without its type, its bytes, or a laptop's join."""
-    if first == Rejection.UNKNOWN_TYPE or was_lost(state, entry):
+    if outcomes.lacked_type(entry, first) or was_lost(state, entry):
         return True
     return first in AS_A_STRANGER and not kind.ordered and follows_late_join(state, entry)
 

@@ -31,6 +31,7 @@ from typing import Any, Final
 from p2pmed.errors import DecodeError
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal, Registry
+from p2pmed.ledger import enclosing
 from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.colleagues import has_lent_role
@@ -122,7 +123,7 @@ class MedicalMachine:
         envelope = entry.envelope
         kind = self.registry.find(envelope.kind, envelope.kind_version)
         if kind is None:
-            return _REFUSED[Rejection.UNKNOWN_TYPE]
+            return _REFUSED[self._without_type(entry)]
         try:
             body: Wire = codec.convert(envelope.body, kind.body)
         except DecodeError:
@@ -150,6 +151,12 @@ class MedicalMachine:
             record_discrepancy(view, no.reason.value, no.other, entry.id, context.time_ms)
             return Verdict(code=no.reason.value, other=no.other)
         return _REFUSED.get(no) or Verdict(code=no.value)
+
+    def _without_type(self, entry: Entry) -> Rejection:
+        """Earlier releases judge an enclosed entry as the type that encloses it."""
+        is_older = entry.is_enclosed and self.edition < enclosing.SINCE
+        is_misfit = is_older and self.registry.find(enclosing.OUTER, 1) is not None
+        return Rejection.MALFORMED if is_misfit else Rejection.UNKNOWN_TYPE
 
     def _unheard_renewed(
         self, kind: Kind[Any], member: Member, entry: Entry, view: View, context: BlockContext

@@ -41,6 +41,7 @@ async def test_referrals_and_answers_pass_before_and_after_the_last_update(
             await refer_and_answer(county, mu, "Wound"),
         ]
         new = county if old is mu else mu
+        assert await new.do("write_new_types") is True
         *_, to_old = await refer_and_answer(new, old, "Gout")
         *_, to_new = await refer_and_answer(old, new, "Rash")
         assert await new.do("correct", to_old, "Finding") is True
@@ -48,8 +49,12 @@ async def test_referrals_and_answers_pass_before_and_after_the_last_update(
         await old.wait_for(1, "notes", to_old)
         await new.wait_for([False], "changes", to_new)
         assert [await each.do("warnings") for each in both] == [[], []]
+        for each in both:
+            await each.wait_for([0], "alarms")
         await old.start(environment(), both)
         await old.wait_for(True, "has_newest_rules")
+        kinds = ["access.decline", "price.mistake"] if new is county else ["access.decline"]
+        await old.wait_for([[each, "applied"] for each in kinds], "new_types")
         await new.wait_for([True], "changes", to_new)
         await old.wait_for([True], "changes", to_old)
         cases.append(await refer_and_answer(mu, county, "Cough"))
@@ -58,6 +63,8 @@ async def test_referrals_and_answers_pass_before_and_after_the_last_update(
             assert await receiver.do("letter", referral) == [reason, True]
             assert await sender.do("answers", referral) == [f"No {reason}"]
         assert await mu.do("has_copies") is True
+        for each in both:
+            await each.wait_for([0], "alarms")
         said = [text for each in both for text in await each.do("warnings")]
         # A county is off while it is updated, and its village says so.
         assert [text for text in said if old is mu or "out of reach" not in text] == []

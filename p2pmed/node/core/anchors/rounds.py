@@ -50,7 +50,7 @@ from p2pmed.mesh.county import (
 from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.machine import MedicalMachine, kind_under
 from p2pmed.mesh.merging import IMPORT
-from p2pmed.mesh.outcomes import RESUME, is_spend, outcome_of, waits_for_witness
+from p2pmed.mesh.outcomes import RESUME, is_spend, lacked_type, outcome_of, waits_for_witness
 from p2pmed.mesh.own_types import is_own_type
 from p2pmed.mesh.postponing import is_postponed
 from p2pmed.mesh.reclaiming import RECLAIM
@@ -467,7 +467,7 @@ class Anchoring(Component):
             first = self.villages.first_verdict(home.ledger, entry.id)
             if first == Rejection.CARRIED and waits_for_witness(state, entry.id):
                 return False
-            if first == Rejection.UNKNOWN_TYPE:
+            if lacked_type(entry, first):
                 return self._is_local(entry) or self.was_anchored_before_resuming(
                     home.ledger, entry
                 )

@@ -42,7 +42,7 @@ from p2pmed.mesh.county import (
 )
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import MeshImport, admissions
-from p2pmed.mesh.outcomes import is_spend, outcome_of
+from p2pmed.mesh.outcomes import is_spend, lacked_type, outcome_of
 from p2pmed.mesh.seat_changes import MeshJoin, MeshKeys
 from p2pmed.mesh.seats import KEYS_AHEAD, keys_ahead, nodes_of
 from p2pmed.node.core.component import Component
@@ -121,7 +121,7 @@ class Migration(Component):
         if verdict is not None and verdict.applied:
             return *self.first_block(home, entry, height or 0), verdict
         later = outcome_of(home.chain.state, entry.id) if verdict else None
-        if verdict is None or verdict.code in (Rejection.CARRIED, Rejection.UNKNOWN_TYPE):
+        if verdict is None or verdict.code == Rejection.CARRIED or lacked_type(entry, verdict.code):
             former = self._former_place(entry)
             if former and not (later and former[2].code == Rejection.UNKNOWN_TYPE):
                 return former

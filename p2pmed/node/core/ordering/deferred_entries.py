@@ -17,6 +17,7 @@ from p2pmed.engine import Instant, earliest
 from p2pmed.errors import LocalProtocolError, RottenRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.enclosing import ENCLOSED
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.tombstones import LOST_ROWS, was_lost
@@ -33,6 +34,7 @@ from p2pmed.mesh.outcomes import (
     RESUME,
     is_spend,
     keeps_outcomes,
+    lacked_type,
     outcome_of,
     waits_for_witness,
     witnessed_by,
@@ -59,8 +61,11 @@ WAITING_MAX: Final = 65_536
 NAMED_MAX: Final = 8 * REFS_MAX
 """Entries read in one turn."""
 
-_UNKNOWN: Final = cbor.encode([Rejection.UNKNOWN_TYPE.value, b""])
-_AS_A_STRANGER: Final = frozenset(cbor.encode([each.value, b""]) for each in AS_A_STRANGER)
+_MAY_WAIT: Final = {
+    cbor.encode([each.value, b""]): each
+    for each in (Rejection.UNKNOWN_TYPE, Rejection.MALFORMED, *AS_A_STRANGER)
+}
+"""The refusals after which an entry may be executed again, by their stored form."""
 
 
 class _Waiting(Value):
@@ -133,7 +138,8 @@ class DeferredEntries(Component):
         # If one of a recovered ledger is a spend, it never counts: nothing can be promised for it.
         elder = home.founding.genesis.predecessor
         rows = (r for r in self._waiting.values() if not elder or r.ledger != elder)
-        return Counter(r.kind for r in rows if not late or not rules.find(r.kind, r.version))
+        kinds = (r.kind for r in rows if not late or not rules.find(r.kind, r.version))
+        return Counter(each for each in kinds if each not in ENCLOSED)  # they alarm nobody
 
     def types_waiting(self, village: bytes) -> list[str] | None:
         """The types of which a village's entries may wait; ``None`` if that is not known."""
@@ -155,7 +161,7 @@ class DeferredEntries(Component):
                 self._named.clear()
             if entry.is_tombstone:
                 self._note_lost(home)
-            elif verdict.code == Rejection.UNKNOWN_TYPE or (
+            elif lacked_type(entry, verdict.code) or (
                 verdict.code == Rejection.CARRIED and self._is_late(home, entry)
             ):
                 self._note(home, entry)
@@ -285,9 +291,9 @@ class DeferredEntries(Component):
         # The scrub tells of a rotten row, and the search is made anew after its repair.
         with suppress(RottenRow):
             for name, verdict in rows_under(self._disk, Space.VERDICT, home.ledger):
-                may_wait = verdict == _UNKNOWN or verdict in _AS_A_STRANGER
-                entry = self._logs.find(name) if may_wait else None
-                if entry and (verdict == _UNKNOWN or self._lacked_a_join(home, entry)):
+                code = _MAY_WAIT.get(verdict)
+                entry = self._logs.find(name) if code else None
+                if entry and (lacked_type(entry, code) or self._lacked_a_join(home, entry, code)):
                     self._note(home, entry)
             self._note_lost(home)
         for ledger in closed:
@@ -295,7 +301,9 @@ class DeferredEntries(Component):
                 if self._is_late(home, entry):
                     self._note(home, entry)
 
-    def _lacked_a_join(self, home: LocalLedger, entry: Entry) -> bool:
+    def _lacked_a_join(self, home: LocalLedger, entry: Entry, code: str | None) -> bool:
+        if code not in AS_A_STRANGER:
+            return False
         kind = self._anchoring.registry.find(entry.kind, entry.envelope.kind_version)
         return kind is not None and not kind.ordered and follows_late_join(home.chain.state, entry)
 

@@ -50,6 +50,7 @@ _EXPECTED: Final = b"county judges."
 _REVIVED: Final = b"revived entries."
 """As an incarnation: not a log, but the list of a place's revived entries (``lost_work.py``)."""
 _COUNTS: Final = cbor.encode([APPLIED, b""])
+_MALFORMED: Final = cbor.encode([Rejection.MALFORMED.value, b""])
 
 
 def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
@@ -138,12 +139,18 @@ class CountyVerdicts:
         """Remember what an answer says; durable with the next commit."""
         for row in content.rows:
             name = row.key.removeprefix(RESULT)
+            if row.value == _MALFORMED and self._is_enclosed(name):
+                continue  # a county before edition 12 executes it once it is updated
             key, counts = (_REFUSED if len(name) == 32 else _READ) + name, row.value == _COUNTS
             self._disk.stage(Space.LOCAL, key, None if counts else row.value)
             if counts:
                 self._node.anchoring.note_revived(name)
             if len(name) == 32:  # kept timelines mark what the county refuses
                 self._node.logs.note_changed()
+
+    def _is_enclosed(self, entry_id: bytes) -> bool:
+        entry = self._node.logs.find_intact(entry_id)
+        return entry is not None and entry.is_enclosed
 
     def is_taken(self, entry: Entry) -> bool:
         """Whether a county is known to count an entry, also if this node is that county."""
