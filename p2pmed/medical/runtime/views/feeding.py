@@ -94,6 +94,8 @@ class _Plan:
     """Of the records whose category this device can tell."""
     source: bytes = b""
     """``OpenedRecord.source``."""
+    lacking: bytes = b""
+    """The place of an entry of hers that is out of reach."""
 
     def wants(self, view: View, entry: Entry) -> bool:
         records, category = self.queued[view], self.categories.get(entry.id)
@@ -131,23 +133,22 @@ class Batch:
         node, plans, size = self._node, list[_Plan](), 0
         self._follower.watching.append(self._changed)
         try:
-            with node.sessions.unattended(), node.opener.lasting(), partly() as self._reach:
+            with node.sessions.unattended(), node.opener.lasting():
                 for patient in patients:
-                    plans.append(await self._plan(patient))
+                    with partly() as reach:
+                        plans.append(await self._plan(patient))
+                    plans[-1].lacking = reach.place
                     size += len(plans[-1].candidates) + 1
                     if size >= RECORDS_MAX or len(plans) == PATIENTS_MAX:
                         break
                 for stage in (self._find_keys, self._choose_all):
                     for plan in filter(lambda plan: plan.wanted, plans):
                         await self._pause()
-                        await stage(plan)
-                readable = [(plan.ring, plan.readable) for plan in plans if plan.ring is not None]
-                async with node.reader.to_index(readable, self._pause):
-                    for at in range(0, len(plans), COMMITTED_AT_ONCE):
-                        await self._feed(plans[at : at + COMMITTED_AT_ONCE])
-                        if size > MUCH:
-                            is_last = at + COMMITTED_AT_ONCE >= len(plans)
-                            await self._follower.commit_much(fold=is_last)
+                        with partly() as reach:
+                            await stage(plan)
+                        plan.lacking = reach.place or plan.lacking
+                with partly() as self._reach:
+                    await self._feed_all(plans, is_much=size > MUCH)
             return size
         finally:
             self._follower.watching[:] = [
@@ -166,6 +167,14 @@ class Batch:
             self._paused = time.monotonic()
 
     # --- choosing -----------------------------------------------------------------------------
+
+    async def _feed_all(self, plans: list[_Plan], *, is_much: bool) -> None:
+        readable = [(plan.ring, plan.readable) for plan in plans if plan.ring is not None]
+        async with self._node.reader.to_index(readable, self._pause):
+            for at in range(0, len(plans), COMMITTED_AT_ONCE):
+                await self._feed(plans[at : at + COMMITTED_AT_ONCE])
+                if is_much:
+                    await self._follower.commit_much(fold=at + COMMITTED_AT_ONCE >= len(plans))
 
     async def _plan(self, patient: bytes) -> _Plan:
         await self._node.desk.find_parts(patient)
@@ -401,11 +410,11 @@ class Batch:
         is_first = self._follower.register(patient, plan.ours, *plan.permission)
         for view, (rows, closed) in mapped.items():
             mine = view.name, patient
-            if self._reach and self._reach.place:
+            if place := plan.lacking or (self._reach and self._reach.place):
                 lacking = "INSERT OR IGNORE INTO lacking VALUES (?, ?, ?)"
                 is_whole = view.categories == () and not view.ours_only  # no registration goes
                 name = "" if is_whole else view.name
-                store.sql.execute(lacking, (self._reach.place, name, patient))
+                store.sql.execute(lacking, (place, name, patient))
             if is_first:
                 pass
             elif b"" in plan.queued[view] and not view.fill:
