@@ -9,15 +9,16 @@ from contextlib import asynccontextmanager
 import pytest
 import skipping_time
 
-from p2pmed import MeshPolicy
+from p2pmed import MeshPolicy, open_node
 from p2pmed.errors import CredentialError
+from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.referrals import ahead
 from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.copies.lists import Lists
 from p2pmed.testing import local_network
-from p2pmed.testing.homes import ACCEPTS
+from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from tests.node.test_sync_times import ask
@@ -171,5 +172,49 @@ def test_a_village_proves_an_entry_that_it_has_as_a_copy():
             other = replace(decode_proof(raw), entry=never_taken.raw)
             with pytest.raises(CredentialError, match="does not take"):
                 check_proof(codec.encode(other))
+
+    skipping_time.run(story, 1)
+
+
+def test_an_erasure_follows_a_single_entry_that_was_cited():
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, *_):
+            who = Demographics(
+                patient=town.patients.new_pseudonym(), names=(PatientName(family="Cited"),)
+            )
+            made = await town.cards.enrol(who)
+            cited = await town.patients.add(result(made.patient, "Urea"), patient=made.patient)
+            await town.desk.cite([patient], [cited.id])
+            await rest()
+            assert not mu.find(cited.id).is_blank
+            async with town.cards.present(made.card.text) as card:
+                wish = {"reason": "patient-wish", "for_good": True, "by": card}
+                await town.erasure.erase_patient(made.patient, **wish)
+            await rest()
+            assert mu.find(cited.id).is_blank
+
+    skipping_time.run(story, 1)
+
+
+def test_a_grant_waits_for_a_laptop_that_has_never_called():
+    async def story(move_wall):
+        async with local_network() as network, asyncio.timeout(7_200):
+            town = await network.open(network.home("hospital", place="shan/town"))
+            mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+            home = network.home("clinic", place="shan/tam")
+            async with open_node(home, passphrase=PASSPHRASE, network=False) as unheard:
+                key = unheard.box_key
+            for node in (town, mu):
+                await node.found_mesh()
+            await rest()
+            await town.consent.grant(patient := await register(town, "Sai"), key)
+            await rest()
+            lists = Lists(town.desk.disk)
+            assert lists.unplaced()
+            tam = await network.open(home, mesh=VILLAGE)
+            await tam.found_mesh()
+            await asyncio.sleep(120)
+            assert (knows_of(tam, patient), knows_of(mu, patient)) == (True, False)
+            assert lists.unplaced() == []
 
     skipping_time.run(story, 1)
