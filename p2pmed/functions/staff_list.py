@@ -7,7 +7,7 @@ has replaced, the lesser rights hold. Implements ``spec/facilities.md``, section
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import StrEnum
 from functools import reduce
 from typing import Final
@@ -151,7 +151,7 @@ class StaffList:
     def in_force(self, name: str) -> list[Decision]:
         """The decisions about a person that nothing has replaced, the oldest first."""
         about = self._about.get(person_of(name), {})
-        replaced = {key for each in about.values() for key in each.replaces}
+        replaced = {key for each in about.values() for key in each.replaces} | _outdated(about)
         found = sorted((each.at, key) for key, each in about.items() if key not in replaced)
         return [about[key] for _, key in found]
 
@@ -176,12 +176,16 @@ class StaffList:
         return Standing(reduce(lesser, roles))
 
     def _counting(self, name: str, key: bytes) -> list[Decision]:
-        """An update lowers nobody: an inherited account goes by no other inherited one."""
+        """An update lowers nobody: an inherited account goes by no other inherited one.
+
+        Two about one account differ if 0.8.0 kept her as her laptop's last administrator.
+        """
         found = self.in_force(name)
         own = [each for each in found if each.origin is Basis.INHERITED and key in each.keys]
         if not own or any(each.origin is Basis.BROUGHT for each in found):
             return found
-        return [*own, *(each for each in found if each.origin is not Basis.INHERITED)]
+        held = max(own, key=lambda each: len(covered_by(each.roles)))
+        return [held, *(each for each in found if each.origin is not Basis.INHERITED)]
 
     def due(self, account: Applied, last_administrator: str = "") -> Standing:
         """The roles, or the removal, that a laptop must apply to an account."""
@@ -281,6 +285,13 @@ class StaffList:
             elif (roles := _known(found.roles)) != each.roles:
                 changed = max(each.changed + 1, self.in_force(each.name)[-1].at)
                 self.accounts[key] = replace(each, roles=roles, changed=changed)
+
+
+def _outdated(about: Mapping[bytes, Decision]) -> set[bytes]:
+    """The inherited decisions about an account of which another laptop had a newer state."""
+    inherited = {key: each for key, each in about.items() if each.origin is Basis.INHERITED}
+    newest = {each.keys: each.at for each in sorted(inherited.values(), key=lambda e: e.at)}
+    return {key for key, each in inherited.items() if each.at < newest[each.keys]}
 
 
 def _inherited(decisions: Iterable[Decision]) -> list[bytes]:

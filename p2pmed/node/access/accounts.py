@@ -250,7 +250,7 @@ class LocalAccounts:
     def _as_account(self, staff: StaffList, local: Applied) -> Account:
         known = staff.accounts.get(local.person)
         roles = tuple(each for each in StaffRole if each in local.roles)
-        changed = known.changed if known else self._node.desk.now_ms()
+        changed = known.changed + (known.roles != roles) if known else self._node.desk.now_ms()
         return Account(local.person, local.name, roles, changed, is_removed=False)
 
     def _note_keys(self, staff: StaffList, local: Sequence[Applied]) -> None:

@@ -14,8 +14,8 @@ from p2pmed.medical.oversight.facility.staff_applicants import ApplicantAccounts
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
 from p2pmed.medical.record.facility_notes import NOTE
-from p2pmed.mesh.colleagues import JOINED
-from p2pmed.mesh.successors import with_predecessors
+from p2pmed.mesh.colleagues import JOINED, has_admission
+from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -32,6 +32,8 @@ PADDED_TO: Final = 1024
 READ: Final = LocalTable(b"clinic staff read.", erased="never")
 SENT: Final = LocalTable(b"clinic staff sent.", erased="never")
 """One row: a digest of the list that was sent last, and of its readers."""
+OLDER: Final = LocalTable(b"clinic staff older.", erased="never")
+"""By a laptop: the accounts in its notes of 0.8.0, until all notes that have come are read."""
 MEMBERSHIP: Final = LocalTable(b"clinic staff member.", erased="never")
 """One row: ``_APART``, or ``_INSIDE`` and the id of this laptop's last join."""
 _APART: Final = b"apart"
@@ -106,8 +108,28 @@ class ClinicStaff:
                     self._take(staff, notes)
                 has_news = True
             await self._desk.give_way()
-        if has_news:
+        if self._take_older() or has_news:
             self._accounts.update()
+
+    def _take_older(self) -> bool:
+        """Take in each list of 0.8.0 last and as a whole, or its history would be decided again."""
+        disk = self._desk.disk
+        rows = list(OLDER.rows(disk))
+        for device, raw in rows:
+            with self._accounts.changing(applies=False) as staff:
+                staff.merge_older(codec.decode(raw, _OlderNote).accounts, device)
+            OLDER.put(disk, device, None)
+        return bool(rows)
+
+    def _keep_older(self, device: bytes, accounts: Iterable[Account]) -> None:
+        """In 0.8.0, a laptop that got the key without an admission decided only for itself."""
+        desk, state = self._desk, self._desk.state()
+        is_admitted = all(has_admission(state, each) for each in (desk.key, device))
+        if is_admitted or acts_as(state, desk.key, device):
+            raw = OLDER.get(desk.disk, device)
+            theirs = StaffList(codec.decode(raw, _OlderNote).accounts if raw else ())
+            theirs.merge(accounts)
+            OLDER.put(desk.disk, device, codec.encode(_OlderNote((*theirs.accounts.values(),))))
 
     def _counts(self, entry: Entry) -> bool:
         """What a laptop decided before it joined was not the clinic's."""
@@ -119,13 +141,11 @@ class ClinicStaff:
         return max(((row.hlc, row.id) for _, row in rows), default=(0, b""))
 
     def _take(self, staff: StaffList, notes: Sequence[tuple[Entry, bytes]]) -> None:
-        older: list[Account] = []
         for entry, text in notes:
             with suppress(DecodeError):  # a damaged note takes nothing from the others
                 self._take_parts(staff, entry, codec.decode(text, _Note))
             with suppress(DecodeError):
-                older += codec.decode(text, _OlderNote).accounts
-        staff.merge_older(older, notes[0][0].author)  # a batch is of one log
+                self._keep_older(entry.author, codec.decode(text, _OlderNote).accounts)
 
     def _take_parts(self, staff: StaffList, entry: Entry, note: _Note) -> None:
         for part in note.parts:

@@ -43,6 +43,21 @@ def test_an_update_lowers_nobody_until_somebody_decides():
     assert updated(NURSE, NURSE)[0].open_question("Aye") == ""
 
 
+def test_an_update_keeps_the_administrator_whom_her_laptop_had_spared():
+    staff, (here, _) = updated(NURSE, NURSE)
+    staff.inherit([replace(here, roles=(spared := (*NURSE, StaffRole.ADMINISTRATOR)))])
+    assert (held(staff), staff.open_question("Aye")) == ([spared, NURSE], "differs")
+
+
+def test_a_change_that_a_laptop_had_not_heard_before_its_update_holds():
+    for before, after in ((RECEPTION, NURSE), (NURSE, RECEPTION)):
+        staff, accounts = updated(before, before)
+        staff.inherit(replace(each, roles=after, changed=2) for each in accounts)
+        assert (held(staff), staff.open_question("Aye")) == ([after, after], "")
+        staff.decide(Decision("Aye", Basis.DECIDED))
+        assert held(staff) == [(), ()]
+
+
 def test_an_older_laptop_promotes_and_removes():
     staff, accounts = updated(RECEPTION, RECEPTION)
     staff.merge_older([replace(each, roles=NURSE, changed=5) for each in accounts], OLD)
