@@ -5,6 +5,7 @@ import enum
 import inspect
 import re
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from valid_arguments import UNKNOWN, UNKNOWN_PATIENT, valid_arguments
@@ -80,6 +81,21 @@ async def test_roles_and_authorship_follow_the_person_of_each_request(node, pati
     with pytest.raises(Locked):
         await save("Li")
     assert await save("Wu")
+
+
+@with_a_patient
+async def test_a_key_is_forgotten_after_a_week(node, patient):
+    async def intake(days):
+        clock = node.desk.clock
+        with patch.object(clock, "wall_ms", return_value=start + days * 86_400_000):
+            async with node.request(once_key="form-1"):
+                return await node.submit(AllergyIntolerance(patient=patient, substance="Egg"))
+
+    start = node.desk.clock.wall_ms()
+    first = await intake(0)
+    with pytest.raises(Conflict):
+        await intake(6)
+    assert (await intake(8)).id != first.id
 
 
 @with_a_patient

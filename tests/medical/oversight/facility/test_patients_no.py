@@ -7,7 +7,7 @@ import pytest
 from one_clinic import place_of
 from served_pages import pages_of
 
-from p2pmed.errors import Denied
+from p2pmed.errors import Denied, NotFound
 from p2pmed.medical.record.access.recall_contacts import contacts
 
 pytestmark = pytest.mark.parametrize("way", ["one place"])
@@ -160,3 +160,43 @@ async def test_a_no_to_a_laptop_before_its_admission_is_none_to_the_clinic(lapto
     assert a.opener.grants(patient)
     await laptops.sync(a, b)
     assert [bool(each.opener.grants(patient)) for each in (a, b)] == [True, True]
+
+
+async def test_an_unknown_patient_is_told_from_one_of_another_clinic(laptops, opened_at):
+    a, far = await opened_at("A", holds_all=True), await laptops.open("Far", "shan/tam")
+    patient = await register(far)
+    await laptops.sync(a, far)
+    with pytest.raises(NotFound):
+        await a.consent.withdraw(bytes(range(16)), own=True)
+    with pytest.raises(Denied, match="holds no key") as refused:
+        await a.consent.withdraw(patient, own=True)
+    assert not isinstance(refused.value, NotFound)
+
+
+@pytest.mark.parametrize("is_visitor", [False, True])
+async def test_her_card_opens_again_what_a_stolen_laptop_had_passed_on(
+    laptops, opened_at, is_visitor
+):
+    a, b, far = (
+        await laptops.open("A"),
+        await laptops.open("B"),
+        await laptops.open("F", "shan/tam"),
+    )
+    county = await opened_at("Shan", "county", "shan")
+    patient = await register(home := far if is_visitor else a)
+    card = (await home.cards.make(patient)).text
+    own = (await a.registration.receive(family="Soe", birth_date="1960-01-02")).patient
+    await home.visits.record(patient, diagnoses=["Asthma"])
+    if not is_visitor:
+        await a.consent.withdraw(patient, own=True)
+    await laptops.sync(a, b, far, county)
+    await a.consent.treat(patient, card=await a.cards.open(card))
+    await laptops.admit(a, b, far, county)
+    assert b.opener.grants(patient)
+    await county.service("itself").revoke(a.key, keep=(b.key,))
+    await laptops.sync(b, far, county)
+    assert (bool(b.opener.grants(own)), b.opener.grants(patient)) == (True, [])
+    await b.consent.treat(patient, card=await b.cards.open(card))
+    await b.visits.record(patient, diagnoses=["Gout"])
+    record = b"".join(each.resource or b"" for each in await b.patients.timeline(patient))
+    assert (b"Asthma" in record, b"Gout" in record) == (True, True)

@@ -182,6 +182,7 @@ async def test_a_laptop_without_an_administrator_works_on_and_is_taken_over(lapt
             await staff.take_over(name, code, words=WORDS)
     await ask(west, "staff.take-over", name="Hla", code=code, words=WORDS)
     assert roles_at(west) == {"Aye": ["nurse"], "Hla": []}
+    assert not west.sessions.accounts.own_report().exposed_envelope
     with pytest.raises(ConfigError, match="no envelope"):  # Mya has kept the words
         await use_envelope(west, paper, WORDS, "Hla")
 
