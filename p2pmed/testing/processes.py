@@ -15,7 +15,7 @@ import signal
 import sys
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, suppress
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -30,7 +30,7 @@ from p2pmed.system.processes import start_in_loop
 from p2pmed.testing.forked import Forked
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
 from p2pmed.testing.namespaces import Lan, Loopback
-from p2pmed.web.asking import KEY_HEADER, SOCKET
+from p2pmed.web.asking import KEY_HEADER, SOCKET, socket_path
 
 READY_S: Final = 300.0
 FORM_S: Final = 300.0
@@ -171,21 +171,32 @@ class RealNode:
         if self._process is not None and self._process.returncode is None:
             self._process.send_signal(number)
 
-    def _control(self) -> tuple[aiohttp.BaseConnector, str, dict[str, str]]:
+    def _control(self, stack: ExitStack) -> tuple[aiohttp.BaseConnector, str, dict[str, str]]:
         """A node on Windows names a port and a key where the others have a socket."""
         with suppress(OSError):
             port, key = (self.home / SOCKET).read_text(encoding="ascii").split()
             return aiohttp.TCPConnector(), f"127.0.0.1:{port}", {KEY_HEADER: key}
         if not (self.home / SOCKET).is_socket():
             raise NotAsked(f"{self.name} does not listen")
-        return aiohttp.UnixConnector(path=os.path.relpath(self.home / SOCKET)), "node", {}
+        return aiohttp.UnixConnector(path=stack.enter_context(socket_path(self.home))), "node", {}
 
     async def ask(self, operation: str, seconds: float, **values: Any) -> dict[str, Any]:
         """One operation, over the control socket.
 
         Raises ``NotAsked`` (nothing happened), ``NotKnown`` (it may have) or ``Refused``.
         """
-        connector, host, headers = self._control()
+        with ExitStack() as stack:
+            return await self._post(*self._control(stack), operation, seconds, values)
+
+    async def _post(
+        self,
+        connector: aiohttp.BaseConnector,
+        host: str,
+        headers: dict[str, str],
+        operation: str,
+        seconds: float,
+        values: dict[str, Any],
+    ) -> dict[str, Any]:
         timeout = aiohttp.ClientTimeout(total=seconds)
         try:
             async with (

@@ -17,7 +17,6 @@ from typing import Any
 
 import pytest
 
-from p2pmed.errors import P2pmedError
 from p2pmed.node.home.config import Config
 from p2pmed.testing.homes import PASSPHRASE
 from p2pmed.testing.namespaces import Lan, lan, why_not
@@ -38,10 +37,7 @@ def permitted() -> None:
 
 async def peers(node: RealNode) -> list[dict[str, Any]]:
     """Who is connected to ``node``."""
-    try:
-        return list((await node.ask("general.peers", 10))["peers"])
-    except P2pmedError:
-        return []
+    return list((await node.ask("general.peers", 30))["peers"])
 
 
 async def took(what: str, question: Callable[[], Awaitable[bool]]) -> None:
