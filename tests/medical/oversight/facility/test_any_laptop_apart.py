@@ -368,7 +368,12 @@ PLANTED = {
         "enter_twice",
         {"twice"},
     ),
-    "no turns": ("runtime.desk.turn_of", lambda *_: nullcontext(), "gather", {"gathered", "lots"}),
+    "no turns": (
+        "runtime.desk.turn_of",
+        lambda *_, **__: nullcontext(),
+        "gather",
+        {"gathered", "lots"},
+    ),
     "a restore forgets": (
         "supply.stockbook.shelf_notes._copy",
         copy_unless(lambda desk, entry: entry.author == desk.key),
