@@ -193,8 +193,9 @@ async def test_a_shop_does_not_carry_out_the_clinics_transfer(village, opened_at
     await meet(clinic, shop, county, north)
     order = await county.reserves.sign(NAME, "50", "shan/mu", "shan/north")
     await meet(clinic, shop, county)
-    with pytest.raises(Denied, match="only shan/mu"):
+    with pytest.raises(Denied, match="only shan/mu") as raised:
         await shop.reserves.send(order.id)
+    assert "use the clinic's" in raised.value.hint
     await clinic.reserves.send(order.id)
     assert (lying(clinic), lying(shop)) == (180, 0)
 
