@@ -9,7 +9,7 @@ from p2pmed.errors import Conflict
 from p2pmed.medical.care.prescriptions import service
 from p2pmed.testing import local_network, until
 from p2pmed.testing.homes import PASSPHRASE
-from tests.medical.care.prescriptions.test_prescriptions import registered
+from tests.medical.care.prescriptions.test_prescriptions import known_in, registered, two_villages
 
 
 async def issue(clinic, **how):
@@ -60,3 +60,13 @@ async def test_a_prescriber_cut_off_from_its_validators_offers_a_week(monkeypatc
         await must_offer_a_week(clinic, issued.code)
         assert (await clinic.prescriptions.look_up(reserved.code)).offered == 42
         assert (await clinic.prescriptions.give(reserved.code)).gave == "42\u00a0capsules"
+
+
+async def test_a_pharmacy_that_decides_alone_still_needs_the_prescribers_mesh():
+    async with local_network() as network:
+        clinic, south = await two_villages(network)
+        issued = await known_in(south, clinic)
+        south.service("itself").online(False)
+        await until(lambda: not south.desk.has_peers, "the cut")
+        shown = south.prescriptions.show(issued.code)
+        assert (shown.known, shown.needs_answer, shown.offered) == (True, True, 14)
