@@ -410,11 +410,7 @@ class Batch:
         is_first = self._follower.register(patient, plan.ours, *plan.permission)
         for view, (rows, closed) in mapped.items():
             mine = view.name, patient
-            if place := plan.lacking or (self._reach and self._reach.place):
-                lacking = "INSERT OR IGNORE INTO lacking VALUES (?, ?, ?)"
-                is_whole = view.categories == () and not view.ours_only  # no registration goes
-                name = "" if is_whole else view.name
-                store.sql.execute(lacking, (place, name, patient))
+            self._note_lacking(plan, view)
             if is_first:
                 pass
             elif b"" in plan.queued[view] and not view.fill:
@@ -431,6 +427,13 @@ class Batch:
             if view.summary:
                 self._summarise(view, view.summary, patient)
         store.sql.execute(f"DELETE FROM queued WHERE {self._of_these}", (*self._views, patient))
+
+    def _note_lacking(self, plan: _Plan, view: View) -> None:
+        """Remember that a patient's rows were made without an entry that is out of reach."""
+        if place := plan.lacking or (self._reach and self._reach.place):
+            is_whole = view.categories == () and not view.ours_only  # no registration goes
+            row = place, "" if is_whole else view.name, plan.patient
+            self._store.sql.execute("INSERT OR IGNORE INTO lacking VALUES (?, ?, ?)", row)
 
     def _summarise(self, view: View, summary: Callable[[Any], Iterable[Row]], who: bytes) -> None:
         sql = "SELECT * FROM {} WHERE patient = ? ORDER BY record, rowid"

@@ -121,7 +121,7 @@ class Migration(Component):
         if verdict is not None and verdict.applied:
             return *self.first_block(home, entry, height or 0), verdict
         later = outcome_of(home.chain.state, entry.id) if verdict else None
-        if verdict is None or verdict.code == Rejection.CARRIED or lacked_type(entry, verdict.code):
+        if verdict is None or _is_undecided(entry, verdict):
             former = self._former_place(entry)
             if former and not (later and former[2].code == Rejection.UNKNOWN_TYPE):
                 return former
@@ -356,3 +356,8 @@ class Migration(Component):
         for key in lost:
             keys.forget(key)
         self._keep(turn, replace(move, last=last.id, keyed=True))
+
+
+def _is_undecided(entry: Entry, verdict: Verdict) -> bool:
+    """Whether a refusal leaves the entry to another ledger, or to newer rules."""
+    return verdict.code == Rejection.CARRIED or lacked_type(entry, verdict.code)

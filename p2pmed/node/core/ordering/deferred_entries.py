@@ -138,8 +138,8 @@ class DeferredEntries(Component):
         # If one of a recovered ledger is a spend, it never counts: nothing can be promised for it.
         elder = home.founding.genesis.predecessor
         rows = (r for r in self._waiting.values() if not elder or r.ledger != elder)
-        kinds = (r.kind for r in rows if not late or not rules.find(r.kind, r.version))
-        return Counter(each for each in kinds if each not in ENCLOSED)  # they alarm nobody
+        names = (r.kind for r in rows if not late or not rules.find(r.kind, r.version))
+        return Counter(each for each in names if each not in ENCLOSED)  # they alarm nobody
 
     def types_waiting(self, village: bytes) -> list[str] | None:
         """The types of which a village's entries may wait; ``None`` if that is not known."""
