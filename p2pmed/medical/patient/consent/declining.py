@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Denied, not_found
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.ended import declined_grants, last_no
+from p2pmed.medical.record.access.ended import declined_grants, is_for_other_side, last_no
 from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact, sealed_decline
 from p2pmed.medical.record.consent import AccessRevoke, Grant, grants
 from p2pmed.medical.record.declining import DECLINE, DECLINES
@@ -73,6 +73,7 @@ class Declining:
         node, state = self._node, self._node.state()
         for patient in dict.fromkeys(key[:16] for key, _ in DECLINES.scan(state)):
             left = [each for each in declined_grants(node.desk, patient) if not each.row.revoked]
+            left = [each for each in left if not is_for_other_side(node.desk, each)]
             ours = self.clinics_grants(patient) if left else []
             if due := [each for each in left if each in ours and self._is_concerned(each)]:
                 await node.submit_drafts(

@@ -73,8 +73,17 @@ def declined_grants(desk: Desk, patient: bytes) -> list[Grant]:
 
 def _is_new_consent(clinic: Clinic, grant: Grant, hlc: int) -> bool:
     """Once a laptop is put out, a grant to it is none to the clinic, and the other way round."""
-    is_hers = grant.row.proven or not clinic.had(grant.row.author)
-    return is_hers and not clinic.was_apart(grant.row.grantee, hlc)
+    return _is_hers(clinic, grant) and not clinic.was_apart(grant.row.grantee, hlc)
+
+
+def is_for_other_side(desk: Desk, grant: Grant) -> bool:
+    """Whether a patient gave a grant to a laptop that had parted from this clinic by then."""
+    clinic = clinic_of(desk)
+    return _is_hers(clinic, grant) and clinic.was_apart(grant.row.grantee, _given_at(desk, grant))
+
+
+def _is_hers(clinic: Clinic, grant: Grant) -> bool:
+    return grant.row.proven or not clinic.had(grant.row.author)
 
 
 def _given_at(desk: Desk, grant: Grant) -> int:

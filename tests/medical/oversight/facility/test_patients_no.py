@@ -100,7 +100,10 @@ async def test_a_later_grant_counts_on_one_side_of_a_put_out_only(laptops):
     await laptops.sync(a, b)
     await b.consent.treat(patient, card=await b.cards.open(card))
     await laptops.sync(a, b)
-    assert not any(await listed(a))
+    await a.consent.turning.run()
+    await laptops.sync(a, b)
+    assert [any(await listed(each)) for each in (a, b)] == [False, True]
+    assert [bool(each.opener.grants(patient)) for each in (a, b)] == [False, True]
 
 
 async def test_the_stock_and_a_part_payments_rest_keep_their_amounts(laptops):
