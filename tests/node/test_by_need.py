@@ -99,6 +99,28 @@ def test_a_result_that_the_county_leaves_out_shows_with_the_next(monkeypatch):
     skipping_time.run(story, 1)
 
 
+def test_a_prescription_comes_from_a_village_that_was_unknown_at_the_grant():
+    async def story(move_wall):
+        async with local_network() as network, asyncio.timeout(7_200):
+            county = await network.open(network.home("county", place="shan"))
+            await county.found_mesh()
+            homes = (network.home("clinic", place=each) for each in ("shan/mu", "shan/tam"))
+            mu, tam = [await network.open(each, mesh=VILLAGE, connect=False) for each in homes]
+            for node in (mu, tam):
+                await node.found_mesh()
+                node.dial(f"127.0.0.1:{county.port}")
+            patient = await register(mu, "Sai")
+            await rest()
+            await mu.consent.share(patient, tam.keys.box_public)
+            await rest()
+            await tam.prescriptions.issue(patient, "Zinc 20 mg", "1", days=10)
+            await rest()
+            [line] = (await mu.charts.show(patient)).medicines.lines
+            assert line.text.startswith("Zinc")
+
+    skipping_time.run(story, 1)
+
+
 def test_a_recall_and_an_answer_overtake_what_else_is_listed():
     async def story(move_wall):
         async with referred() as (town, mu, patient, referral, _):

@@ -92,6 +92,8 @@ class WantedNames:
         self._node = node
         self._patients: dict[bytes, bytes] = {}
         """By wanted name: whose it is."""
+        self._granted: set[bytes] = set()
+        """Patients with a grant since the last sweep. Its reader may be known only later."""
 
     async def keep(self) -> None:
         """Background task: look at all shared patients, and then at each that gets an entry."""
@@ -109,11 +111,12 @@ class WantedNames:
         """Returns when it is time to look at all patients again."""
         node, desk = self._node, self._node.desk
         session, until_ms = node.sessions.number, desk.clock.now() + SWEEP_S * 1_000
+        self._granted.clear()
         await self.look_at_all()
         while desk.clock.now() < until_ms and node.sessions.number == session:
             while entries := list(islice(unread, LOOKED_AT_ONCE)):
                 await desk.catch_up()
-                for patient in dict.fromkeys(filter(None, map(self._changed_by, entries))):
+                for patient in self._due(entries):
                     await self._look_at(patient)
             await desk.changes.until(
                 lambda: unread.has_more or node.sessions.number != session,
@@ -132,6 +135,11 @@ class WantedNames:
                 if WANTED.get(desk.disk, patient) is None:
                     await self._look_at(patient)
             await desk.give_way()
+
+    def _due(self, entries: list[Entry]) -> list[bytes]:
+        self._granted.update(e.envelope.subject for e in entries if e.kind == "access.grant")
+        again = sorted(self._granted) if any(e.kind == "log.open" for e in entries) else []
+        return [*dict.fromkeys(filter(None, (*map(self._changed_by, entries), *again)))]
 
     def _changed_by(self, entry: Entry) -> bytes:
         """The patient whose names or readers an entry may have changed; or empty."""
