@@ -124,3 +124,71 @@ def _returns():
 def losses(_):
     for name, devices, steps in (*_losses(), *_returns()):
         yield name, [("open", "clinic", [ZINC]), *FIRST, ("meet", *devices), *steps, VIEWS]
+
+
+def _left_out():
+    """The clinic renews its key without a laptop, which goes on working."""
+    out = [ADMIT, ("settle",), ("renew_for",), ("settle",)]
+    theirs = [ADMIT, ("settle",), *_at(DESK, ADULT, AFTER), ("settle",), ("renew_for",)]
+    yield "a laptop that registered the patient is left out", [DESK], [*theirs, ("settle",), AFTER]
+    rival = _at(DESK, attempt("consent.renew"), AFTER)
+    apart = [ADMIT, ("settle",), ("renew_for",), *_at(DESK, ("renew_for",)), ("settle",)]
+    yield "two laptops leave each other out", [DESK], [*apart, ("turn_keys",), AFTER, *rival]
+    card = _at(DESK, attempt("consent.treat", "@patient", card="@card"))
+    steps = [
+        ("show_card",),
+        ADMIT,
+        ("settle",),
+        NO,
+        ("settle",),
+        ("renew_for",),
+        ("settle",),
+        *card,
+    ]
+    yield "after a no she shows her card to a laptop that was left out", [DESK], steps
+    yield "a patient says no to a laptop that was left out", [DESK], [*out, *_at(DESK, NO)]
+    unaware = [ADMIT, ("settle",), ("renew_for",), *_at(DESK, ADULT), ("settle",), ("turn_keys",)]
+    yield "a laptop that was left out registers her unawares", [DESK], [*unaware, AFTER]
+    ward, turn = "hospital shan/mu", (("settle",), ("turn_keys",))
+    lost = [ADMIT, ("settle",), ("switch", DESK), ("lose_first", ward, COUNTY), *turn]
+    yield (
+        "a lost laptop's heir comes late",
+        [DESK, COUNTY, ward],
+        [*lost, ("succeed", COUNTY), *turn],
+    )
+    asked = [*_at(DESK, attempt("consent.renew")), ("meet",), do("consent.renew")]
+    yield "a laptop that asked gets the key by a renewal", [DESK], asked
+
+
+def _granted_again():
+    grant = "grant", FAR, [*ORDINARY, "CONSENT"]
+    back = [ADMIT, ("settle",), *_at(FAR, ("grant", FAR, ORDINARY)), ("settle",)]
+    yield "another clinic grants after a no", [DESK, FAR], [grant, ("meet",), NO, *back]
+    card = do("consent.treat", "@patient", card="@card"), ("settle",)
+    steps = [("show_card",), do("consent.renew"), NO, ("renew_for", DESK), ("settle",), *card]
+    yield "a patient comes back with her card after a no", [DESK], steps
+    referred = do("referrals.send", "@patient", "shan/tam", reason="Back pain", records=["@visit"])
+    steps = [("grant", FAR, ORDINARY), ("meet",), *_at(FAR, NO), ("meet",), AFTER, referred]
+    yield "she is referred to a clinic to which she said no", [FAR], steps
+    asks = _at(FAR, do("consent.ask", "@patient", words="Referred"))
+    listed = do("consent.overview", "@patient", see="readers.place+purpose requests.place")
+    yield "a clinic asks to read", [FAR], [*asks, ("meet",), listed]
+    own = [("grant", DESK, ORDINARY), ADMIT, ("settle",), *_at(DESK, NO), ("settle",)]
+    yield "a patient says no at a laptop with a grant of its own", [DESK], own
+    alone, wide = _policy("hiv_sti", "device"), _policy("hiv_sti", "device", "facility")
+    steps = [alone, *FIRST, ADMIT, ("settle",), *_at(DESK, NO), ("settle",)]
+    yield "a patient says no beside a policy", [DESK], steps
+    yield "a policy is widened", [DESK], [alone, *FIRST, ADMIT, ("settle",), wide]
+    closed = ("name_records",), do("closing.close", "@patient", "@records.0"), ("settle",)
+    yield "an entry is restricted beside a grant", [FAR], [("grant", FAR, ORDINARY), *closed]
+    lost = ("lose_first", DESK, COUNTY), ("settle",), ("succeed", COUNTY), ("settle",)
+    yield "a patient says no, and the only laptop is lost", [DESK, COUNTY], [NO, ("meet",), *lost]
+    lost = ("revoke", DESK, COUNTY), ("settle",), ("turn_keys",), do("stock.show", see="lying.#")
+    theirs = [ADMIT, ("settle",), *_at(DESK, ADULT, AFTER), ("settle",)]
+    yield "the laptop that registered the patient is lost", [DESK, COUNTY], [*theirs, *lost]
+
+
+def leavers(_):
+    after = ("settle",), ("turn_keys",), VIEWS
+    for name, devices, steps in (*_left_out(), *_granted_again()):
+        yield name, [("open", "clinic", [ZINC]), *FIRST, ("meet", *devices), *steps, *after]

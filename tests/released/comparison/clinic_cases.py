@@ -118,8 +118,8 @@ def _later_lives():
     yield "a check-in is finished and withdrawn", [arrive, begun, ("read",), ("withdraw",)]
     yield "a check-in is finished and moved", [arrive, begun, *move]
     measured = "record", {"upper": "190", "lower": "120"}
-    correct = attempt("visits.correct", "@visit", upper="130", lower="80")
-    yield "a pressure is corrected", [measured, correct]
+    correct = do("visits.correct", "@before.measured.0.record", upper="130", lower="80")
+    yield "a pressure is corrected", [measured, do("visits.before", "@patient"), correct]
     waits = seen(order(PARACETAMOL, 5, at_pharmacy=True))
     yield "an unsigned prescription is changed", [waits, READ, ("correct", {}, {"days": 3})]
     yield "an unsigned prescription is moved", [waits, *move]

@@ -5,9 +5,12 @@ from tests.released.comparison import (
     box_cases,
     cases,
     clinic_cases,
+    day_cases,
     hospital_cases,
     manual_cases,
     record_cases,
+    region_cases,
+    supply_cases,
     vaccine_cases,
     village_cases,
 )
@@ -40,6 +43,12 @@ FAMILIES = {
         record_cases.corrections,
         record_cases.endings,
         record_cases.results,
+        day_cases.triage,
+        day_cases.apart,
+        supply_cases.shipments,
+        supply_cases.older,
+        access_cases.leavers,
+        region_cases.region,
         manual_cases.manual,
     )
 }

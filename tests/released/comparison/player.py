@@ -10,6 +10,7 @@ import inspect
 import io
 import json
 import logging
+import os
 import re
 import sys
 import traceback
@@ -29,7 +30,7 @@ import p2pmed
 from p2pmed import medical
 from p2pmed.functions.answers import plain
 from p2pmed.node.home.backup import back_up_stopped, restore_home
-from p2pmed.testing import PASSPHRASE, local_network
+from p2pmed.testing import PASSPHRASE, homes, local_network
 from p2pmed.web.server import serve_http
 
 NUMBERS = count(1000)
@@ -239,6 +240,14 @@ class Facility:
         assert self.name in letter
         return {each: each in letter for each in words}
 
+    async def page(self, path, pattern):
+        """What a pattern finds in a page's text. ``HANDLE`` in the path is the patient's."""
+        at, found = await self._post("/find", {"who": self.name})
+        handle = (re.match(r"/p/(\w+)", at) or re.search(r'href="/p/(\w+)', found))[1]
+        async with self._client.get(path.replace("HANDLE", handle), raise_for_status=True) as page:
+            text = html.unescape(re.sub("<[^>]*>", " ", await page.text()))
+        return re.findall(pattern, " ".join(text.split()))
+
     # --- tables ---------------------------------------------------------------------------------
 
     async def preview(self, kind, table, choose):
@@ -285,6 +294,11 @@ class Facility:
         items = await self.node.patients.timeline(self.patient)
         self._answers["records"] = tuple(each.id for each in items if each.kind != "Patient")
 
+    async def name_entries(self):
+        """Like ``name_records``, with her prescriptions too."""
+        items = await self.node.timelines.of(self.patient)
+        self._answers["records"] = tuple(each.id for each in items if each.kind != "Patient")
+
     async def return_result(self, resource):
         text = json.dumps(resource).replace("Patient/", f"Patient/{self.patient.hex()}")
         await self.node.referrals.return_result(self._answers["send"].receipt.id, text.encode())
@@ -308,6 +322,15 @@ class Facility:
             for node in (self.node, *self._others.values()):
                 if hasattr(node, "facility"):  # since 0.8.0
                     await node.facility.settle()
+
+    async def idle(self):
+        """Give the background work of all devices some time."""
+        await asyncio.sleep(20)
+
+    async def turn_keys(self):
+        """Let each device of ``meet`` end the grants and change the keys that are due."""
+        for node in (self.node, *self._others.values()):
+            await node.consent.turning.run()
 
     async def end_grants(self, device, named):
         """Revoke each grant to a device of ``meet``, or else to this one."""
@@ -369,6 +392,16 @@ class Facility:
         fields = {k: e for k, e in plain(item.typed).items() if k not in ("patient", "remarks")}
         flags = json.loads(item.resource).get("interpretation", ())
         return fields | {"flags": [e.get("text") or e["coding"][0]["code"] for e in flags]}
+
+    async def text_comes(self, words):
+        """A patient's text message reaches this laptop's modem."""
+        spool = Path(mkdtemp(dir=self._network.folder))
+        for name in ("inbox", "outbox", "sent", "error"):
+            (spool / name).mkdir()
+        (file := spool / "inbox/IN20000101_000000_00_+15550100_00.txt").write_text(words, "utf-16")
+        os.utime(file, (1, 1))
+        await self.node.messages.modem(str(spool))
+        await self.node.messages.exchange()
 
     async def retract(self, kind):
         await self.node.patients.retract((await self._last(kind)).id, reason="typing-error")
@@ -435,6 +468,21 @@ class Facility:
                 await self._devices["county"].prices.set(name, price, currency="CNY")
         await self.at("clinic")
 
+    async def region(self, places):
+        """Like ``village``, for two clinics that are linked only to their county."""
+        if not self._devices:
+            for name, (role, place) in places.items():
+                mesh = medical.replace(homes.ACCEPTS, own_part=role == "clinic")
+                home = self._network.home(role, place=place)
+                node = await self._network.open(home, mesh=mesh, connect=False)
+                await node.found_mesh()
+                await node.medicines.adopt()
+                if (county := self._devices.setdefault("county", node)) is not node:
+                    node.dial(f"127.0.0.1:{county.port}")
+                self._devices[name] = node
+            await self.idle()
+        await self.at("clinic")
+
     async def at_county(self, *step):
         await self.at("county")
         await self.do(*step[1:])
@@ -451,6 +499,28 @@ class Facility:
 
     async def remember_visit(self):
         self._answers["remembered"] = self.visits[-1]
+
+    async def alias(self, name, value):
+        self._answers[name] = self._resolved(value)
+
+    async def show_card(self):
+        """Give the patient her first card, and make ``@card`` her keys."""
+        card = await self.node.cards.first(self.patient)
+        self._answers["card"] = await self.node.cards.open(card.text)
+
+    async def name_device(self, device):
+        """Make ``@device`` a device of ``meet``."""
+        self._answers["device"] = self._others[device]
+
+    async def obey(self, edition):
+        """Let all devices write as in a mesh that has this edition of the rules."""
+        for desk in (each.desk for each in (self.node, *self._others.values())):
+            desk.knows = lambda *e, d=desk: bool(kind := d.kind(*e)) and kind.since <= edition
+
+    async def operate(self, implant, lot):
+        plan = medical.Procedure(patient=self.patient, code="Repair", performed=str(date.today()))
+        planned = await self.node.surgery.plan(self.patient, plan)
+        return len((await self.node.surgery.implant(planned.id, name=implant, lot=lot)).warnings)
 
     async def later(self, hours):
         self._move_wall(hours * 3_600_000)

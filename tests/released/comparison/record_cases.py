@@ -74,11 +74,12 @@ def _records():
     taken = {"medicationCodeableConcept": {"text": WARFARIN}, "status": "active"}
     changes = {"medication": "Amlodipine 5 mg"}, {"status": "stopped"}
     yield _record("MedicationStatement", effectiveDateTime=DAY, **taken), changes
+    changes = *changes, {"quantity": _typed("30", "{tablet}")}
     yield _record("MedicationRequest", intent="order", authoredOn=DAY, **taken), changes
     shot = {"vaccineCode": {"text": "Hepatitis B"}, "occurrenceDateTime": DAY, "lotNumber": "A"}
     shot["location"] = {"display": "Mu"}
     changes = {"lot": "B"}, {"vial": "V7"}, {"place": "Tam"}
-    yield _record("Immunization", status="completed", **shot), changes
+    yield _record("Immunization", status="completed", **shot), [*changes, {"by": "Nang"}, {}]
 
 
 def corrections(_):

@@ -8,11 +8,12 @@ from difflib import SequenceMatcher
 from tests.released.comparison import names
 from tests.released.comparison.probes import is_probed
 
-PAGE = re.compile(r"pages\.py$|/pages/|_server/")
+PAGE = re.compile(r"(pages|/words)\.py$|/pages/|_server/")
+NOT_FOUND = {"NotFound", "not_found"}
 
 
 def sources(root):
-    """By file, the medical code under ``root``, without its pages."""
+    """By file, the medical code under ``root``, without its pages and its commands' texts."""
     files = {e.relative_to(root).as_posix(): e for e in (root / "p2pmed/medical").rglob("*.py")}
     return {
         name: e.read_text("utf-8") for name, e in sorted(files.items()) if not PAGE.search(name)
@@ -28,16 +29,27 @@ def _changed_lines(old, new):
 
 def _reachable(old, trees):
     """The functions that a caller of the release can get to: its public ones, and their callees."""
-    functions = [each for tree in trees.values() for _, each in names.functions_of(tree)]
-    released = {name for text in old.values() for name in re.findall(r"\bdef (\w+)", text)}
-    declared = names.mentioned(e for tree in trees.values() for e in names.outside_functions(tree))
-    return names.reached(functions, {e for e in released if not e.startswith("_")} | declared)
+    released = {name for text in old.values() for name, _ in names.functions_of(ast.parse(text))}
+    found = [each for tree in trees.values() for each in names.functions_of(tree)]
+    found = [(name, each) for name, each in found if name in released or not _is_operation(each)]
+    public = [e for name, e in found if name in released and not e.name.startswith("_")]
+    declared = [e for tree in trees.values() for e in names.outside_functions(tree)]
+    return {*public, *names.reached([e for _, e in found], names.mentioned((*public, *declared)))}
+
+
+def _is_operation(function):
+    return "act" in names.mentioned(function.decorator_list)
+
+
+def _is_not_found(node):
+    """Whether it only makes the error for an unknown id."""
+    return isinstance(node, ast.Raise | ast.Assign) and NOT_FOUND & names.mentioned([node])
 
 
 def _statements(function):
     """Each statement's first line, and the lines that are its own."""
     for node in ast.walk(function):
-        if node is not function and is_probed(node):
+        if node is not function and is_probed(node) and not _is_not_found(node):
             last = node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno
             last = node.subject.end_lineno if isinstance(node, ast.Match) else last
             yield node.lineno, range(node.lineno, max(last, node.lineno) + 1)

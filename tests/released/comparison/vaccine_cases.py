@@ -37,9 +37,22 @@ def _sessions():
     yield "the shelf is counted after a session", [*vials, _give("bcg"), EVENING, counted]
     team = do("stock.move", "bcg", "3 vials", "team A"), do("vaccines.open_vial", "bcg", team="A")
     yield "a team comes back", [*team, _give("bcg"), do("vaccines.evening", team="A")]
+    back = do("vaccines.undo", "@give.receipt.id"), do("vaccines.use", see="sums.name+given+wasted")
+    yield "a team's dose is undone", [*team, _give("bcg"), do("medicines.book"), *back]
+    yield "a dose is given twice", [_give("hpv", lot="L1"), _give("hpv", lot="L1")]
+    eleven = do("vaccines.close_vial", "@open_vial.vial", given=11)
+    yield "a vial gives a dose more", [vials[0], _give("bcg"), eleven, do("medicines.book")]
+    yield "a vaccine is not in the schedule", [_give("Zyxovax", unlisted=True)]
+    kept = do("vaccines.open_vial", "penta", team="A"), do("vaccines.evening", team="A")
+    yield "a team brings an open vial", [do("stock.move", "penta", "20", "team A"), *kept]
+    gone = _give("hpv", lot="L1"), ("retract", "Immunization")
+    yield "a dose is withdrawn as a plain record", [*gone, _give("hpv", on=ago(1)), _give("mr")]
+    late = do("vaccines.correct", "@give.receipt.id", not_given="refused")
+    yield "a dose turns out not to be given", [_give("hpv", lot="L1"), ("later", 24), EVENING, late]
+    month = do("reports.show", "2026-12", see="stock.#")
     there = ("switch", DESK), _give("bcg"), EVENING, ("switch", DESK)
     apart = [("meet", DESK), ADMIT, vials[0], _give("bcg"), CHILD, ("settle",), EVENING, *there]
-    yield "a session ends on two laptops", [*apart, ("settle",), do("medicines.book")]
+    yield "a session ends on two laptops", [*apart, ("settle",), month, do("medicines.book")]
 
 
 def vaccinations(_):
