@@ -127,9 +127,16 @@ def price(many):
 def _rebate(many):
     "A docstring is no statement."
     return many - 1
+    raise NotFound
 
 def new_operation():
     return 0
+
+class Cashier:
+    act = staticmethod
+    @act
+    def price(self):
+        return 0
 """
 
 

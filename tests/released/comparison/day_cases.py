@@ -51,7 +51,7 @@ def _check_ins():
     yield "a form is filled, and a visit checked", [form, checked, _record()]
     yield "a sugar is corrected", [_record(sugar="5.5"), BEFORE, _correct(sugar="15")]
     yield "a danger sign stays", [_arrive(**high), _arrive(weight="60"), _record()]
-    yield "two sugars of one visit", [_record("Blood sugar: fasting 6.2", sugar="6.0")]
+    yield "a fasting sugar as a test", [_record("Blood sugar: fasting 6.2")]
     for sugar in ("3.0", "6.0", "HI"):
         ill = _record(diagnoses=["Type 2 diabetes"], sugar=sugar)
         yield f"diabetes with a sugar of {sugar}", [ill]
