@@ -14,7 +14,8 @@ from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Conflict, Invalid, Locked, OutOfReach, P2pmedError
-from p2pmed.functions.roles import StaffRole, covered_by
+from p2pmed.functions.roles import StaffRole
+from p2pmed.functions.staff_list import person_of
 from p2pmed.identity.release import version_order
 from p2pmed.medical.pages.drive_exchange import DriveExchange
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
@@ -60,13 +61,14 @@ async def _staff(page: FormPage) -> web.StreamResponse:
     everybody = page.node.services.built_in_named("staff").list()
     people = [each for each in everybody.staff if each["name"] != ENVELOPE]
     accounts, here = page.node.sessions.clinic_accounts(), page.node.desk.staff()
+    away = {person_of(e.name) for e in accounts if not (e.is_removed or e.person in here)}
     return page.show(
         "staff.html",
         as_shown=as_shown,
         people=people,
         elsewhere=everybody.elsewhere,
         others=everybody.others,
-        on_other_computers={e.name for e in accounts if not (e.is_removed or e.person in here)},
+        on_other_computers={name for name in here.values() if person_of(name) in away},
         laptops=everybody.laptops,
         questions=everybody.questions,
         code=None,
@@ -157,8 +159,7 @@ async def _add(page: FormPage, staff: Staff, roles: tuple[StaffRole, ...]) -> No
     made = await staff.add(
         name, words=_new_words(page), roles=roles, given=bool(page.typed["given"])
     )
-    keeps_roles = bool(roles) and covered_by(made.roles) != covered_by(roles)
-    page.done(done="add", name=name, keeps_roles=keeps_roles)
+    page.done(done="add", name=name, keeps_roles=made.kept_her_roles)
 
 
 async def _take_over_form(page: FormPage) -> web.StreamResponse:

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.turns import give_way
 from p2pmed.errors import ConfigError, Conflict, Locked, NotFound, P2pmedError
-from p2pmed.functions.staff_list import Account
+from p2pmed.functions.staff_list import Account, person_of
 from p2pmed.identity import chosen_secrets
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
@@ -550,6 +550,8 @@ class Sessions:
         try:
             return files.file_of(self.folder, name)[0]
         except NotFound:
+            if len(alike := [e for e in self.staff() if person_of(e.name) == person_of(name)]) == 1:
+                return alike[0]
             self.note(Event.SIGN_IN_FAILED, "unknown name", who="")
             raise
 
@@ -559,7 +561,7 @@ class Sessions:
         how = "PIN" if by_pin else "passphrase"
         known = self._signing_in(name).name
         try:
-            opened = await self._opened(words, name, by_pin=by_pin)
+            opened = await self._opened(words, known, by_pin=by_pin)
         except (Locked, ConfigError):
             self.note(Event.SIGN_IN_FAILED, how, who=known)
             raise

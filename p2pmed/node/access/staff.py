@@ -14,7 +14,7 @@ from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, StorageError
 from p2pmed.functions.asked import DeviceKey, People
 from p2pmed.functions.dated import OneOrMore
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole
+from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, StaffRole, covered_by
 from p2pmed.identity.chosen_secrets import is_strict
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.access import staff_words as words
@@ -42,6 +42,8 @@ class Person(Value):
     person: bytes
     roles: tuple[str, ...] = ()
     """The roles that she has; empty means all."""
+    kept_her_roles: bool = False
+    """Whether other roles were asked for, and she was on the staff already: use ``staff role``."""
 
 
 class Safeguards(Value):
@@ -209,7 +211,8 @@ class Staff:
         held = roles_at(sessions.folder).get(name, ())
         sessions.people.set_given(person, is_given=given)
         sessions.changed(Event.ROLES_CHANGED, name, ", ".join(held) or "all")
-        return Person(person, (*map(str, held),))
+        is_kept = bool(roles) and covered_by(held) != covered_by(roles)
+        return Person(person, (*map(str, held),), kept_her_roles=is_kept)
 
     @act(ADMINISTRATOR, example="'Dr Hla' 'Mu clinic, desk'")
     def code(self, name: Name, device: DeviceKey) -> TakeOverCode:

@@ -55,6 +55,8 @@ class ClinicComputers(Value, kw_only=True):
     """Whether it waits since a theft, and no computer is left that could admit it."""
     is_put_out: bool = False
     """Whether this computer belonged to the clinic at its place, and was put out or left out."""
+    patients_with_old_keys: int = 0
+    """After ``put_out``: the patients whose keys this computer cannot change, such as visitors."""
 
 
 def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -116,6 +118,13 @@ def _limits(answer: Mapping[str, Any]) -> Iterator[str]:
         )
     if answer.get("is_put_out"):
         yield say("This computer was put out of its clinic, and gets nothing new from it.")
+    if count := answer.get("patients_with_old_keys"):
+        yield say(
+            "Patients whose keys this computer cannot change: {0}. That computer shows nothing new "
+            "of them, but another program on it could, until they grant by card again. "
+            "If it is stolen, have the county revoke it.",
+            count,
+        )
     if rivals := answer.get("rivals"):
         yield say(
             "These computers have put each other out, and work apart: {0}. "

@@ -184,7 +184,7 @@ class Facilities:
             )
         if device in clinic.left:  # a second press, or one that was cut short
             await node.consent.turning.run()
-            return await self.show()
+            return await self._after_put_out()
         if device not in self._holders():
             raise not_found(Conflict, is_unknown=member(node.state(), device) is None)(
                 "that computer does not belong to this clinic", hint="see `p2pmed facility show`"
@@ -200,7 +200,11 @@ class Facilities:
         receipts = await node.submit_drafts(drafts)
         reached(say("the facility's new key"), say("press it again, for the records' keys"))
         await node.consent.spread(receipts[-1])
-        return await self.show()
+        return await self._after_put_out()
+
+    async def _after_put_out(self) -> ClinicComputers:
+        count = len(self._node.consent.turning.left_unchanged())
+        return replace(await self.show(), patients_with_old_keys=count)
 
     async def admitted(self) -> None:
         """Wait until this computer is one of the clinic that it named, and has shared its keys."""

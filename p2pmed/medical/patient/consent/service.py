@@ -261,7 +261,8 @@ class Consent:
         note_restricted(categories, self._node.opener.ring(patient))
         note_linked(self._node.desk, patient, reader)
         receipt = (await self._node.submit_drafts([draft]))[-1]
-        if by is not None and lost_keys(self._node.state()):  # only her card may manage her now
+        # After a loss or a put-out, only her card may be able to change her keys.
+        if by is not None and (lost_keys(self._node.state()) or clinic_of(self._node.desk).left):
             await self.turning.turn(patient)
         return receipt
 

@@ -137,6 +137,12 @@ class Turning:
         self._left = {patient: None for patient in left if self._is_due(patient, lost, leavers)}
         return [patient for patient in self._left if self._is_ours(patient)]
 
+    def left_unchanged(self) -> list[bytes]:
+        """This clinic's patients whose keys a put-out laptop has, and this one cannot change."""
+        state, leavers = self._node.state(), self._keys_of_leavers()
+        held = (e for e in {*granted_to(state, leavers)} if _have_newest_keys(state, e, leavers))
+        return [e for e in held if self._node.opener.grants(e) and not self._may_turn(e)]
+
     def _unsafe_keys(self) -> LostKeys:
         """The keys that revoked devices hold, or a pharmacy from which this clinic took them."""
         state = self._node.state()

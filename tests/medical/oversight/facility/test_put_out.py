@@ -180,3 +180,29 @@ async def test_whom_a_laptop_admits_while_it_is_put_out_is_not_the_clinic(laptop
     await laptops.sync(a, b, friend)
     assert (await names(a), await reads(friend, patient)) == ("A", None)
     assert friend.desk.secrets().keys().isdisjoint(b.desk.readers_at(place_of(a)))
+
+
+@pytest.mark.parametrize("is_visitor", [False, True])
+async def test_it_holds_for_a_patient_who_granted_by_card(laptops, is_visitor):
+    a, b = await clinic(laptops, "AB")
+    far = await laptops.open("Far", "shan/tam")
+    patient = await register(home := far if is_visitor else a)
+    card = (await home.cards.make(patient)).text
+    await register(a, "Soe")
+    if not is_visitor:
+        await a.consent.withdraw(patient, own=True)
+    await laptops.sync(a, b, far)
+    await a.consent.treat(patient, card=await a.cards.open(card))
+    await a.visits.record(patient, diagnoses=["Asthma"])
+    await laptops.sync(a, b, far)
+    assert (await a.facility.put_out(b.key)).patients_with_old_keys == 1
+    await a.visits.record(patient, diagnoses=["Gout"])
+    await laptops.sync(a, b, far)
+    assert [await reads(each, patient) for each in (a, b)] == [["Asthma", "Gout"], ["Asthma"]]
+    assert not any(b"Gout" in (e.resource or b"") for e in await b.patients.timeline(patient))
+    await a.consent.treat(patient, card=await a.cards.open(card))
+    await laptops.sync(a, b, far)
+    assert b.desk.secrets().keys().isdisjoint(EPOCHS.get(a.state(), patient).recipients)
+    assert (await a.facility.put_out(b.key)).patients_with_old_keys == 0
+    await b.consent.treat(patient, card=await b.cards.open(card))
+    assert await reads(b, patient) == ["Asthma", "Gout"]

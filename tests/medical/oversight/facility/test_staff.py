@@ -61,6 +61,16 @@ async def test_a_name_and_its_roles_reach_a_later_laptop(laptops, clinic):
     assert roles_at(east) == roles_at(west) == {"Aye": ["prescriber"]}
 
 
+async def test_other_capitals_are_the_same_person(laptops, clinic):
+    east, west = clinic
+    assert not (await east.service("staff").add("Aye", words=WORDS, roles=NURSE)).kept_her_roles
+    await laptops.admit(east, west)
+    made = await west.service("staff").add("AYE", words=WORDS, roles=PRESCRIBER)
+    assert (made.roles, made.kept_her_roles) == (NURSE, True)
+    await west.sessions.unlock(WORDS, name="Aye")
+    assert west.sessions.name == "AYE"
+
+
 async def test_a_person_is_changed_and_removed_at_a_laptop_that_she_never_used(laptops, clinic):
     east, west = clinic
     await add(east, roles=NURSE)
@@ -83,7 +93,7 @@ async def test_a_person_is_changed_and_removed_at_a_laptop_that_she_never_used(l
 
 async def test_a_reset_says_that_her_other_passphrases_stay(laptops, clinic):
     east, west = clinic
-    for node, name in ((east, "Aye"), (west, "Aye"), (west, "Hla")):
+    for node, name in ((east, "AYE"), (west, "Aye"), (west, "Hla")):
         await add(node, name)
     await laptops.admit(east, west)
     async with pages_of(west) as pages:
