@@ -81,7 +81,7 @@ class Concerns(Value, kw_only=True):
     follow its subject and its ``topics``."""
     needs: Callable[[Any, Readable], Iterable[bytes]] | None = None
     """From the body and the county's state: entries that go with it, though it does not refer to
-    them. Those with a subject are left out."""
+    them; by id, or as the earlier ones under a ``topic_of``. Those with a subject are left out."""
     is_traced: bool = False
     """It is a step in a chain of custody: whoever wrote an earlier step gets it."""
     opens: Opens | None = None
@@ -109,9 +109,12 @@ class Concerns(Value, kw_only=True):
     """Its author needs nothing back from the place whose entry it answers."""
 
 
+TOPIC_BYTES: Final = 16
+
+
 def topic_of(key: bytes) -> bytes:
     """The name (16 bytes) of a topic. A subject stands for itself, so it can be one too."""
-    return key if len(key) == 16 else digest("topic", key)[:16]
+    return key if len(key) == TOPIC_BYTES else digest("topic", key)[:TOPIC_BYTES]
 
 
 INVOLVED: Final = Concerns(reach=EntryReach.INVOLVED)

@@ -110,7 +110,7 @@ async def twin_of(laptop, bundle):
         shutil.rmtree(home)
 
 
-async def answer_of(device, operation, **given):
+async def answer_of(device, operation, /, **given):
     try:
         text = json.dumps(await device.ask(operation, **given))
     except P2pmedError as error:
@@ -131,7 +131,7 @@ async def feed_of(device):
     return table
 
 
-async def answers_of(device, cases, *, of_place):
+async def answers_of(device, cases, of_place):
     """By patient, or ``None`` for the place; then by operation."""
     found, feed = {}, await feed_of(device)
     referrals = (await device.ask("refer.list"))["referrals"]
@@ -143,7 +143,7 @@ async def answers_of(device, cases, *, of_place):
         found[case]["feed"] = feed.get(case.id)
         found[case]["refer.list"] = [each for each in referrals if each["patient"] == case.id]
     if of_place:
-        found[None] = {e: await answer_of(device, e, **more) for e, more in ABOUT_THE_PLACE.items()}
+        found[None] = {e: await answer_of(device, e, **more) for e, more in of_place.items()}
     return found
 
 
@@ -162,6 +162,10 @@ class TwinJudge:
         self.world, self.truth = world, world.truth
         self.forbidden: dict[Site, dict[bytes, str]] = {each: {} for each in world.villages}
         """By village and entry: the name of the stranger whom it is about."""
+        self._of_place = {each: dict(ABOUT_THE_PLACE) for each in world.villages}
+
+    def ask_also(self, site, operation, **given):
+        self._of_place[site][operation] = given
 
     def holds_no_stranger(self, site):
         for laptop in site.devices:
@@ -176,13 +180,14 @@ class TwinJudge:
             self._has_all_entries(site, cases)
             await self._send_questions(site, cases)
             await self._hear_the_time(site)
+        of_place = self._of_place[site] if is_calm else {}
         bundle = self.world.network.folder / "everything.bundle"
         await self.world.county.ask("bundle.export", file=str(bundle), same_disk=True)
         async with twin_of(site.first, bundle) as twin:
-            right = await answers_of(twin, cases, of_place=is_calm)
+            right = await answers_of(twin, cases, of_place)
         bundle.unlink()
         for laptop in site.devices:
-            given = await answers_of(laptop, cases, of_place=is_calm)
+            given = await answers_of(laptop, cases, of_place)
             for case, answers in given.items():
                 if case and not is_calm and self._says_so(case, answers):
                     self.truth.judged += 1
@@ -190,7 +195,7 @@ class TwinJudge:
                 found = [f"{at}: {how}" for at, how in differences(right[case], answers)]
                 thing = case.name if case else "the place"
                 when = "at rest" if is_calm else f"and says {answers['chart.show'].get('as_of')}"
-                self.truth.require(not found, thing, laptop, f"differs {when}: {found[:4]}")
+                self.truth.require(not found, thing, laptop, f"differs {when}: {found[:12]}")
                 if case and is_calm:
                     self._has_the_facts(laptop, case, answers)
         self.holds_no_stranger(site)

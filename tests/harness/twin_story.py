@@ -16,6 +16,7 @@ import skipping_time
 from county_continuity import GTIN
 from county_story import SLACK_MS, Story
 from county_world import COUNTY, Site, Stalled, World
+from twin_goods import DELIVERIES, Deliveries
 from twin_judge import HBA1C, STAYS_HOME, Case, TwinJudge, held_by
 
 from p2pmed.errors import P2pmedError
@@ -91,7 +92,7 @@ class TwinWorld(World):
         await self.rest()
 
 
-class TwinStory(Story):
+class TwinStory(Deliveries, Story):
     def __init__(self, world, seed, whole_logs):
         super().__init__(world, seed)
         self.judge, self.cases = TwinJudge(world), []
@@ -123,9 +124,15 @@ class TwinStory(Story):
             await self.end_sharing(*dice.choice([(case, first), (other, second)]))
         if dice.random() < 0.3:
             await self.referred_across(first, second)
-        await self.a_delivery(dice.choice([first, second]))
+        await self.deliver(dice.choice(DELIVERIES), dice.choice([first, second]))
         for site in world.villages:
             await self.judge.compare(site, self.cases)
+
+    async def play_deliveries(self):
+        mu, _ = self.world.villages
+        for name in DELIVERIES:
+            await self.deliver(name, mu)
+        await self.judge.compare(mu, [])
 
     async def sync(self):
         """The first round brings her keys, and the second what stands under their names."""
@@ -349,19 +356,6 @@ class TwinStory(Story):
         lot = {"gtin": GTIN, "lot": serial.partition("S")[0], "reason": "contamination"}
         await self.world.do(self.world.county, "drugs.recall", **lot)
 
-    async def a_delivery(self, site):
-        """Loose goods come from the hospital, which may then find that it mistyped their date."""
-        self.told.append(f"a delivery to {site.name}")
-        goods = {"item": "Gauze", "quantity": "10", "lot": "G1"}
-        await self.at_hospital("stock.item", code="Gauze", name="Gauze", unit="roll")
-        await self.at_hospital("stock.receive", expiry="2090-03", **goods)
-        await self.at_hospital("stock.move", to=site.place, **goods)
-        await self.world.spread()
-        await self.world.do(site.first, "stock.receive", sent=True, **goods)
-        if self.dice.random() < 0.7:
-            await self.at_hospital("stock.receive", expiry="2089-03", **goods)
-        await self.world.spread()
-
     # --- mishaps --------------------------------------------------------------------------------
 
     async def a_cut(self, case, site):
@@ -450,7 +444,7 @@ def _leave_out(patch, hidden):
     patch.setattr(CopyServer, "_batch", batch)
 
 
-def faults_of(seed: int) -> list[str]:
+def faults_of(seed: int, *, only_deliveries: bool = False) -> list[str]:
     """What the judge finds in one seed's history; if anything, the history comes first."""
 
     async def play(move_wall):
@@ -462,7 +456,7 @@ def faults_of(seed: int) -> list[str]:
                     whole_logs.setattr(f"{COPY_SERVER}.can_serve", False)
             try:
                 await world.begin()
-                await story.play()
+                await (story.play_deliveries() if only_deliveries else story.play())
             except (Stalled, P2pmedError) as error:
                 steps = (each.name for each in traceback.extract_tb(error.__traceback__)[1:7])
                 world.truth.faults.append(f"it stops in {'/'.join(steps)}: {error!r}")

@@ -27,6 +27,11 @@ def test_a_village_answers_as_its_twin_and_holds_no_stranger(seed):
     assert not found, found
 
 
+def test_a_village_knows_of_delivered_goods_what_its_twin_knows():
+    found = "\n".join(faults_of(LIE, only_deliveries=True))
+    assert not found, found
+
+
 @pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(FIRST, END))
 def test_many_seeds(seed):

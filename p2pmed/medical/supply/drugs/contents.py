@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Code
 from p2pmed.kinds.reasons import Rejection
@@ -19,6 +19,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, shares_shelf
+from p2pmed.medical.supply.drugs.notes_on_packs import contents_topic
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
     GONE,
@@ -87,7 +88,7 @@ def _check(act: Act[PackContents], view: View) -> Checked:
     roles=STOCKISTS,
     refusals=DrugRefusal,
     since=6,
-    concerns=INVOLVED,
+    concerns=Concerns(reach=EntryReach.INVOLVED, topics=lambda body: [contents_topic(body.unit)]),
     traits=(EffectOnReads.ADDS,),
 )
 def _contents(act: Act[PackContents], view: View) -> None:

@@ -29,6 +29,7 @@ from p2pmed.ledger.lane import is_side_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.supply.drugs.boxes import take_out
+from p2pmed.medical.supply.drugs.notes_on_packs import notes_on
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import (
     GONE,
@@ -191,7 +192,12 @@ def packs_named(body: Any, state: Readable) -> int:
     _check_ship,
     prunable=True,
     follows=_before_ship,
-    concerns=Concerns(reach=EntryReach.INVOLVED, to=lambda body: body.to, is_traced=True),
+    concerns=Concerns(
+        reach=EntryReach.INVOLVED,
+        to=lambda body: body.to,
+        needs=lambda body, state: notes_on(state, body.units),
+        is_traced=True,
+    ),
     changes=packs_named,
     everywhere=True,
     in_turn=True,

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.fields import Day, Gtin, Lot, check_gtin
 from p2pmed.kinds.reasons import Rejection
@@ -20,9 +20,11 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX
+from p2pmed.medical.supply.drugs.notes_on_packs import date_topic
 from p2pmed.medical.supply.drugs.rows import (
     LOT_UNITS,
     LOTS,
+    PEDIGREE,
     UNITS,
     Pack,
     UnitState,
@@ -56,6 +58,13 @@ def _packs(state: Readable, body: Redate) -> list[Pack]:
     return list(islice(packs_of_lot(state, body.gtin, body.lot), UNITS_MAX + 1))
 
 
+def _registrations(body: Redate, state: Readable) -> Iterator[bytes]:
+    """The entries that registered the lot's packs: one that came later would keep the old date."""
+    for pack in _packs(state, body):
+        if first := PEDIGREE.get(state, unit_key(pack.gtin, pack.serial), b"\x00", bytes(4)):
+            yield first.id
+
+
 def _check(act: Act[Redate], view: View) -> Checked:
     packs = _packs(view, act.body)
     if not packs:
@@ -81,7 +90,11 @@ def _check(act: Act[Redate], view: View) -> Checked:
     roles=STOCKISTS,
     since=5,
     title="new expiry date of a lot",
-    concerns=INVOLVED,
+    concerns=Concerns(
+        reach=EntryReach.INVOLVED,
+        topics=lambda body: [date_topic(body.gtin, body.lot)],
+        needs=_registrations,
+    ),
     traits=(EffectOnReads.ADDS,),
 )
 def _redate(act: Act[Redate], view: View) -> None:

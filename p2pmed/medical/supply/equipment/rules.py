@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.kinds.concerns import INVOLVED, Concerns, EntryReach
+from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declaring import Family, well_formed
 from p2pmed.kinds.fields import SET_82, Code, Day, Serial, gtin_check_digit
 from p2pmed.kinds.reasons import Rejection
@@ -356,8 +356,21 @@ def _note(act: Act[Any], view: View, number: int = 0, **fields: Any) -> None:
     _EVENTS.put(view, row, key, b"\0", clock, act.entry.id, bytes([number]))
 
 
+def _life(body: Any) -> list[bytes]:
+    """A device's life is a topic, so whoever is sent the device learns of its faults."""
+    return [b"life of the device " + key_of(body.udi)]
+
+
+_OF_DEVICE: Final = Concerns(reach=EntryReach.INVOLVED, topics=_life)
+
+
 @_transaction(
-    "device.register", DeviceRegister, well_formed, ordered=False, roles=KEEPERS, concerns=INVOLVED
+    "device.register",
+    DeviceRegister,
+    well_formed,
+    ordered=False,
+    roles=KEEPERS,
+    concerns=_OF_DEVICE,
 )
 def _register(act: Act[DeviceRegister], view: View) -> None:
     """A device that two places register is claimed by both; the newest description counts."""
@@ -385,7 +398,7 @@ def _registered(body: Any, state: Readable) -> Iterator[bytes]:
     follows=_registered,
     ordered=False,
     roles=KEEPERS,
-    concerns=Concerns(reach=EntryReach.INVOLVED, to=_to),
+    concerns=Concerns(reach=EntryReach.INVOLVED, to=_to, topics=_life),
 )
 def _event(act: Act[DeviceEvent], view: View) -> None:
     """Never refused: what happened to a device is worked out from all events."""
@@ -401,7 +414,7 @@ def _event(act: Act[DeviceEvent], view: View) -> None:
     follows=_registered,
     ordered=False,
     roles=KEEPERS,
-    concerns=INVOLVED,
+    concerns=_OF_DEVICE,
 )
 def _release(act: Act[DeviceRelease], view: View) -> None:
     """Flagged if the acting person has no qualification to repair."""

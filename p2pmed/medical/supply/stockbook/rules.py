@@ -526,11 +526,12 @@ def deliveries_to(places: Iterable[str]) -> list[bytes]:
     return [b"on the way to the place " + each.encode() for each in facilities]
 
 
-def _dating(body: StockMove, state: Readable) -> list[bytes]:
-    """The entries that give the expiry dates of a shipment's lots."""
-    sent = (move for move in body.moves if move.target.kind is Kept.WAY)
-    rows = (LOTS.get(state, f"{move.item}\0{move.lot}".encode()) for move in sent)
-    return [row.id for row in rows if row]
+def _describing(body: StockMove, state: Readable) -> Iterator[bytes]:
+    """The entries that give the expiry dates of a shipment's lots, and the sizes of their boxes."""
+    for move in (each for each in body.moves if each.target.kind is Kept.WAY):
+        lot, sender = f"{move.item}\0{move.lot}", facility_of(move.source.place)
+        rows = LOTS.get(state, lot.encode()), LOT_PACKS.get(state, f"{sender}\0{lot}".encode())
+        yield from (row.id for row in rows if row)
 
 
 def _addressee(body: StockMove) -> str:
@@ -544,7 +545,9 @@ def _addressee(body: StockMove) -> str:
     StockMove,
     _check_moves,
     ordered=False,
-    concerns=Concerns(reach=EntryReach.INVOLVED, to=_addressee, topics=topics_of, needs=_dating),
+    concerns=Concerns(
+        reach=EntryReach.INVOLVED, to=_addressee, topics=topics_of, needs=_describing
+    ),
     prunable=True,
     title="movement of stock",
     traits=(SealedFor.ADMITTED,),

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from itertools import product
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from p2pmed.kinds.concerns import Concerns, EntryReach, topic_of
+from p2pmed.kinds.concerns import TOPIC_BYTES, Concerns, EntryReach, topic_of
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.lane import is_side_log
@@ -144,7 +144,16 @@ class Recipients:
                 places |= dict.fromkeys((self._place(earlier), *self._called(earlier)))
             if not concerns.one_way:
                 yield from self.send(earlier, ListName(priority, here))
+        places |= dict.fromkeys(self._told_before(entry))
         places.pop(EVERYBODY, None)
+
+    def _told_before(self, entry: Entry) -> list[str]:
+        """The addressees of what an entry refers to, such as a shipment that it takes back."""
+        names = () if entry.envelope.subject or entry.kind == HELD else entry.envelope.refs
+        earlier = filter(None, map(self._node.logs.find_intact, names))
+        return [
+            place for each in earlier if not each.envelope.subject for place in self._called(each)
+        ]
 
     def _introduce(self, here: str, addressees: list[str], topics: list[bytes]) -> Steps:
         """Let an author's place follow its addressees, and all of them an entry's topics."""
@@ -419,7 +428,12 @@ class Recipients:
     def _needed(self, entry: Entry) -> list[Entry]:
         needs = self._concerns(entry).needs
         body = self._node.registry.body(entry) if needs else None
-        found = map(self._node.logs.find_intact, needs(body, self._state) if needs and body else ())
+        found = list[Entry | None]()
+        for name in dict.fromkeys(needs(body, self._state) if needs and body else ()):
+            if len(name) == TOPIC_BYTES:
+                found += (e for e in self._history(name) if e.envelope.hlc < entry.envelope.hlc)
+            else:
+                found.append(self._node.logs.find_intact(name))
         return [each for each in found if each and not each.envelope.subject]
 
     def _may_be_sent(self, entry: Entry) -> bool:
