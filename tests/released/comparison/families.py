@@ -47,6 +47,7 @@ FAMILIES = {
         day_cases.apart,
         supply_cases.shipments,
         supply_cases.older,
+        supply_cases.rarities,
         access_cases.leavers,
         region_cases.region,
         manual_cases.manual,

@@ -30,6 +30,10 @@ def _patients():
     card = do("consent.treat", "@patient", card="@card")
     steps = [issue(WARFARIN, 30), ("show_card",), *_go("far"), read, card, *_go("far"), *CHART]
     yield "she shows her card in another village", steps
+    shown = do("prescriptions.look_up", "@issue.code", see="state")
+    filled = attempt("prescriptions.give", "@issue.code", box_empty=True, see="gave")
+    steps = [issue(ZINC, 30), shown, *_go("far"), shown, filled]
+    yield "her prescription is filled in another village", steps
     sent = do("referrals.send", "@patient", "shan/tam", reason="Back pain", records="@records")
     steps = [seen(), issue(ZINC, 5), ("name_entries",), sent, *_go("far")]
     cancel = do("prescriptions.cancel", "@issue.number", "typing-error")

@@ -1,7 +1,7 @@
 """Goods that travel, get warm or are set aside, and a mesh that still has the release's rules."""
 
 from tests.released.comparison import vaccine_cases
-from tests.released.comparison.access_cases import ADMIT, DESK, FAR, NO
+from tests.released.comparison.access_cases import ADMIT, COUNTY, DESK, FAR, NO
 from tests.released.comparison.box_cases import BEGUN, NAME, PACKS, boxed, give, loose, scan
 from tests.released.comparison.cases import ADULT, ago, visit
 from tests.released.comparison.clinic_cases import GTIN, SHELF
@@ -137,3 +137,27 @@ def older(_):
     for name, (opened, *steps) in vaccine_cases.vaccinations(None):
         if name.startswith(("a dose is undone", "a dose's lot", "a team comes")):
             yield name, [opened, ("obey", 11), *steps]
+
+
+def rarities(_):
+    """A gift comes, and a patient's no meets a laptop that was never admitted."""
+    gift = "@pledge.receipt.id"
+    steps = [do("supplies.pledge", "Aid", [f"{ZINC}=100@2028-06"])]
+    steps += [
+        do("supplies.accept", gift, reason="it is needed"),
+        do("supplies.request", gift, ZINC, "30", "ward 2"),
+        do("supplies.receive", gift, ZINC, "100", lot="G"),
+    ]
+    steps += [
+        attempt("supplies.hand_out", gift, ZINC, "30", "ward 2"),
+        do("supplies.gifts", see="gifts.#"),
+    ]
+    begun = [("open", "clinic", [ZINC]), ADULT, seen(), issue(ZINC, 30)]
+    yield "a gift is received, and may not go out unapproved", [*begun, *steps, SHELF]
+    shown = do("prescriptions.look_up", "@issue.code", see="state")
+    yield "a prescription is looked up without a mesh", [*begun, shown]
+    after = ("settle",), ("turn_keys",), ("views", ["Wang", "Zinc"])
+    keyed = [("meet", DESK), do("consent.renew"), ("settle",), ("switch", DESK)]
+    yield "a no at a laptop that only got the key", [*begun, *keyed, NO, *after]
+    lost = [("meet", DESK, COUNTY), NO, ("meet",), ("lose_first", DESK, COUNTY)]
+    yield "a no, and the only laptop is lost without an heir", [*begun, *lost, *after, SHELF]
