@@ -251,10 +251,7 @@ class Overlay:
         return self._apply(entry, layer, self._context())
 
     def _apply(self, entry: Entry, layer: Layer, context: BlockContext) -> Verdict:
-        """As of when it was written, at the latest now: the last block may be days old."""
-        if (written := min(entry.envelope.wall, self._present_ms())) > context.time_ms:
-            context = replace(context, time_ms=written)
-        return self.machine.apply(entry, layer, context)
+        return self.machine.apply(entry, layer, _dated(context, entry, self._present_ms()))
 
     def refused(self) -> dict[bytes, Verdict]:
         """Provisional refusals by id."""
@@ -269,7 +266,7 @@ class Overlay:
         Each waits for what it refers to: in a ``patient`` round for all, else for what is here.
         If ``limited``, a log stops where it waits for others.
         """
-        moved = 0
+        moved, present = 0, self._present_ms()  # once: it costs five readings of clocks
         for lane in self._above_base.lanes():
             start = self._cursors[lane.key] = self._reached(lane.key)
             end = self._limit(lane) if limited else lane.next_seq
@@ -283,7 +280,7 @@ class Overlay:
                 if entry.seq >= end or not self._is_ready(entry):
                     break
                 moved += 1 if room == _ALL else self._weight(entry, self._layer)
-                self._take(entry, lacks, context)
+                self._take(entry, lacks, _dated(context, entry, present))
                 self._cursors[lane.key] = entry.seq + 1  # the next may refer to it
                 self._count += 1
         return moved
@@ -302,7 +299,7 @@ class Overlay:
             if len(self._lacking) < LACKING_MAX:
                 self._lacking |= dict.fromkeys(lacks)
         else:
-            verdict = self._early.get(entry.id) or self._apply(entry, self._layer, context)
+            verdict = self._early.get(entry.id) or self.machine.apply(entry, self._layer, context)
         if not verdict.applied and len(self._refused) < REFUSALS_KEPT_MAX:
             self._refused[entry.id] = verdict
 
@@ -325,3 +322,9 @@ class Overlay:
     def _reached(self, lane: LaneKey) -> int:
         """The first seq of a log that is neither final nor in this overlay."""
         return max(self._cursors.get(lane, 0), self.ordered_next(lane))
+
+
+def _dated(context: BlockContext, entry: Entry, present_ms: int) -> BlockContext:
+    """As of when an entry was written, at the latest now: the last block may be days old."""
+    written = min(entry.envelope.wall, present_ms)
+    return replace(context, time_ms=written) if written > context.time_ms else context

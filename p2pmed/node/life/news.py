@@ -373,6 +373,9 @@ class Unread:
     def _pass(self, lane: LaneKey, seq: int) -> None:
         """The entry at ``seq`` is told next; what is awaited before it is owed from now on."""
         before = self._next.get(lane, 0)
+        self._next[lane] = seq + 1
+        if before == seq:
+            return
         for each in range(before, seq) if lane != COPIES else ():
             if self._core.logs.entry(lane, each) is not None:  # it came between two looks
                 self._came.append((lane, each))
@@ -380,7 +383,6 @@ class Unread:
             elif not self._core.gaps.awaits(lane, each):
                 self.deleted += 1
         self._owe(lane, before, seq)
-        self._next[lane] = seq + 1
 
     def _owe(self, lane: LaneKey, start: int, end: int) -> None:
         """Of this stretch, owe what is awaited; the rest is here, or was deleted."""

@@ -334,8 +334,9 @@ class Anchoring(Component):
 
     def has_copies(self, entry: Entry) -> bool:
         """Whether the copies are here that executing ``entry`` reads, if it is a take."""
-        named = () if entry.kind != TAKE or self._writes else named_by(entry)
-        return all(self._logs.find_intact(each.id) for each in named)
+        if entry.envelope.kind != TAKE or self._writes:
+            return True
+        return all(self._logs.find_intact(each.id) for each in named_by(entry))
 
     def _has_named(self, entry: Entry) -> bool:
         """Whether the entries and blocks that it names are here; if not, they are wanted."""
