@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable, Container, Iterable, Mapping, Sequence
+from datetime import date
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from p2pmed.errors import Conflict, P2pmedError
 from p2pmed.functions.purposes import reads_to
@@ -28,6 +30,7 @@ from p2pmed.medical.supply.medicines.infusions import (
     infusions_in,
     with_whole_infusions,
 )
+from p2pmed.medical.supply.medicines.knowing import open_for_checks
 from p2pmed.medical.supply.medicines.ordered import Ordered
 from p2pmed.medical.supply.medicines.skin_tests import is_positive
 from p2pmed.sentences import error_text, say, say_as
@@ -36,6 +39,8 @@ from p2pmed.values import Discreet, replace
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
     from p2pmed.medical.context import Records
+
+ChartMaker: TypeAlias = Callable[[], Awaitable[Chart]]
 
 
 class Overrides(Discreet):
@@ -89,6 +94,8 @@ class Handed(Discreet, kw_only=True):
     """Loose medicines that wait for an answer."""
     refused: tuple[str, ...]
     """Packs that the ledger refused, and the rest of their infusions, with the reason."""
+    checked: ChartMaker | None = None
+    """Gives the chart with the unsaved visit, if the checks have opened the record for it."""
 
 
 def stoppable(chart: Chart) -> list[Item]:
@@ -142,17 +149,19 @@ async def hand_out(
     wanted = replace(wanted, products=[each for each in products if each not in refused])
     ending, stopped = await _foreseen(node, about, wanted, (*written.resources, *extra), ends)
     going = [each for each in wanted.products if not _is_among(each, stopped)]
+    loose, unwritten = [e for e in going if not e.pack], (*written.resources, *extra, *ending)
+    opened, checked = await _open_for(node, about, loose, wanted.opened, unwritten)
     giving = await node.medicines.hand_out(
         written,
         about.patient,
-        [each for each in going if not each.pack],
+        loose,
         at=about.at,
         encounter=about.encounter,
         extra=(*extra, *ending),
         because=wanted.overrides.because,
         second=wanted.overrides.second,
         happened=wanted.overrides.happened,
-        opened=wanted.opened,
+        opened=opened,
         returned=wanted.returned,
         origin_of=wanted.origin_of,
     )
@@ -178,7 +187,22 @@ async def hand_out(
             error_text(say("{0}: {1}", pack_line(each) or each.pack, why))
             for each, why in refused.items()
         ),
+        checked=checked,
     )
+
+
+async def _open_for(
+    node: VisitsContext,
+    about: About,
+    loose: Sequence[Ordered],
+    opened: Opened | None,
+    unwritten: Sequence[bytes],
+) -> tuple[Opened | None, ChartMaker | None]:
+    """The record against which loose medicines are checked, and ``Handed.checked``."""
+    if opened is not None or not loose:
+        return opened, None
+    opened, day = await open_for_checks(node, about.patient), date.fromisoformat(about.at[:10])
+    return opened, partial(node.charts.build, opened, day=day, unwritten=unwritten)
 
 
 async def _barred_prescriptions(

@@ -56,10 +56,7 @@ def known_of(chart: Chart, today: date) -> Known:
     """The chart as lines; with medicines that ran out lately, and none that is barred."""
     codes, planned, problems = dict[str, None](), dict[str, None](), dict[str, None]()
     for item in chart.problems.items:
-        own, words = list(_illness_codes(item.resource.get("code"))), _problem(item.resource)
-        own = own or [
-            e for e in diagnosis_in(chart.catalogue, item.resource).codes if _ICD_10.match(e)
-        ]
+        own, words = _codes_of(chart, item), _problem(item.resource)
         codes |= dict.fromkeys(own)
         problems[words] = None
         if needs_of(own):
@@ -77,6 +74,18 @@ def known_of(chart: Chart, today: date) -> Known:
         lasts={name: day for name, day in medicines.items() if day},
         allergies=tuple(filter(None, dict.fromkeys(barred))),  # never cut
     )
+
+
+def problem_codes(chart: Chart, problems: Iterable[Item]) -> list[str]:
+    """The codes by which visits are planned for some of a chart's problems."""
+    return [code for each in problems for code in _codes_of(chart, each)]
+
+
+def _codes_of(chart: Chart, item: Item) -> list[str]:
+    own = list(_illness_codes(item.resource.get("code")))
+    return own or [
+        e for e in diagnosis_in(chart.catalogue, item.resource).codes if _ICD_10.match(e)
+    ]
 
 
 def _is_offered(item: Item, since: str) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import date, timedelta
+from datetime import date
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
@@ -17,21 +17,28 @@ from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
     needs_of,
     next_contact,
+    plans_of,
     systolic_goal,
 )
-from p2pmed.medical.care.visits.known import known_of
+from p2pmed.medical.care.visits.known import problem_codes
 from p2pmed.medical.care.visits.standing import Standing
 from p2pmed.medical.catalogue import Certainty, typed_diagnosis
+from p2pmed.medical.catalogue.medicines import ProductCode
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.countries import country_of
+from p2pmed.medical.patient.chart import age_of, could_bear
 from p2pmed.medical.patient.chart.treatments import may_last
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.visits.context import VisitsContext
+    from p2pmed.medical.care.visits.handing import ChartMaker
     from p2pmed.medical.supply.medicines.gate import Judged
 
 PREGNANCY: Final = ("Z32.1", "Z33", "Z34", "Z35")
 UNDATED_DAYS: Final = 14
 """For a pregnancy whose week nobody knows: the shortest interval between two contacts."""
+_ANY_PRODUCT: Final = ProductCode(base="")
+"""What goes on without a known substance goes on with any, so its name need not be looked up."""
 
 
 def goal_on_page(node: VisitsContext, now: Standing) -> int:
@@ -52,38 +59,73 @@ def supplies_end(now: Standing, given: Sequence[Judged]) -> dict[str, int]:
     return {
         each.text: max(now.day, day_of(each.order.start) or 0) + days
         for each in given
-        if (days := each.amounts.days) and not _is_course(now, each)
+        if (days := each.order.supply_days) and not _is_course(now, each, days)
     }
 
 
-def _is_course(now: Standing, given: Judged) -> bool:
+def _is_course(now: Standing, given: Judged, supply_days: int) -> bool:
     """Whether it ends after its days, as the chart has it, and all of it was handed out."""
-    order, product = given.order, now.about.codes.medicine({"text": given.text})
-    is_whole = 0 < order.days <= (given.amounts.days or 0)
-    return is_whole and not may_last(order.lasting, order.days, product)
+    order = given.order
+    if not 0 < order.days <= supply_days or may_last(order.lasting, order.days, _ANY_PRODUCT):
+        return False
+    return not may_last(order.lasting, order.days, now.about.codes.medicine({"text": given.text}))
 
 
-async def proposed_days(node: VisitsContext, draft: VisitDraft, given: Sequence[Judged]) -> int:
+async def proposed_days(
+    node: VisitsContext,
+    draft: VisitDraft,
+    given: Sequence[Judged],
+    checked: ChartMaker | None = None,
+) -> int:
     """Days until the next visit, if this one is about a lasting illness or a pregnancy; else 0.
 
     It is also 0 if a date is planned, unless something newly found needs an earlier one.
+    ``checked`` may spare reading the record again after the visit was saved.
     """
     now, codes = draft.now, sure_codes(draft)
     is_pregnant = _tells_pregnancy(draft, codes)
     if not (is_pregnant or needs_of(codes)):
         return 0
+    facts, goal = _with_typed(node, draft), goal_on_page(node, now)
+    if not is_pregnant and await _record_adds_nothing(node, now, codes, checked):
+        return _within_supplies(days_until_next(codes, facts, goal), now, given)
     with reads_to("select"):
         chart = await node.charts.read(now.about.patient)
-    known = known_of(chart, EPOCH + timedelta(now.day)).codes
-    found = [days_until_next([*codes, *known], _with_typed(node, draft), goal_on_page(node, now))]
+    known = problem_codes(chart, chart.problems.items)
+    found = [days_until_next([*codes, *known], facts, goal)]
     if is_pregnant or chart.pregnancy.begun:
         found.append(_days_until_contact(draft.visit.last_period or chart.pregnancy.begun, now.day))
     if not (days := min(filter(None, found), default=0)):
         return 0
-    days = min([days, *(end - now.day for end in supplies_end(now, given).values())])
+    days = _within_supplies(days, now, given)
     is_new = not {*needs_of(codes)} <= {*needs_of(known)}
     is_new |= is_pregnant and not chart.pregnancy.is_likely
     return days if not now.coming or (is_new and now.day + days < now.coming) else 0
+
+
+async def _record_adds_nothing(
+    node: VisitsContext, now: Standing, codes: Sequence[str], checked: ChartMaker | None
+) -> bool:
+    """Whether it is known that the record asks for no visit that ``codes`` do not.
+
+    What has ended counts too: the entry that ends it may have been withheld from the record.
+    """
+    if checked is None or now.coming or not _tells_of_today(node, now):
+        return False
+    chart = await checked()
+    known = problem_codes(chart, (*chart.problems.items, *chart.problems.past))
+    return not chart.pregnancy.alarms and plans_of([*codes, *known]) == plans_of(codes)
+
+
+def _tells_of_today(node: VisitsContext, now: Standing) -> bool:
+    """Whether the chart of a visit's day has any pregnancy that today's has."""
+    day, person = today(node), now.person
+    is_today = (day - EPOCH).days == now.day
+    return is_today or not could_bear(person.gender, age_of(person.birth_date, day))
+
+
+def _within_supplies(days: int, now: Standing, given: Sequence[Judged]) -> int:
+    return min([days, *(end - now.day for end in supplies_end(now, given).values())])
 
 
 def _tells_pregnancy(draft: VisitDraft, codes: Sequence[str]) -> bool:
@@ -96,7 +138,7 @@ def _with_typed(node: VisitsContext, draft: VisitDraft) -> list[Fact]:
     return [*draft.now.facts, *chain.from_iterable(typed)]
 
 
-def _days_until_contact(begun: date | None, today: int) -> int:
+def _days_until_contact(begun: date | None, day: int) -> int:
     if begun is None:
         return UNDATED_DAYS
-    return (next_contact((begun - EPOCH).days, today) or today) - today
+    return (next_contact((begun - EPOCH).days, day) or day) - day

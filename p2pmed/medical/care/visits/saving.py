@@ -296,7 +296,7 @@ async def answer_of(
     secret, left_open = closed_and_open(*texts, now.about.catalogue, now.about.restricted)
     held = {each.ordered for each in giving.stopped}
     orders = zip(draft.visit.orders, draft.ordered, strict=True)
-    again, usually = await _if_unplanned(node, draft, giving.given)
+    again, usually = await _if_unplanned(node, draft, handed)
     return Recorded(
         receipt=receipts[-1],
         measured=as_measured(saved, measured, receipts, day_text(now.day)),
@@ -430,13 +430,12 @@ def as_measured(
     )
 
 
-async def _if_unplanned(
-    node: VisitsContext, draft: VisitDraft, given: Sequence[Judged]
-) -> tuple[int, int]:
+async def _if_unplanned(node: VisitsContext, draft: VisitDraft, handed: Handed) -> tuple[int, int]:
     """``Recorded.again`` and ``Recorded.usually``."""
     if draft.next_day is not None or draft.now.coming:
         return 0, 0
-    return _days_until_again(node, draft), await proposed_days(node, draft, given)
+    usually = await proposed_days(node, draft, handed.giving.given, handed.checked)
+    return _days_until_again(node, draft), usually
 
 
 def _days_until_again(node: VisitsContext, draft: VisitDraft) -> int:

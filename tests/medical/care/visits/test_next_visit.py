@@ -66,6 +66,21 @@ async def test_today_s_reading_counts_and_a_planned_date_stays(lone):
     assert re.search(r"Next visit \d.* fasting goal: under 7 mmol/L 6.1 fasting", top)
 
 
+@pytest.mark.parametrize(
+    ("earlier", "days"),
+    [("Common cold", 84), ("Diabetes", 28), ("Pregnancy check", 14)],
+)
+async def test_a_saved_visit_s_proposal_counts_what_else_she_has(lone, earlier, days):
+    node, patient = lone
+    good, day = Measurements(systolic=120, diastolic=80), today(node)
+    period = day - timedelta(weeks=10) if earlier == "Pregnancy check" else None
+    first = {"diagnoses": (earlier,), "last_period": period, "at": day - timedelta(3)}
+    await node.visits.save(patient, ClinicVisit(measurements=good, **first))
+    course = MedicationOrder(medicine="Amoxicillin 500 mg capsule", dose=1, times=3, days=5)
+    visit = ClinicVisit(diagnoses=("Hypertension",), measurements=good, orders=(course,))
+    assert (await node.visits.save(patient, visit)).usually == days
+
+
 @pytest.mark.parametrize(("was_proposed", "is_offered"), [("", True), ("chosen", False)])
 async def test_a_date_is_offered_unless_she_chose_none(lone, was_proposed, is_offered):
     async with pages_of(lone[0]) as site:
