@@ -5,7 +5,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Final
+from itertools import groupby, islice
+from operator import itemgetter
+from typing import Any, Final
 
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.episodes import stopped
@@ -76,21 +78,26 @@ def trends(codes: Iterable[str], records: Sequence[Source], systolic: int = 0) -
 def _measured(names: Sequence[str], records: Sequence[Source]) -> list[Fact]:
     """The facts of these measurements on their last days, the oldest first."""
     codes = {usual().measurement(name).code for name in names}
-    found = [
-        (occurred_day(each), record, members)
-        for record, members in records
-        for each in observations_in(members)
-        if not codes.isdisjoint(measured_codes(each))
-        if not (is_from_home(each) or is_of_another(each))
-    ]
-    days = sorted({day for day, _, _ in found})[-DAYS:]
-    last = {record: members for day, record, members in found if day in days}
+    last = _of_last_days(codes, records)
     facts = (
         fact
         for record, members in last.items()
         for fact in facts_of(spelled(members), record=record, told=0, mine=True)
     )
     return sorted((e for e in facts if e.what is What.MEASURED and e.code in names), key=when)
+
+
+def _of_last_days(codes: set[str], records: Sequence[Source]) -> dict[bytes, Mapping[str, Any]]:
+    """The records with a clinic's readings of these codes, on the last days that have any."""
+
+    def counts(observation: Mapping[str, Any]) -> bool:
+        is_wanted = not codes.isdisjoint(measured_codes(observation))
+        return is_wanted and not (is_from_home(observation) or is_of_another(observation))
+
+    found = [(occurred_day(e), e, source) for source in records for e in observations_in(source[1])]
+    by_day = groupby(sorted(found, key=itemgetter(0), reverse=True), itemgetter(0))
+    days = {*islice((day for day, some in by_day if any(counts(e) for _, e, _ in some)), DAYS)}
+    return dict(source for day, each, source in found if day in days and counts(each))
 
 
 def _newest_first(points: Sequence[Point]) -> tuple[Point, ...]:

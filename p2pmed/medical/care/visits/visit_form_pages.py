@@ -35,7 +35,7 @@ from p2pmed.medical.care.visits.doses import (
 from p2pmed.medical.care.visits.field_pages import NEW, one_of, stored_texts
 from p2pmed.medical.care.visits.follow_up import is_other_matter, next_contact, systolic_goal
 from p2pmed.medical.care.visits.handing import stoppable
-from p2pmed.medical.care.visits.known import known_of
+from p2pmed.medical.care.visits.known import problem_codes
 from p2pmed.medical.care.visits.lab_fields import typed_tests
 from p2pmed.medical.care.visits.medicine_fields import (
     ROW,
@@ -262,7 +262,8 @@ async def show_visit_form(
 def trends_of(node: Node, person: Person) -> list[Trend]:
     """The last readings of what is followed in a patient, against their goals."""
     goal = systolic_goal(country_of(node.desk), person.chart.age)
-    return [*trends(known_of(person.chart, today(node)).codes, person.opened.records, goal)]
+    codes = problem_codes(person.chart, person.chart.problems.items)
+    return [*trends(codes, person.opened.records, goal)]
 
 
 def _chosen_day(typed: Typed) -> str:

@@ -566,6 +566,8 @@ class _Items:
         self._former = node.people.former(patient)
         self._disputes: dict[bytes, list[bytes]] = {}
         self._open: set[bytes] = set()
+        self._refused: set[bytes] = set()
+        """Of the entries in hand, those that the county refuses."""
         self.by_own_key: list[bytes] = []
         """The entries that were opened, but not by a category's key."""
         self._final: dict[LaneKey, int] = {}
@@ -588,6 +590,7 @@ class _Items:
         rows = [None if e.id in story.lost else row for e, row in zip(own, stored, strict=True)]
         with many_reads(node.desk.disk, len(own)):
             standings = [*map(self._standing, reversed(own), reversed(rows))][::-1]
+            self._refused = {e.id for e in own if node.desk.is_refused_by_county(e.id)}
         filed = self._filed(own, opened)
         return [
             self._item(entry, opened.get(entry.id), row, flag, filed.get(entry.id), *standing)
@@ -602,7 +605,7 @@ class _Items:
         return filed
 
     def _county_marks(self, entry_id: bytes) -> list[Mark]:
-        return [Mark.REFUSED_BY_COUNTY] if self._node.desk.is_refused_by_county(entry_id) else []
+        return [Mark.REFUSED_BY_COUNTY] if entry_id in self._refused else []
 
     def _item(
         self,
