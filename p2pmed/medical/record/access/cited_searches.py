@@ -6,13 +6,14 @@ therefore cites it for each patient who was registered at another place.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.searches import SEARCHES, AuditSearch
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -29,9 +30,13 @@ class CitedSearches:
         self._patients: dict[bytes, list[bytes]] = {}
         """By a search's nonce."""
 
-    def prepared(self, search: AuditSearch, patients: Iterable[bytes]) -> None:
+    def prepared(self, search: AuditSearch, patients: Collection[bytes]) -> None:
         """Note whose records a search opens."""
-        if from_elsewhere := sorted(filter(self._is_from_elsewhere, patients)):
+        if self._is_only_place():
+            return
+        with many_reads(self._node.desk.disk, len(patients)):
+            from_elsewhere = sorted(filter(self._is_from_elsewhere, patients))
+        if from_elsewhere:
             self._patients[search.nonce] = from_elsewhere
         if len(self._patients) > UNWRITTEN_MAX:
             del self._patients[next(iter(self._patients))]
@@ -42,6 +47,13 @@ class CitedSearches:
             body = self._node.body(entry) if entry.envelope.subject == SEARCHES else None
             if isinstance(body, AuditSearch) and body.nonce in self._patients:
                 await self._node.desk.cite(self._patients.pop(body.nonce), [entry.id])
+
+    def _is_only_place(self) -> bool:
+        """Whether no other place is known, so that nobody was registered elsewhere."""
+        desk = self._node.desk
+        if desk.counties or desk.asking.has_county:
+            return False
+        return len({each.place for _, each in MEMBERS.scan(desk.state())}) < 2
 
     def _is_from_elsewhere(self, patient: bytes) -> bool:
         node, state = self._node, self._node.state()

@@ -29,14 +29,16 @@ def past_days(node: Records, patient: bytes) -> list[Grant]:
     and its grants that ended with a lost card.
     """
     lapsed = lost_with_card(node.desk, patient, grants(node.state(), patient))
-    declined = declined_grants(node.desk, patient)
-    return [each for each in lapsed if each.row.grantee in node.opener.secrets()] + [
+    over = [
         each
         for each in readers(node.state(), patient, inherited=node.opener.inherited)
         if each.row.since and each.row.since + DAY_MS == each.row.until <= node.opener.now_ms()
         if each.row.purpose == Purpose.TREATMENT and (each.row.proven or each.row.under)
-        if each.row.grantee in node.opener.secrets() and each not in declined
+        if each.row.grantee in node.opener.secrets()
     ]
+    declined = declined_grants(node.desk, patient) if over else ()
+    own = [each for each in lapsed if each.row.grantee in node.opener.secrets()]
+    return own + [each for each in over if each not in declined]
 
 
 def kept_keys(node: Records, patient: bytes, days: Sequence[Grant]) -> Mapping[bytes, bytes]:

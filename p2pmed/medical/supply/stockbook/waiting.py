@@ -135,13 +135,14 @@ def is_written_off(state: Readable, row: Dispensing, part: LotPart) -> bool:
 def dispensings(desk: Desk, item: str = "") -> list[tuple[bytes, Dispensing]]:
     """The dispensings that wait for the stock book, each with its number; of one item, or all."""
     stored = (each for each in UNBOOKED.rows(desk.disk) if item.encode() in each[1])
-    decoded = ((number, _decoded(raw)) for number, raw in stored)
+    if not (decoded := [(number, _decoded(raw)) for number, raw in stored]):
+        return []
     place = store_place(desk)
     # A computer that has joined another clinic leaves its former colleagues' rows to them.
     rows = {
         e: row for e, row in decoded if row.source.place == place or may_book(desk, desk.key, e)
     }
-    for number in _booked(desk, rows):
+    for number in _booked(desk, place, rows):
         del rows[number]
     return [each for each in rows.items() if item in ("", each[1].item)]
 
@@ -152,9 +153,9 @@ def _decoded(raw: bytes) -> Dispensing:
     return codec.decode(raw, Dispensing)
 
 
-def _booked(desk: Desk, numbers: Iterable[bytes]) -> list[bytes]:
+def _booked(desk: Desk, place: str, numbers: Iterable[bytes]) -> list[bytes]:
     """Those that a colleague has booked, or whose rows a backup has brought back."""
-    found = bookings(desk, store_place(desk), numbers).items()
+    found = bookings(desk, place, numbers).items()
     return [e for e, entries in found if any(_counts(desk, row.by, e) for row in entries.values())]
 
 
@@ -187,7 +188,7 @@ def repeated_bookings(desk: Desk, since: int, item: str = "") -> dict[bytes, Boo
 def returns(desk: Desk) -> list[tuple[bytes, Return]]:
     """The returns that wait for the stock book, each with its number and its entries by now."""
     rows = {number: Return.decoded(raw) for number, raw in BACK.rows(desk.disk)}
-    booked = bookings(desk, store_place(desk), rows)
+    booked = bookings(desk, store_place(desk), rows) if rows else {}
     return [(e, replace(row, entries=tuple(booked.get(e, row.entries)))) for e, row in rows.items()]
 
 
