@@ -17,6 +17,8 @@ from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.copies.lists import Lists
+from p2pmed.node.core.copies.recipients import Recipients
+from p2pmed.node.stick.copies import update_lists
 from p2pmed.testing import local_network
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
 from p2pmed.values import replace
@@ -238,5 +240,20 @@ def test_a_grant_waits_for_a_laptop_that_has_never_called():
             await asyncio.sleep(120)
             assert (knows_of(tam, patient), knows_of(mu, patient)) == (True, False)
             assert lists.unplaced() == []
+
+    skipping_time.run(story, 1)
+
+
+def test_a_drive_that_comes_during_a_pass_over_the_logs_does_not_wait_in_vain(monkeypatch):
+    async def story(move_wall):
+        async with referred() as (town, *_):
+            monkeypatch.setattr("p2pmed.node.core.copies.copy_server.STEPS_AT_ONCE", 1)
+            monkeypatch.setattr(Recipients, "consider_placed", lambda _: iter([None] * 200))
+            earlier = asyncio.create_task(update_lists(town))
+            await asyncio.sleep(0.05)
+            assert not earlier.done()
+            async with asyncio.timeout(2):  # of simulated time; other work would begin a pass later
+                assert await update_lists(town)
+            assert await earlier
 
     skipping_time.run(story, 1)

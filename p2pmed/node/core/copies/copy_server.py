@@ -80,7 +80,7 @@ class CopyServer(Component):
         self._work: Steps | None = None
         """The pass over the logs that is under way."""
         self._began = self.complete_at = Instant(-1)
-        """When that began; and when the last one did that has ended."""
+        """When that began; and until when all that was here has been listed."""
         self._unordered_at: Instant | None = None
         """From when on entries that are still not ordered are listed."""
         self._is_patient, self._has_looked_back = True, False
@@ -165,7 +165,9 @@ class CopyServer(Component):
             self.deadline = self._unordered_at = self._unordered_at if is_waiting else later
         if not left:
             self._unordered_at = None
-        if not (left and self._is_patient):
+        if not (left or self._late):  # no pass follows, so it answers for who asked meanwhile too
+            self.complete_at = turn.now
+        elif not (left and self._is_patient):
             self.complete_at = self._began
 
     def _read(self, log: Lane) -> int:
