@@ -12,7 +12,15 @@ from typing import Final
 from p2pmed.medical.functions import functions
 from p2pmed.medical.transaction_types import KINDS_IN
 
-_OF_A_NODE: Final = ("record.access.opening", "runtime.views.service", "runtime.desk")
+_OF_A_NODE: Final = (
+    "record.access.opening",
+    "runtime.views.service",
+    "runtime.desk",
+    "record.access.reader",
+    "patient.consent.service",
+    "patient.emergencies.service",
+    "oversight.facility.service",
+)
 _OF_A_VISIT: Final = (
     "patient.timelines.service",
     "patient.registration.service",
@@ -22,6 +30,8 @@ _OF_A_VISIT: Final = (
     "supply.medicines.fhir",
     "supply.medicines.booking",
     "supply.medicines.service",
+    "care.prescriptions.from_visit",
+    "care.visits.drafting",
     "care.visits.saving",
     "care.visits.service",
 )
