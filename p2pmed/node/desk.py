@@ -671,6 +671,10 @@ class NodeDesk:
         """Whether the county has said that it refuses one of this facility's entries."""
         return self._node.inner.core.verdicts.refusal(entry_id) is not None
 
+    def refused_by_county(self, entry_ids: Iterable[bytes]) -> set[bytes]:
+        """Those of many entries for which ``is_refused_by_county`` holds."""
+        return self._node.inner.core.verdicts.refused_among(entry_ids)
+
     def is_revived(self, entry_id: bytes) -> bool:
         """Whether the county counts an entry that it had refused at first."""
         return self._node.inner.core.component(Anchoring).is_revived(entry_id)

@@ -133,8 +133,9 @@ def _tells_pregnancy(draft: VisitDraft, codes: Sequence[str]) -> bool:
 
 
 def _with_typed(node: VisitsContext, draft: VisitDraft) -> list[Fact]:
-    """The patient's facts, and those of the unsaved visit."""
-    typed = (facts_of(raw, record=b"", told=node.desk.now_ms(), mine=True) for raw in draft.facts)
+    """The patient's facts, and those of the unsaved visit's measurements and tests."""
+    raws = (*(raw for _, raw in draft.numbers), *draft.entries)
+    typed = (facts_of(raw, record=b"", told=node.desk.now_ms(), mine=True) for raw in raws)
     return [*draft.now.facts, *chain.from_iterable(typed)]
 
 

@@ -590,7 +590,7 @@ class _Items:
         rows = [None if e.id in story.lost else row for e, row in zip(own, stored, strict=True)]
         with many_reads(node.desk.disk, len(own)):
             standings = [*map(self._standing, reversed(own), reversed(rows))][::-1]
-            self._refused = {e.id for e in own if node.desk.is_refused_by_county(e.id)}
+            self._refused = node.desk.refused_by_county(each.id for each in own)
         filed = self._filed(own, opened)
         return [
             self._item(entry, opened.get(entry.id), row, flag, filed.get(entry.id), *standing)

@@ -32,7 +32,6 @@ def chosen_lots(
     medicines: Medicines, one: Judged, day: date, source: End, returned: Shelved | None
 ) -> tuple[Lots, list[Finding], tuple[str, ...]]:
     """The lots, the warnings about them, and what could not be checked."""
-    amounts = one.amounts
     if not one.order.supplies:
         return (), [], ()
     if one.ordered.given_with is not None:
@@ -42,6 +41,7 @@ def chosen_lots(
         or one.row.code in medicines.loose.lying(source, returned, item=one.row.code)
     ):
         return (), [], (_why_no_lot(medicines, one, source),)
+    amounts = one.amounts
     lots, found = medicines.loose.pick(
         one.row.code,
         amounts.quantity,

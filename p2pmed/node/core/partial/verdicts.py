@@ -6,7 +6,7 @@ the county refused since it last asked.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
@@ -168,6 +168,11 @@ class CountyVerdicts:
         """The county's verdict, if it is a refusal."""
         raw = self._disk.get(Space.LOCAL, _REFUSED + entry_id)
         return None if raw is None else _verdict(raw)
+
+    def refused_among(self, entry_ids: Iterable[bytes]) -> set[bytes]:
+        """Those that the county has refused. Mostly it has refused none at all."""
+        asked = entry_ids if any(self.refusals()) else ()
+        return {each for each in asked if self.refusal(each) is not None}
 
     def expect(self, entry_id: bytes, verdict: Verdict) -> None:
         """Remember a transaction's verdict on the county's rows; durable with the next commit."""
