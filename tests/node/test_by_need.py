@@ -101,16 +101,23 @@ def test_a_result_that_the_county_leaves_out_shows_with_the_next(monkeypatch):
     skipping_time.run(story, 1)
 
 
+@asynccontextmanager
+async def two_villages():
+    """They have just dialled their county, and know nothing of each other."""
+    async with local_network() as network, asyncio.timeout(7_200):
+        county = await network.open(network.home("county", place="shan"))
+        await county.found_mesh()
+        homes = (network.home("clinic", place=each) for each in ("shan/mu", "shan/tam"))
+        mu, tam = [await network.open(each, mesh=VILLAGE, connect=False) for each in homes]
+        for node in (mu, tam):
+            await node.found_mesh()
+            node.dial(f"127.0.0.1:{county.port}")
+        yield mu, tam
+
+
 def test_a_prescription_comes_from_a_village_that_was_unknown_at_the_grant():
     async def story(move_wall):
-        async with local_network() as network, asyncio.timeout(7_200):
-            county = await network.open(network.home("county", place="shan"))
-            await county.found_mesh()
-            homes = (network.home("clinic", place=each) for each in ("shan/mu", "shan/tam"))
-            mu, tam = [await network.open(each, mesh=VILLAGE, connect=False) for each in homes]
-            for node in (mu, tam):
-                await node.found_mesh()
-                node.dial(f"127.0.0.1:{county.port}")
+        async with two_villages() as (mu, tam):
             patient = await register(mu, "Sai")
             await rest()
             await mu.consent.share(patient, tam.keys.box_public)
@@ -119,6 +126,22 @@ def test_a_prescription_comes_from_a_village_that_was_unknown_at_the_grant():
             await rest()
             [line] = (await mu.charts.show(patient)).medicines.lines
             assert line.text.startswith("Zinc")
+
+    skipping_time.run(story, 1)
+
+
+def test_a_box_that_another_village_has_opened_does_not_arrive_as_full():
+    async def story(move_wall):
+        async with two_villages() as (mu, tam):
+            await rest()
+            await mu.consent.share(patient := await register(mu, "Sai"), tam.keys.box_public)
+            await rest()
+            await mu.drugs.commission(GTIN, "K1", "2090-01-31", ["A"])
+            await mu.drugs.dispense(GTIN, "A", patient, quantity=30, full=100, drug="Zinc 20 mg")
+            sent = await mu.drugs.ship(tam.key, GTIN, ["A"])
+            await rest()
+            await tam.drugs.receive(sent.receipt.id)
+            assert [each.left for each in tam.drugs.stock().lots] == [70]
 
     skipping_time.run(story, 1)
 
