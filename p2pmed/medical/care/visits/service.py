@@ -275,7 +275,10 @@ class Visits:
     def _last(self, facts: tuple[Fact, ...]) -> list[Measured]:
         """The newest of each measurement, in the order of the form."""
         measured = [fact for fact in facts if fact.what is What.MEASURED]
-        measured.sort(key=when)
+        # The records of one visit have the same times, so their entries' clocks decide.
+        entries = filter(None, (self._node.find(fact.record) for fact in measured))
+        written = {entry.id: entry.envelope.hlc for entry in entries}
+        measured.sort(key=lambda fact: (when(fact), written.get(fact.record, 0)))
         found = {fact.code: fact for fact in measured}
         return [
             Measured(

@@ -281,6 +281,17 @@ async def test_a_corrected_fact_is_compared_with_the_orders_that_stay(mu):
     assert "unborn child" in told
 
 
+async def test_of_two_sugars_in_one_visit_the_last_written_is_shown(mu):
+    """Their ids are random, so one patient alone would often pass by chance."""
+    for _ in range(8):
+        patient = await person(mu)
+        await mu.visits.record(patient, tests=["Blood sugar: fasting 6.2"], sugar="6.0")
+        [shown] = (await mu.visits.before(patient)).measured
+        items = await mu.patients.timeline(patient)
+        first, last = (each.id for each in items if each.kind == "Observation")
+        assert shown.record == last != first
+
+
 async def test_a_corrected_number_ends_or_raises_the_flag_and_may_be_confirmed(mu):
     patient = await person(mu)
     record = await save(mu, patient, measurements=Measurements(oxygen_saturation=79, weight=160))
