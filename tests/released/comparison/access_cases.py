@@ -18,7 +18,7 @@ ADMIT = "about", DESK, "facility.admit"
 NO = "end_grants", "", {"own": True}
 
 
-def _at(device, *steps):
+def at(device, *steps):
     return [("switch", device), *steps, ("switch", device)]
 
 
@@ -33,12 +33,12 @@ def _refusals():
         no = "end_grants", "", {"own": True} | more
         yield f"a patient says no{name}", [], [seen(order(ZINC, 5)), no, *calls]
     yield "a patient says no to two laptops", [DESK], [ADMIT, ("settle",), NO]
-    yield "a patient says no at the second laptop", [DESK], [ADMIT, ("settle",), *_at(DESK, NO)]
+    yield "a patient says no at the second laptop", [DESK], [ADMIT, ("settle",), *at(DESK, NO)]
     yield "a patient says no before an admission", [DESK], [NO, ADMIT]
     yield "a patient says no after a grant", [FAR], [grant, ("meet",), NO]
 
 
-def _policy(category, *to):
+def policy(category, *to):
     audiences = [{"$": "Audience", "value": each} for each in to]
     return do(
         "consent.hand_out", category={"$": "Category", "value": category}, audiences=audiences
@@ -46,12 +46,12 @@ def _policy(category, *to):
 
 
 def _policies():
-    alone, wide = _policy("hiv_sti", "device"), _policy("hiv_sti", "device", "facility")
+    alone, wide = policy("hiv_sti", "device"), policy("hiv_sti", "device", "facility")
     unshared = do("consent.unshared", see="patients categories")
     share = do("consent.share_restricted", see="patients")
     yield "a policy keeps records on one laptop", [DESK], [ADMIT, alone, *FIRST]
     yield "a policy comes before an admission", [DESK], [alone, *FIRST, ADMIT]
-    yield "a waiting laptop has a policy", [DESK], [*_at(DESK, alone), ("meet",), ADMIT, *FIRST]
+    yield "a waiting laptop has a policy", [DESK], [*at(DESK, alone), ("meet",), ADMIT, *FIRST]
     steps = [("renew_for", DESK), ("settle",), wide, unshared, share]
     yield "restricted entries are shared later", [DESK], steps
 
@@ -59,9 +59,9 @@ def _policies():
 def _leavers():
     renew = attempt("consent.renew", see="patients")
     yield "a key is renewed without a laptop", [DESK], [ADMIT, ("renew_for",), ("settle",), AFTER]
-    apart = [ADMIT, renew, *_at(DESK, renew), ("settle",), AFTER]
+    apart = [ADMIT, renew, *at(DESK, renew), ("settle",), AFTER]
     yield "both laptops renew the key while apart", [DESK], apart
-    yield "a waiting laptop renews the key", [DESK], [*_at(DESK, renew), ("settle",), AFTER]
+    yield "a waiting laptop renews the key", [DESK], [*at(DESK, renew), ("settle",), AFTER]
     stolen = [ADMIT, ("revoke", DESK, COUNTY), ("settle",), AFTER]
     yield "a laptop is revoked", [DESK, COUNTY], stolen
     refuse = "about", DESK, "facility.refuse"
@@ -73,7 +73,7 @@ def _leavers():
 def _referrals():
     send = do("referrals.send", "@patient", "shan", reason="Back pain", records=["@visit"])
     show = attempt("referrals.show", "@send.receipt.id", see="reason records.#")
-    there = [("meet",), *_at(HOSPITAL, show), show]
+    there = [("meet",), *at(HOSPITAL, show), show]
     yield "a visit is referred", [HOSPITAL], [AFTER, send, *there]
     yield "a referred patient says no", [HOSPITAL], [AFTER, send, NO, *there]
 
@@ -106,7 +106,7 @@ def _returns():
         "consent.withdraw", "@patient", "@readers.0.grant", own=True, no_recall_calls=True
     )
     yield "a patient says no twice", [DESK], [ADMIT, ("settle",), readers, NO, again]
-    late = [ADMIT, *_at(DESK, ADULT, AFTER), NO]
+    late = [ADMIT, *at(DESK, ADULT, AFTER), NO]
     yield "a patient of the second laptop says no before they meet", [DESK], late
     general = [{"$": "Category", "value": "general"}]
     shared = do("referrals.send", "@patient", "shan", reason="Back pain", categories=general)
@@ -115,9 +115,9 @@ def _returns():
     at_home = do("referrals.send", "@patient", "shan/mu", reason="Back pain", records=["@visit"])
     show = attempt("referrals.show", "@send.receipt.id", see="reason records.#")
     ward = "hospital shan/mu"
-    yield "a referral stays in the village", [ward], [at_home, ("meet",), *_at(ward, show)]
+    yield "a referral stays in the village", [ward], [at_home, ("meet",), *at(ward, show)]
     secret = "Fluoxetine 20 mg capsule"
-    steps = [ADMIT, issue(secret, 30), ("settle",), *_at(DESK, ("chart",), ("check", secret))]
+    steps = [ADMIT, issue(secret, 30), ("settle",), *at(DESK, ("chart",), ("check", secret))]
     yield "a restricted prescription is checked at the second laptop", [DESK], steps
 
 
@@ -129,12 +129,12 @@ def losses(_):
 def _left_out():
     """The clinic renews its key without a laptop, which goes on working."""
     out = [ADMIT, ("settle",), ("renew_for",), ("settle",)]
-    theirs = [ADMIT, ("settle",), *_at(DESK, ADULT, AFTER), ("settle",), ("renew_for",)]
+    theirs = [ADMIT, ("settle",), *at(DESK, ADULT, AFTER), ("settle",), ("renew_for",)]
     yield "a laptop that registered the patient is left out", [DESK], [*theirs, ("settle",), AFTER]
-    rival = _at(DESK, attempt("consent.renew"), AFTER)
-    apart = [ADMIT, ("settle",), ("renew_for",), *_at(DESK, ("renew_for",)), ("settle",)]
+    rival = at(DESK, attempt("consent.renew"), AFTER)
+    apart = [ADMIT, ("settle",), ("renew_for",), *at(DESK, ("renew_for",)), ("settle",)]
     yield "two laptops leave each other out", [DESK], [*apart, ("turn_keys",), AFTER, *rival]
-    card = _at(DESK, attempt("consent.treat", "@patient", card="@card"))
+    card = at(DESK, attempt("consent.treat", "@patient", card="@card"))
     steps = [
         ("show_card",),
         ADMIT,
@@ -146,8 +146,8 @@ def _left_out():
         *card,
     ]
     yield "after a no she shows her card to a laptop that was left out", [DESK], steps
-    yield "a patient says no to a laptop that was left out", [DESK], [*out, *_at(DESK, NO)]
-    unaware = [ADMIT, ("settle",), ("renew_for",), *_at(DESK, ADULT), ("settle",), ("turn_keys",)]
+    yield "a patient says no to a laptop that was left out", [DESK], [*out, *at(DESK, NO)]
+    unaware = [ADMIT, ("settle",), ("renew_for",), *at(DESK, ADULT), ("settle",), ("turn_keys",)]
     yield "a laptop that was left out registers her unawares", [DESK], [*unaware, AFTER]
     ward, turn = "hospital shan/mu", (("settle",), ("turn_keys",))
     lost = [ADMIT, ("settle",), ("switch", DESK), ("lose_first", ward, COUNTY), *turn]
@@ -156,27 +156,27 @@ def _left_out():
         [DESK, COUNTY, ward],
         [*lost, ("succeed", COUNTY), *turn],
     )
-    asked = [*_at(DESK, attempt("consent.renew")), ("meet",), do("consent.renew")]
+    asked = [*at(DESK, attempt("consent.renew")), ("meet",), do("consent.renew")]
     yield "a laptop that asked gets the key by a renewal", [DESK], asked
 
 
 def _granted_again():
     grant = "grant", FAR, [*ORDINARY, "CONSENT"]
-    back = [ADMIT, ("settle",), *_at(FAR, ("grant", FAR, ORDINARY)), ("settle",)]
+    back = [ADMIT, ("settle",), *at(FAR, ("grant", FAR, ORDINARY)), ("settle",)]
     yield "another clinic grants after a no", [DESK, FAR], [grant, ("meet",), NO, *back]
     card = do("consent.treat", "@patient", card="@card"), ("settle",)
     steps = [("show_card",), do("consent.renew"), NO, ("renew_for", DESK), ("settle",), *card]
     yield "a patient comes back with her card after a no", [DESK], steps
     referred = do("referrals.send", "@patient", "shan/tam", reason="Back pain", records=["@visit"])
-    steps = [("grant", FAR, ORDINARY), ("meet",), *_at(FAR, NO), ("meet",), AFTER, referred]
+    steps = [("grant", FAR, ORDINARY), ("meet",), *at(FAR, NO), ("meet",), AFTER, referred]
     yield "she is referred to a clinic to which she said no", [FAR], steps
-    asks = _at(FAR, do("consent.ask", "@patient", words="Referred"))
+    asks = at(FAR, do("consent.ask", "@patient", words="Referred"))
     listed = do("consent.overview", "@patient", see="readers.place+purpose requests.place")
     yield "a clinic asks to read", [FAR], [*asks, ("meet",), listed]
-    own = [("grant", DESK, ORDINARY), ADMIT, ("settle",), *_at(DESK, NO), ("settle",)]
+    own = [("grant", DESK, ORDINARY), ADMIT, ("settle",), *at(DESK, NO), ("settle",)]
     yield "a patient says no at a laptop with a grant of its own", [DESK], own
-    alone, wide = _policy("hiv_sti", "device"), _policy("hiv_sti", "device", "facility")
-    steps = [alone, *FIRST, ADMIT, ("settle",), *_at(DESK, NO), ("settle",)]
+    alone, wide = policy("hiv_sti", "device"), policy("hiv_sti", "device", "facility")
+    steps = [alone, *FIRST, ADMIT, ("settle",), *at(DESK, NO), ("settle",)]
     yield "a patient says no beside a policy", [DESK], steps
     yield "a policy is widened", [DESK], [alone, *FIRST, ADMIT, ("settle",), wide]
     closed = ("name_records",), do("closing.close", "@patient", "@records.0"), ("settle",)
@@ -184,7 +184,7 @@ def _granted_again():
     lost = ("lose_first", DESK, COUNTY), ("settle",), ("succeed", COUNTY), ("settle",)
     yield "a patient says no, and the only laptop is lost", [DESK, COUNTY], [NO, ("meet",), *lost]
     lost = ("revoke", DESK, COUNTY), ("settle",), ("turn_keys",), do("stock.show", see="lying.#")
-    theirs = [ADMIT, ("settle",), *_at(DESK, ADULT, AFTER), ("settle",)]
+    theirs = [ADMIT, ("settle",), *at(DESK, ADULT, AFTER), ("settle",)]
     yield "the laptop that registered the patient is lost", [DESK, COUNTY], [*theirs, *lost]
 
 

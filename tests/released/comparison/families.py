@@ -10,6 +10,7 @@ from tests.released.comparison import (
     manual_cases,
     record_cases,
     region_cases,
+    seldom_cases,
     supply_cases,
     vaccine_cases,
     village_cases,
@@ -50,6 +51,7 @@ FAMILIES = {
         supply_cases.rarities,
         access_cases.leavers,
         region_cases.region,
+        seldom_cases.seldom,
         manual_cases.manual,
     )
 }

@@ -171,6 +171,10 @@ class Facility:
         text = json.dumps(resource).replace("Patient/", f"Patient/{self.patient.hex()}")
         await self.node.patients.add(text.encode(), patient=self.patient)
 
+    async def load_form(self, form):
+        (file := Path(mkdtemp(dir=self._network.folder), "form.json")).write_text(json.dumps(form))
+        await self.node.forms.load(str(file))
+
     async def vaccinate(self, vaccine, day):
         await self.node.vaccines.elsewhere(self.patient, vaccine, day)
 
@@ -347,6 +351,10 @@ class Facility:
         await self._others[by].service("itself").revoke(self._others[device].key)
         del self._others[device]
 
+    async def distrust(self, device, by):
+        """Like ``revoke``, for a device that stays in reach."""
+        await self._others[by].service("itself").revoke(self._others[device].key)
+
     async def lose_first(self, heir, by, is_kept=False):
         """The first laptop is revoked, and the case goes on at another."""
         stays = {"keep": (self._others[heir].key,)} if is_kept else {}
@@ -502,6 +510,13 @@ class Facility:
 
     async def alias(self, name, value):
         self._answers[name] = self._resolved(value)
+
+    async def alias_key(self):
+        """Make ``@key`` the key to which others grant this facility."""
+        self._answers["key"] = self.node.consent.own_key()
+
+    async def turn_to(self, patient):
+        self.patient = self._resolved(patient)
 
     async def show_card(self):
         """Give the patient her first card, and make ``@card`` her keys."""

@@ -24,11 +24,11 @@ def _amount(value, unit):
     return {"value": value, "unit": unit, "system": "http://unitsofmeasure.org", "code": unit}
 
 
-def _typed(value, unit):
+def typed(value, unit):
     return {"$": "Quantity", "value": Decimal(value), "unit": unit}
 
 
-def _potassium():
+def potassium():
     return _record(
         "Observation",
         status="final",
@@ -43,8 +43,8 @@ def _potassium():
 
 def _records():
     """Each with the changes that are made to it, one at a time."""
-    values = ({"value": _typed(each, "mmol/L")} for each in ("4.1", "5.6", "7.2", "2.9"))
-    yield _potassium(), [*values, {"value": "haemolysed"}, {"effective": str(ago(4))}, {}]
+    values = ({"value": typed(each, "mmol/L")} for each in ("4.1", "5.6", "7.2", "2.9"))
+    yield potassium(), [*values, {"value": "haemolysed"}, {"effective": str(ago(4))}, {}]
     parts = [
         {"code": _coded("http://loinc.org", code), "valueQuantity": _amount(value, "mm[Hg]")}
         for code, value in (("8480-6", 190), ("8462-4", 95))
@@ -52,7 +52,7 @@ def _records():
     pressure = {"code": _coded("http://loinc.org", "85354-9"), "component": parts}
     pressure["category"] = [_coded(f"{HL7}observation-category", "exam")]
     parts = [
-        {"$": "Component", "code": code, "value": _typed(value, "mm[Hg]")}
+        {"$": "Component", "code": code, "value": typed(value, "mm[Hg]")}
         for code, value in (("8480-6", "130"), ("8462-4", "95"))
     ]
     yield (
@@ -74,7 +74,7 @@ def _records():
     taken = {"medicationCodeableConcept": {"text": WARFARIN}, "status": "active"}
     changes = {"medication": "Amlodipine 5 mg"}, {"status": "stopped"}
     yield _record("MedicationStatement", effectiveDateTime=DAY, **taken), changes
-    changes = *changes, {"quantity": _typed("30", "{tablet}")}
+    changes = *changes, {"quantity": typed("30", "{tablet}")}
     yield _record("MedicationRequest", intent="order", authoredOn=DAY, **taken), changes
     shot = {"vaccineCode": {"text": "Hepatitis B"}, "occurrenceDateTime": DAY, "lotNumber": "A"}
     shot["location"] = {"display": "Mu"}
@@ -150,7 +150,7 @@ def _results():
 
 def _returned():
     """A hospital returns results for a referral, and the clinic's inbox ranks them."""
-    test = {"status": "final", "effectiveDateTime": DAY, "category": _potassium()["category"]}
+    test = {"status": "final", "effectiveDateTime": DAY, "category": potassium()["category"]}
     steps = [("meet", HOSPITAL), ("name_records",), _refer(), ("meet",), ("switch", HOSPITAL)]
     steps += [do("referrals.accept", "@send.receipt.id")]
     for name, fields in _results():
@@ -166,7 +166,7 @@ def _refer():
 def _sent_along():
     """What went with a referral changes afterwards."""
     begun = [
-        ("add", _potassium()),
+        ("add", potassium()),
         issue(ZINC, 30),
         ("meet", HOSPITAL),
         ("name_records",),
@@ -175,7 +175,7 @@ def _sent_along():
     shown = do("referrals.show", "@send.receipt.id", see="described.records")
     there = ("meet",), ("switch", HOSPITAL), shown, ("switch", HOSPITAL)
     ways = {
-        "a result is corrected": [("retype", "Observation", {"value": _typed("4.1", "mmol/L")})],
+        "a result is corrected": [("retype", "Observation", {"value": typed("4.1", "mmol/L")})],
         "a result is withdrawn": [("retract", "Observation")],
         "a prescription is cancelled": [
             do("prescriptions.cancel", "@issue.number", "typing-error")

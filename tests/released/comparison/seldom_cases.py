@@ -1,0 +1,172 @@
+"""Rare situations, each written for a deciding line that no other family runs."""
+
+from tests.released.comparison.access_cases import (
+    ADMIT,
+    AFTER,
+    COUNTY,
+    DESK,
+    FAR,
+    FIRST,
+    HOSPITAL,
+    NO,
+    ORDINARY,
+    VIEWS,
+    at,
+    policy,
+)
+from tests.released.comparison.box_cases import BEGUN, NAME, boxed, loose
+from tests.released.comparison.cases import ADULT, ago
+from tests.released.comparison.clinic_cases import GTIN, SHELF
+from tests.released.comparison.day_cases import BEFORE, DRESSED, LINK, PAID
+from tests.released.comparison.record_cases import potassium, typed
+from tests.released.comparison.region_cases import CATEGORIES
+from tests.released.comparison.vaccine_cases import CHILD
+from tests.released.comparison.village_cases import ZINC, attempt, do, order, seen
+
+SDC = "http://hl7.org/fhir/uv/sdc/StructureDefinition/"
+UNIT = "http://hl7.org/fhir/StructureDefinition/questionnaire-unit"
+OPEN = "open", "clinic", [ZINC]
+MEET, SETTLE, SHOP = ("meet",), ("settle",), "pharmacy shan/mu"
+WARD = "hospital shan/mu"
+RENEW, ALONE = do("consent.renew"), ("renew_for",)
+SEND = do("referrals.send", "@patient", "shan", reason="Back pain", records="@records")
+
+
+def _keys():
+    sent = [DRESSED, PAID, ("name_records",), SEND]
+    steps = [*sent, ALONE, SETTLE, NO, ADMIT]
+    yield "a no ends the grant to the clinic's key", [DESK, HOSPITAL], steps
+    alone, wide = policy("hiv_sti", "device"), policy("hiv_sti", "device", "facility")
+    asks = at(FAR, alone, do("facility.join", "shan/mu"))
+    moved = [*asks, MEET, ("about", FAR, "facility.admit"), *at(FAR, ("check", "Rifampicin"))]
+    yield "a laptop of another place brings a policy", [FAR], moved
+    share = do("consent.share_restricted", see="patients devices.#")
+    yield "restricted entries are shared without a key", [DESK], [alone, *FIRST, wide, share]
+    theirs = at(FAR, RENEW, ("alias_key",))
+    grant = do("consent.grant", "@patient", "@key", categories=CATEGORIES)
+    steps = [*theirs, MEET, grant, *at(FAR, RENEW), ("grant", COUNTY, ORDINARY), MEET]
+    steps += [("end_grants", COUNTY, {}), AFTER]
+    yield "a reader's clinic renews its key", [FAR, COUNTY], steps
+
+
+def _leavers():
+    yield "a laptop that could search is left out", [DESK], [ADMIT, VIEWS, ALONE, SETTLE, AFTER]
+    out = [("renew_for", SHOP), VIEWS, ALONE, SETTLE, AFTER]
+    yield "a pharmacy that had the key is left out", [SHOP], out
+    begun = [ADMIT, ("about", WARD, "facility.admit"), ("grant", FAR, ORDINARY), SETTLE]
+    apart = *at(DESK, RENEW), *at(WARD, ("renew_for", WARD)), MEET, ("end_grants", FAR, {})
+    # Chance decides which of the two keys counts, and in 0.8.0 who would read a later visit.
+    for hours in range(3):
+        name = f"a laptop is left out as it renews the key, after {hours} h"
+        yield name, [DESK, WARD, FAR], [*begun, ("later", hours), *apart]
+    theirs = [*at(FAR, ADULT, ("show_card",), ("grant", DESK, ORDINARY)), ADMIT, SETTLE]
+    steps = [*theirs, ALONE, SETTLE, *at(FAR, AFTER), SETTLE]
+    yield "another clinic granted to a laptop that is left out", [DESK, FAR], steps
+    shown = attempt("referrals.show", "@send.receipt.id", see="reason")
+    steps = [("name_records",), SEND, MEET, ("distrust", HOSPITAL, COUNTY), MEET]
+    steps += at(HOSPITAL, shown)
+    yield "a referral's receiver is revoked", [HOSPITAL, COUNTY], steps
+    writes = attempt("prescriptions.issue", "@patient", ZINC, "1", days=5)
+    no = attempt("consent.withdraw", "@patient", "@readers.0.grant", own=True)
+    steps = [ADMIT, SETTLE, do("consent.readers", "@patient"), ("distrust", DESK, COUNTY), MEET]
+    yield "a revoked laptop works on", [DESK, COUNTY], [*steps, *at(DESK, writes, no)]
+
+
+def _quotes():
+    """A linked registration's result is quoted in a letter, and changes."""
+    first = [ADULT, ("show_card",), ("add", potassium()), ("name_records",)]
+    begun = [*first, ("alias", "first", "@patient"), ADULT, LINK, ("meet", HOSPITAL), SEND]
+    wish = {"reason": "patient-wish", "for_good": True, "by": "@card"}
+    changes = {
+        "corrected": ("retype", "Observation", {"value": typed("4.1", "mmol/L")}),
+        "withdrawn": ("retract", "Observation"),
+        "erased": do("erasure.erase_records", "@records", **wish),
+    }
+    shown = do("referrals.show", "@send.receipt.id", see="text")
+    inbox = do("inbox.of", "@patient", see="items.change+text")
+    there = MEET, ("switch", HOSPITAL), shown, inbox
+    for name, change in changes.items():
+        yield f"a quoted result is {name}", [*begun, ("turn_to", "@first"), change, *there]
+
+
+def _charts():
+    sugar = {"linkId": "sugar", "type": "decimal", "text": "Sugar"}
+    sugar["code"] = [{"system": "http://loinc.org", "code": "14743-9"}]
+    sugar["extension"] = [
+        {"url": f"{SDC}sdc-questionnaire-observationExtract", "valueBoolean": True},
+        {"url": UNIT, "valueCoding": {"system": "http://unitsofmeasure.org", "code": "mmol/L"}},
+    ]
+    items = [sugar, {"linkId": "fasting", "type": "boolean", "text": "Fasting?"}]
+    form = {"resourceType": "Questionnaire", "status": "active", "title": "Sugar", "item": items}
+    load = "load_form", form | {"url": "urn:example:sugar"}
+    fill = do("forms.fill", "@patient", "Sugar", {"sugar": "7.5", "fasting": True})
+    yield "a form has a fasting sugar", [ADULT, load, fill, BEFORE]
+    timing = {"frequency": 2, "period": 1, "periodUnit": "d"}
+    timing["boundsDuration"] = {"value": 7, "unit": "d", "code": "d"}
+    dosage = {"text": "twice a day", "timing": {"repeat": timing}}
+    dosage["doseAndRate"] = [{"doseQuantity": {"value": 500, "unit": "mg"}}]
+    ordered = {"resourceType": "MedicationRequest", "subject": {"reference": "Patient/"}}
+    ordered |= {"status": "active", "intent": "order", "authoredOn": str(ago(1))}
+    ordered |= {
+        "medicationCodeableConcept": {"text": "Erythromycin"},
+        "dosageInstruction": [dosage],
+    }
+    yield "an order's words have its rate", [ADULT, ("add", ordered), ("chart",)]
+    same = "retype", "Observation", {"effective": ago(3)}
+    yield "a correction only spells a day otherwise", [ADULT, ("add", potassium()), same]
+
+
+def _shelves():
+    came = do("stock.receive", ZINC, "50", lot="L1", day=ago(2))
+    count, undo = do("stock.count", ZINC, "100", lot="L1"), do("stock.undo", "@receive.receipt.id")
+    yield "a delivery is undone after a count", [ADULT, came, count, undo]
+    packed = do("stock.item", "tape", "Tape", unit="roll", packs=["box=10", "carton=100"])
+    steps = [
+        do("stock.receive", "tape", "3 cartons", lot="T"),
+        do("stock.count", "tape", "2 cartons", lot="T"),
+    ]
+    yield "cartons of boxes are counted", [ADULT, packed, *steps]
+    called = attempt("drugs.called", ZINC, "L1", "", "stopped", see="reached patients")
+    recall = do("medicines.recall", ZINC, "L1", "quality")
+    yield "a patient is called about loose goods", [ADULT, seen(order(ZINC, 5)), recall, called]
+    lot = do("stock.receive", "hpv", "50", lot="L1", day=ago(9))
+    hpv = do("stock.item", "hpv", "hpv", unit="dose", packs=["vial=1"], gtins=[GTIN]), lot
+    dose = do("vaccines.give", "@patient", "hpv", lot="L1", happened=True)
+    accept = do("referrals.accept", "@send.receipt.id")
+    sent = ("meet", HOSPITAL), seen(), ("name_records",), SEND, MEET, ("switch", HOSPITAL), accept
+    steps = [CHILD, *sent, do("medicines.adopt"), *hpv, dose, do("vaccines.evening")]
+    yield "a referred child is vaccinated", steps
+    team = do("stock.move", "hpv", "20", "team A")
+    table = f"gtin,name,unit,units,keeping,outside\n{GTIN},hpv,dose,1,cold heat-marked,4\n"
+    label = ("meet", COUNTY), *at(COUNTY, do("products.publish", table)), MEET
+    out = attempt("vaccines.outside", "hpv", team="A", peak_indicator=True)
+    yield "a team leaves the cold chain", [CHILD, *label, *hpv, team, out]
+    note = do("stock.delivery", f"name,quantity,unit,lot\n{ZINC},20,tablet,L1\n", evidence="N1")
+    sent = do("stock.move", ZINC, "20", "shan/tam", lot="L1"), ("switch", FAR)
+    arrived = attempt("stock.receive", ZINC, "20", lot="L1", sent=True, see="left warnings.#")
+    steps = [ADULT, ("meet", FAR), *sent, do("medicines.adopt"), note, MEET, arrived]
+    yield "a note comes before its sender's entry", steps
+
+
+def _boxes():
+    table = do("products.publish", f"gtin,name,unit,units\n{GTIN},{NAME},pill,100\n")
+    named = do("medicines.add", NAME, gtins=[GTIN])
+    listed = do("drugs.order", see="products.name+unit+stock+order")
+    steps = [*BEGUN[:2], table, *BEGUN[3:], named, boxed("K1", "AB"), loose(5, "K2")]
+    yield "a box's tablets are called pills", [*steps, listed, SHELF]
+
+
+def _bills():
+    cancel = attempt("cashier.cancel", "@take.issued.id", "typing-error")
+    steps = [DRESSED, PAID, ("meet", DESK), *at(DESK, cancel), MEET, ("bill",)]
+    yield "a laptop that waits cancels a receipt", [ADULT, *steps]
+
+
+def seldom(_):
+    for name, devices, steps in (*_keys(), *_leavers()):
+        yield name, [OPEN, *FIRST, ("meet", *devices), *steps, VIEWS]
+    for name, steps in (*_quotes(), *_charts(), *_bills()):
+        yield name, [OPEN, *steps]
+    for name, steps in _shelves():
+        yield name, [OPEN, *steps, SHELF]
+    yield from _boxes()
