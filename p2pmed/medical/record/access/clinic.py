@@ -89,8 +89,8 @@ class Clinic:
             return None
         there = self._at_place() if len(self._holders) > 1 else ()
         others = ((key, row) for key, row in there if key != self._device and not row.revoked)
-        out = [box_id(row.box_key) for key, row in others if self._is_out(key, row)]
-        safe = (row for row in self._newest if self._given(row).isdisjoint(out))
+        out = {box_id(row.box_key) for key, row in others if self._is_out(key, row)}
+        safe = (row for row in self._newest if self._given(row) <= self._holders - out)
         return next((row.public for row in safe), None)
 
     def held_key(self) -> bool:

@@ -163,11 +163,14 @@ class CopyServer(Component):
             is_waiting = self._is_patient and self._unordered_at is not None
             later = Instant(turn.now + UNORDERED_MS)
             self.deadline = self._unordered_at = self._unordered_at if is_waiting else later
-        if not left:
+        self._note_complete(turn, is_all_read=not left)
+
+    def _note_complete(self, turn: Turn, *, is_all_read: bool) -> None:
+        if is_all_read:
             self._unordered_at = None
-        if not (left or self._late):  # no pass follows, so it answers for who asked meanwhile too
-            self.complete_at = turn.now
-        elif not (left and self._is_patient):
+            # If no pass follows, this one answers for whoever has asked meanwhile too.
+            self.complete_at = self._began if self._late else turn.now
+        elif not self._is_patient:
             self.complete_at = self._began
 
     def _read(self, log: Lane) -> int:

@@ -6,6 +6,7 @@ from served_pages import pages_of
 
 from p2pmed.errors import Conflict, Denied
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.consent import EPOCHS, AccessRevoke
 
 pytestmark = pytest.mark.parametrize("way", ["one place"])
@@ -206,3 +207,23 @@ async def test_it_holds_for_a_patient_who_granted_by_card(laptops, is_visitor):
     assert (await a.facility.put_out(b.key)).patients_with_old_keys == 0
     await b.consent.treat(patient, card=await b.cards.open(card))
     assert await reads(b, patient) == ["Asthma", "Gout"]
+
+
+@pytest.mark.parametrize("leaves_out", [0, 1])
+async def test_of_two_keys_made_apart_the_clinic_uses_none_that_a_leaver_has(
+    laptops, meet, leaves_out
+):
+    a, b, c = await clinic(laptops, "ABC")
+    made = [
+        await each.consent.facility.publish([a.key, b.key, *([] if at == leaves_out else [c.key])])
+        for at, each in enumerate((a, b))
+    ]
+    for each in a, b:  # as in the moment before their background work replaces both keys
+        each.consent.turning.run = each.consent.turning._renew = do_nothing
+    await meet(a, b)
+    safe = a.desk.body(a.find(made[leaves_out].id)).public
+    assert [clinic_of(each.desk).key for each in (a, b)] == [safe, safe]
+
+
+async def do_nothing():
+    return 0
