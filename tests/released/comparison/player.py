@@ -29,6 +29,7 @@ import skipping_time
 import p2pmed
 from p2pmed import medical
 from p2pmed.functions.answers import plain
+from p2pmed.identity.persons import PersonKeys
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.testing import PASSPHRASE, homes, local_network
 from p2pmed.web.server import serve_http
@@ -401,6 +402,11 @@ class Facility:
         flags = json.loads(item.resource).get("interpretation", ())
         return fields | {"flags": [e.get("text") or e["coding"][0]["code"] for e in flags]}
 
+    async def recast(self, kind, new_kind, fields):
+        """Correct the last record of a kind by a value of another class."""
+        value = getattr(medical, new_kind)(patient=self.patient, **fields)
+        await self.node.patients.amend((await self._last(kind)).id, value, reason="typing-error")
+
     async def text_comes(self, words):
         """A patient's text message reaches this laptop's modem."""
         spool = Path(mkdtemp(dir=self._network.folder))
@@ -522,6 +528,10 @@ class Facility:
         """Give the patient her first card, and make ``@card`` her keys."""
         card = await self.node.cards.first(self.patient)
         self._answers["card"] = await self.node.cards.open(card.text)
+
+    async def name_staff(self):
+        """Make ``@staff`` the keys of two people."""
+        self._answers["staff"] = [PersonKeys.generate(self.node.desk.entropy) for _ in range(2)]
 
     async def name_device(self, device):
         """Make ``@device`` a device of ``meet``."""

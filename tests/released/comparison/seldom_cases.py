@@ -14,12 +14,12 @@ from tests.released.comparison.access_cases import (
     at,
     policy,
 )
-from tests.released.comparison.box_cases import BEGUN, NAME, boxed, loose
+from tests.released.comparison.box_cases import BEGUN, NAME, PACKS, boxed, loose, scan
 from tests.released.comparison.cases import ADULT, ago
 from tests.released.comparison.clinic_cases import GTIN, SHELF
 from tests.released.comparison.day_cases import BEFORE, DRESSED, LINK, PAID
 from tests.released.comparison.record_cases import potassium, typed
-from tests.released.comparison.region_cases import CATEGORIES
+from tests.released.comparison.region_cases import CATEGORIES, PLACES
 from tests.released.comparison.vaccine_cases import CHILD
 from tests.released.comparison.village_cases import ZINC, attempt, do, order, seen
 
@@ -30,6 +30,8 @@ MEET, SETTLE, SHOP = ("meet",), ("settle",), "pharmacy shan/mu"
 WARD = "hospital shan/mu"
 RENEW, ALONE = do("consent.renew"), ("renew_for",)
 SEND = do("referrals.send", "@patient", "shan", reason="Back pain", records="@records")
+WRITE = "prescriptions.issue", "@patient", ZINC, "1"
+RETYPE = "retype", "Observation", {"value": typed("4.1", "mmol/L")}
 
 
 def _keys():
@@ -66,10 +68,30 @@ def _leavers():
     steps = [("name_records",), SEND, MEET, ("distrust", HOSPITAL, COUNTY), MEET]
     steps += at(HOSPITAL, shown)
     yield "a referral's receiver is revoked", [HOSPITAL, COUNTY], steps
-    writes = attempt("prescriptions.issue", "@patient", ZINC, "1", days=5)
+    writes = attempt(*WRITE, days=5)
     no = attempt("consent.withdraw", "@patient", "@readers.0.grant", own=True)
     steps = [ADMIT, SETTLE, do("consent.readers", "@patient"), ("distrust", DESK, COUNTY), MEET]
     yield "a revoked laptop works on", [DESK, COUNTY], [*steps, *at(DESK, writes, no)]
+
+
+def _colleagues():
+    """What counts as the clinic's own, at a laptop that waits, was admitted or was left out."""
+    key = ("name_staff",), do("emergency.make_key", people="@staff"), MEET
+    readers = do("consent.overview", "@patient", see="readers.purpose")
+    theirs = at(DESK, ADULT, readers, attempt("emergency.let_in", ["@patient"], see="patients"))
+    yield "an emergency key meets an admitted laptop", [DESK], [ADMIT, *key, *theirs]
+    later = ADMIT, *at(DESK, do("emergency.let_in", all=True), readers)
+    yield "an emergency key meets a waiting laptop", [DESK], [*key, *theirs, *later]
+    steps = [ADMIT, *at(DESK, ALONE), SETTLE, ("revoke", DESK, COUNTY), SETTLE, ("turn_keys",)]
+    yield "the laptop that left another out is revoked", [DESK, COUNTY], [*steps, ADULT, AFTER]
+    writes = at(DESK, do(*WRITE, days=5, see="request_notes.restriction_unchecked"))
+    steps = [policy("hiv_sti", "device"), *FIRST, ADMIT, SETTLE, *writes]
+    yield "a colleague writes beside an entry that is shut to it", [DESK], steps
+    shown = do("referrals.show", "@send.receipt.id", see="described.records")
+    there = at(HOSPITAL, shown, do("inbox.of", "@patient", see="items.change+text"))
+    steps = [ADULT, ("add", potassium()), ("name_records",), ADMIT, SETTLE, SEND]
+    steps += [*at(DESK, RETYPE), MEET, *there]
+    yield "a colleague corrects a result unaware of its referral", [DESK, HOSPITAL], steps
 
 
 def _quotes():
@@ -78,7 +100,7 @@ def _quotes():
     begun = [*first, ("alias", "first", "@patient"), ADULT, LINK, ("meet", HOSPITAL), SEND]
     wish = {"reason": "patient-wish", "for_good": True, "by": "@card"}
     changes = {
-        "corrected": ("retype", "Observation", {"value": typed("4.1", "mmol/L")}),
+        "corrected": RETYPE,
         "withdrawn": ("retract", "Observation"),
         "erased": do("erasure.erase_records", "@records", **wish),
     }
@@ -114,6 +136,8 @@ def _charts():
     yield "an order's words have its rate", [ADULT, ("add", ordered), ("chart",)]
     same = "retype", "Observation", {"effective": ago(3)}
     yield "a correction only spells a day otherwise", [ADULT, ("add", potassium()), same]
+    gout = "recast", "Observation", "Condition", {"code": "M10"}
+    yield "a diagnosis replaces a result", [ADULT, ("add", potassium()), gout, ("chart",)]
 
 
 def _shelves():
@@ -146,6 +170,20 @@ def _shelves():
     arrived = attempt("stock.receive", ZINC, "20", lot="L1", sent=True, see="left warnings.#")
     steps = [ADULT, ("meet", FAR), *sent, do("medicines.adopt"), note, MEET, arrived]
     yield "a note comes before its sender's entry", steps
+    gift, net = "@pledge.receipt.id", do("stock.item", "net", "Net", unit="piece")
+    steps = [ADULT, net, do("supplies.pledge", "Aid", ["net=100"])]
+    steps += do("supplies.accept", gift, reason="rains"), do("supplies.receive", gift, "net", "100")
+    steps += [("meet", FAR), do("supplies.quota", gift, "net", "50", "shan/tam")]
+    steps += (attempt("supplies.hand_out", gift, "net", e, "shan/tam") for e in ("30", "21", "20"))
+    yield "a gift goes out up to its quota", steps
+    steps = [CHILD, do("stock.item", "bcg", "bcg", unit="dose", packs=["vial=10"])]
+    steps += [do("stock.receive", "bcg", "50", lot="L1", day=ago(9)), ("meet", DESK), ADMIT]
+    steps += do("vaccines.open_vial", "bcg"), SETTLE
+    steps += at(DESK, do("vaccines.give", "@patient", "bcg", happened=True))
+    steps += do("vaccines.close_vial", "@open_vial.vial"), SETTLE
+    steps += [do("medicines.book_earlier_days")]
+    steps += *at(DESK, do("medicines.book")), SETTLE, do("medicines.book")
+    yield "a colleague's dose waits beside its closed vial", steps
 
 
 def _boxes():
@@ -154,6 +192,14 @@ def _boxes():
     listed = do("drugs.order", see="products.name+unit+stock+order")
     steps = [*BEGUN[:2], table, *BEGUN[3:], named, boxed("K1", "AB"), loose(5, "K2")]
     yield "a box's tablets are called pills", [*steps, listed, SHELF]
+    earlier = do("stock.receive", NAME, "50", lot="K1", day=ago(20), see="quantity warnings.#")
+    yield "a scanned lot also came loose weeks ago", [*BEGUN, boxed("K1", "AB"), earlier, SHELF]
+    carton, there = "00106141412345678915", (("idle",), ("at", "far"))
+    steps = [("region", PLACES), ADULT, boxed("K1", "AB")]
+    steps += do("drugs.pack", carton, [*map(scan, "AB")]), do("drugs.ship", "@far.key", carton)
+    steps += there
+    steps += attempt("drugs.receive", "@ship.receipt.id", see="packs"), PACKS
+    yield "a carton goes to another village", [*steps, attempt("drugs.box", carton, see="lots.lot")]
 
 
 def _bills():
@@ -163,7 +209,7 @@ def _bills():
 
 
 def seldom(_):
-    for name, devices, steps in (*_keys(), *_leavers()):
+    for name, devices, steps in (*_keys(), *_leavers(), *_colleagues()):
         yield name, [OPEN, *FIRST, ("meet", *devices), *steps, VIEWS]
     for name, steps in (*_quotes(), *_charts(), *_bills()):
         yield name, [OPEN, *steps]
