@@ -501,7 +501,8 @@ def test_a_backup_longer_than_its_file_system_allows(lived_in: Path, tmp_path: P
         "resource.setrlimit(resource.RLIMIT_FSIZE, (50_000, 50_000))\n"
         "copy_home(Path(sys.argv[1]), Path(sys.argv[2]))"
     )
-    command = [sys.executable, "-c", script, str(lived_in), str(tmp_path / "kept")]
+    # Without -B, Python would leave a cut-off compiled module, which breaks every later import.
+    command = [sys.executable, "-B", "-c", script, str(lived_in), str(tmp_path / "kept")]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(p for p in sys.path if p)}
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     assert "would be larger than its file system allows" in done.stderr
