@@ -240,10 +240,17 @@ class Parts:
         return True
 
     def _knows_of_the_pack(self) -> bool:
+        """Whether each device has the alarm, and the two entries that it names.
+
+        The other one is a dispensing, or the pack's registration if that came first at the county.
+        """
         ids = {self.simulation.replies[request].entries[0].id for request in self._twice}
-        told = (node.core.anchoring.county_alarms() for node in self.devices)
-        is_told = all(any(not ids.isdisjoint(pair[:2]) for pair in alarms) for alarms in told)
-        return is_told and all(node.core.logs.find(e) for node in self.devices for e in ids)
+        for node in map(replica_of, self.devices):
+            alarms = (each[:2] for each in node.anchoring.county_alarms())
+            named = [name for pair in alarms if not ids.isdisjoint(pair) for name in pair]
+            if not named or not all(map(node.logs.find, named)):
+                return False
+        return True
 
     def _leaks(self) -> Iterator[str]:
         for village in self.villages:
