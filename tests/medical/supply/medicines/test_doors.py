@@ -344,7 +344,6 @@ WRITERS = {
     "care/vaccines/counting.py": "the day's sum of doses, without patients",
     "care/vaccines/outreach.py": "sums doses that wait for the stock book, and writes nothing",
     "insurance/cashier/returned_goods.py": "takes goods back from a buyer, and gives nothing",
-    "insurance/cashier/bills.py": "its own HandOver names one on a bill, and gives nothing",
     "supply/drugs/dispensed.py": "drugs.dispense",
     "supply/medicines/fhir.py": "the gate",
     "supply/medicines/planning.py": "the gate",
