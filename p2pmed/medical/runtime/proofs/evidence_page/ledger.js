@@ -4,8 +4,16 @@ const CREDENTIAL = "version network subject box name roles place delegate from u
 const HEADER = "version ledger epoch view height parent parentView proposer content";
 const SUMMARY = "version clock time tips entries count verdicts state nextEpoch";
 const ENVELOPE = "version incarnation seq prev ledger hlc wall clock kind kindVersion actor subject refs body";
+const ENCLOSED = ("access.decline cashier.settle credential.lost entry.cite entry.take entry.want " +
+  "facility.expel log.witness price.mistake stock.shop").split(" ");
 const distinct = (values) => new Set(values.map(hex)).size === values.length;
 const among = (values, value) => values.some((each) => same(each, value));
+
+/** The type and body that an entry encloses, if any: spec/transaction.md, clause 2.5. */
+function enclosedIn({ kind, kindVersion, body }) {
+  const isEnclosure = kind === "attachment.drop" && kindVersion === 1 && ENCLOSED.includes(body[0]);
+  return isEnclosure ? { kind: body[0], body: body.slice(1) } : {};
+}
 
 /** The manifest, and the root keys that still count: spec/identity.md, sections 2, 3, 10 and 11. */
 class Network {
@@ -68,7 +76,7 @@ class Network {
     must(!loose || isErased || same(entry.mark, hash(loose, "p2pmed loose").subarray(0, 16)), "an entry with a wrong key");
     must(same(author.subject, signer), "an entry with another device's credentials");
     must(!author.ended, "an author whose credential ended with a retired root key");
-    return { ...entry, id, author };
+    return { ...entry, ...enclosedIn(entry), id, author };
   }
 }
 
