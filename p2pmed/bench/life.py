@@ -89,7 +89,7 @@ class Author:
         return [entry.raw for entry in entries]
 
     def _write(self, drafts: list[Draft]) -> list[Entry]:
-        return self._own.sign(drafts, ledger=b"", wall_ms=time.time_ns() // 1_000_000, clock=1)
+        return self._own.sign(drafts, ledger=b"", wall_ms=time.time_ns() // 1_000_000)
 
 
 async def life_bench(machine: Machine, size: Size) -> list[Result]:

@@ -353,7 +353,7 @@ class Admission(Component):
         wall = self._world.clock.wall_ms()
         time = self._ledgers.time  # a long leap would make this device's word the newest for good
         held = time.accepted_ms if time.leap_ms > REST_MS else None
-        return log.sign(drafts, ledger=ledger, wall_ms=wall, clock=0, hlc_ms=held, after=after)
+        return log.sign(drafts, ledger=ledger, wall_ms=wall, hlc_ms=held, after=after)
 
     def _append(
         self,

@@ -130,7 +130,6 @@ class LocalLog:
         *,
         ledger: bytes,
         wall_ms: int,
-        clock: int,
         hlc_ms: int | None = None,
         after: Sequence[Entry] = (),
     ) -> list[Entry]:
@@ -162,7 +161,7 @@ class LocalLog:
                 ledger=ledger,
                 hlc=self._tick(wall_ms if hlc_ms is None else hlc_ms, draft.subject, signed),
                 wall=wall_ms,
-                clock=NUMBERED if draft.subject else clock,
+                clock=NUMBERED if draft.subject else 0,
                 kind=kind.name,
                 kind_version=kind.version,
                 actor=draft.actor,
