@@ -22,9 +22,9 @@ class _Index:
         self.end = 0
         self._prefixes, self._starts, self._seqs = bytearray(), array("Q"), array("Q")
 
-    def add(self, group: Entry) -> None:
+    def add(self, group: Entry, seq: int) -> None:
         self._starts.append(len(self._prefixes))
-        self._seqs.append(group.seq)
+        self._seqs.append(seq)
         self._prefixes += b"".join(each[:PREFIX_BYTES] for each in _ids(group))
 
     def candidates(self, message: bytes) -> Iterator[int]:
@@ -45,12 +45,12 @@ def carrying(logs: Logs, message: bytes, *, has_gaps: bool = False) -> Entry | N
     if has_gaps:
         _INDEXES.pop(logs, None)
     indexes = {} if has_gaps else _INDEXES.setdefault(logs, {})
-    for lane, end in logs.frontier() if len(message) > PREFIX_BYTES else ():
+    for lane, end in logs.readable_ends() if len(message) > PREFIX_BYTES else ():
         if lane not in indexes or indexes[lane].end > end:
             indexes[lane] = _Index()
         index = indexes[lane]
         for group in logs.of_kinds(lane, index.end, end, (POSTS.name,)):
-            index.add(group)
+            index.add(group, logs.seq_in(lane, group))
         index.end = end
         for seq in index.candidates(message):
             for group in logs.of_kinds(lane, seq, seq + 1, (POSTS.name,)):

@@ -15,6 +15,7 @@ from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.referrals import ahead
 from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.medical.runtime.proofs.service import prove
+from p2pmed.mesh.posts import TOPICS
 from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.copies.lists import Lists
 from p2pmed.node.core.copies.recipients import Recipients
@@ -278,5 +279,24 @@ def test_a_drive_that_comes_during_a_pass_over_the_logs_does_not_wait_in_vain(mo
             async with asyncio.timeout(2):  # of simulated time; other work would begin a pass later
                 assert await update_lists(town)
             assert await earlier
+
+    skipping_time.run(story, 1)
+
+
+def test_a_message_that_came_as_a_copy_is_found_by_its_id():
+    async def story(move_wall):
+        async with local_network() as network, asyncio.timeout(7_200):
+            county = await network.open(network.home("county", place="shan"), kinds=TOPICS)
+            home = network.home("clinic", place="shan/mu")
+            mu = await network.open(home, kinds=TOPICS, mesh=VILLAGE)
+            for node in (county, mu):
+                await node.found_mesh()
+            await asyncio.sleep(60)
+            sent = await asyncio.gather(*map(county.topic("news").publish, (b"a", b"b", b"c")))
+            await rest()
+            last = sent[-1]
+            assert last.id != last.entry.id
+            assert last.entry.id in mu.desk.logs.copies
+            assert mu.find(last.id).id == last.entry.id
 
     skipping_time.run(story, 1)
