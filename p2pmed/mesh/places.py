@@ -120,13 +120,13 @@ def _only(row: Listed, stay: Sequence[bool]) -> Listed:
 def treating(
     state: Readable,
     shared: Callable[[Readable, str], bytes | None],
-    is_invited: Callable[[bytes], bool] = lambda _: False,
-    logs: Logs | None = None,
+    is_invited: Callable[[bytes], bool],
+    logs: Logs,
 ) -> dict[str, Listed]:
     """The places whose members here treat patients. ``shared`` gives a place's shared key.
 
     An invited device that shares a place without an admission is left out, and so is a key that
-    it may have made. With ``logs``, so is the key of a laptop that waits for an admission.
+    it may have made. So is the key of a laptop that waits for an admission.
     """
     found: dict[str, Listed] = {}
     carers = [(key, row) for key, row in MEMBERS.scan(state) if CARERS.intersection(row.roles)]
@@ -145,12 +145,8 @@ def treating(
     return found
 
 
-def _waiting(
-    state: Readable, logs: Logs | None, carers: Sequence[tuple[bytes, Member]]
-) -> set[bytes]:
+def _waiting(state: Readable, logs: Logs, carers: Sequence[tuple[bytes, Member]]) -> set[bytes]:
     """The laptops that are not their clinic while it has no key: all but its first."""
-    if logs is None:
-        return set()
     places = dict[str, list[bytes]]()
     for device, row in carers:
         if not row.revoked and not is_only_pharmacy(row):

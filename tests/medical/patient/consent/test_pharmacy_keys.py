@@ -75,7 +75,8 @@ async def test_what_others_send_to_the_place_is_not_for_the_pharmacy(village, op
     desk, doctor, _ = village
     hospital = await opened_at("Town", "hospital", "shan/town")
     await meet(*village, hospital)
-    listed = treating(hospital.state(), lambda *_: None, logs=hospital.desk.logs)["shan/mu"]
+    places = treating(hospital.state(), lambda *_: None, lambda _: False, hospital.desk.logs)
+    listed = places["shan/mu"]
     assert {*hospital.desk.readers_at("shan/mu")} == {*listed.keys} == {desk.box_key}
     assert doctor.desk.readers_at("shan/mu") == [doctor.box_key]  # it waits to be admitted
 
