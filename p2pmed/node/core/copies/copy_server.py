@@ -287,7 +287,7 @@ class CopyServer(Component):
         return (end, found) if end else None
 
     def _lists_of(self, place: str) -> Callable[[str], bool]:
-        """Which places' lists a village is sent: also those of laptops that have joined it."""
+        """Which places' lists a village is sent: everybody's, its own, and its joined laptops'."""
         forwarded = self._node.moves.forwarded
         return lambda each: each == EVERYBODY or covers(place, forwarded(each))
 

@@ -92,8 +92,8 @@ class Lists:
     # --- the lists --------------------------------------------------------------------------
 
     def names(self, is_wanted: Callable[[str], bool]) -> list[ListName]:
-        """Everybody's lists and those of the wanted places, in the order of sending."""
-        return sorted(e for e in self.ends if e.place == EVERYBODY or is_wanted(e.place))
+        """The lists of the wanted places, in the order of sending."""
+        return sorted(e for e in self.ends if is_wanted(e.place))
 
     def has(self, name: ListName, entry_id: bytes) -> bool:
         """Whether the place is sent an entry by this list, or by one that goes before it."""
