@@ -629,16 +629,13 @@ class NodeDesk:
         """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
         if not text.startswith(FACILITY):
             return find_reader(self, text)
-        found = self._facility_keys(text.removeprefix(FACILITY))
+        found = list(_of_medicine(FACILITY_KEYS)(self, text.removeprefix(FACILITY)))
         if len(found) > 1:
             raise Invalid(
                 "that facility has no key of its own yet",
                 hint="its staff make one with `p2pmed patient facility`",
             )
         return found[0]
-
-    def _facility_keys(self, place: str) -> list[bytes]:
-        return list(_of_medicine(FACILITY_KEYS)(self, place))
 
     def facility(self, text: str) -> str:
         """Resolve a facility's path (``shan/mu``), or a device's name, to the facility's path."""
