@@ -65,7 +65,7 @@ def postpones(rules: Registry) -> bool:
 
 
 def postpones_joint(rules: Registry) -> bool:
-    """Whether a village under these rules lets a ``Kind.joint`` step wait for its predecessors."""
+    """Whether a village under these rules lets a ``joint`` step wait for its predecessors."""
     resume = rules.find(outcomes.RESUME, 1)
     return resume is not None and resume.since >= JOINT_SINCE
 

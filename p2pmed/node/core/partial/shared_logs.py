@@ -3,6 +3,7 @@
 A village's node follows the logs of its own place (``scope.py``). A record that is opened to it
 stands in others, and so does the grant. But whoever could give it those logs holds the grant too,
 and knows from the ledger whose the grantee's key is. So it tells the peer: follow these as well.
+A village that syncs by need gets single entries from its county instead (``copy_server.py``).
 
 =====================================  ======================================================
 about a patient                        a peer is told
@@ -24,12 +25,12 @@ revoked device has the newest keys     and what replaces it, until the keys are 
 Rule: logs are named and nothing else. Whose record it is, the peer that is asked learns no more
 than the clear part of the grant always said; and nobody is told but who leaves logs out.
 
-Two places also get each other's logs for a year after one addressed an entry to the other
-(``Kind.calls``), such as a prescription or a delivery; so does each place whose entries that one
-rests on, such as a pack's earlier holders. So do two whose entries contradict each other, and all
-that have a part in a dispute (``Kind.joint``). That is noted on the disk when it comes. A hold on a
-prescription goes one way (``Kind.one_way``). A pack that is seen at one place and held at another
-connects them too (``Kind.links``).
+Two places also get each other's logs for a year after one addressed an entry to the other (``to``
+in ``kinds/concerns.py``), such as a prescription or a delivery; so does each place whose entries
+that one rests on, such as a pack's earlier holders. So do two whose entries contradict each other,
+and all that have a part in a dispute (``joint``). That is noted on the disk when it comes. A hold
+on a prescription goes one way (``one_way``). A pack that is seen at one place and held at another
+connects them too (``links``).
 
 A mark says how far a log speaks of such patients. Those of the peer's own logs rise only in a page
 that lacks nothing, so a village knows when a record that it asked for is whole (``Scope.settle``).
@@ -95,7 +96,7 @@ CALLED: Final = b"called."
 """In ``Space.LOCAL``, before a device (32) and a place: the last day that it addressed it (8).
 In the device's stead stands the id of an entry that is rested on and has not come yet."""
 ONE_WAY: Final = b"called one way."
-"""The same for a ``Kind.one_way``: that place gets the device's logs, and sends none back."""
+"""The same for a ``one_way`` type: that place gets the device's logs, and sends none back."""
 CALLED_DAYS: Final = 366
 _REVOKE: Final = "credential.revoke"
 _OF_KEYS: Final = (_REVOKE, "facility.key")
@@ -435,7 +436,7 @@ class SharedLogs(Component):
                         yield by.place, to
 
     def _linked(self) -> Iterator[tuple[str, str]]:
-        """The same for the places that only the state connects (``Kind.links``)."""
+        """The same for the places that only the state connects (a type's ``links``)."""
         state, since_ms = self._node.overlay.state(), self._now - CALLED_DAYS * DAY_MS
         for one, other in self._node.registry.linked_places(state, since_ms):
             if _apart(one, other):
