@@ -14,11 +14,14 @@ import asyncio
 import math
 import threading
 from collections.abc import AsyncIterator, Callable
+from typing import Final
 
 from p2pmed.aio.write_turns import out_of_turn
 from p2pmed.errors import wrong_loop
 
 __all__ = ["Changes"]
+
+LOOK_S: Final = 0.1
 
 
 class Changes:
@@ -92,6 +95,15 @@ class Changes:
                 if holds():
                     return True
         return False
+
+    async def eventually(self, holds: Callable[[], object]) -> None:
+        """As ``until``, for a background task that may wait for ever: it looks less often.
+
+        A task that wakes after every step slows each write down.
+        """
+        async for _ in self.rounds(LOOK_S):
+            if holds():
+                return
 
     def rounds(self, pause_s: float) -> AsyncIterator[None]:
         """Yield now and after each state change, with at least ``pause_s`` between two yields.

@@ -305,7 +305,9 @@ class Registry:
 
     def trait(self, name: str, wanted: type[TraitT]) -> TraitT | None:
         """A type's trait of this class, if it declares one."""
-        return next((e for e in self._traits.get(name, ()) if isinstance(e, wanted)), None)
+        if name not in self._having.get(wanted, ()):  # the usual answer, several times a write
+            return None
+        return next(each for each in self._traits[name] if isinstance(each, wanted))
 
     @cached_property
     def _traits(self) -> Mapping[str, set[Hashable]]:

@@ -354,12 +354,19 @@ class Logs:
         """One log's entries about a subject, the newest first; damaged ones are passed over."""
         if (lane := self._lanes.get(key)) is None:
             return
+        # Often the log's last entry is the one, and the index need not be read.
+        head = self._cache.get(lane.head)
+        if head is not None and head.envelope.subject == subject:
+            yield head
+        else:
+            head = None
         start, end = (subject + place_of(lane.number, seq) for seq in (0, lane.next_seq))
         with suppress(RottenRow, OutOfReach):
             while rows := self._disk.scan(_SUBJECT, start, end, limit=1, reverse=True):
                 end = rows[0][0]
                 for place in reversed(list(places_in(end))):
-                    if entry := self._decoded(lane, int.from_bytes(place[4:], "big")):
+                    entry = self._decoded(lane, int.from_bytes(place[4:], "big"))
+                    if entry is not None and (head is None or entry.id != head.id):
                         yield entry
 
     def places_about(self, subject: bytes, *, strict: bool = False) -> Iterator[bytes]:

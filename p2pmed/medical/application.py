@@ -130,6 +130,7 @@ class Medicine(Application["Node"]):
         node.desk.asking.must_be_asked = partial(_must_be_asked, node)
         node.arrivals = Arrivals(node)
         self._corrections = CorrectionWatch(node)
+        node.inner.news.stored += (self._corrections.heard,)
         node.lazy["resources"] = lambda: load("p2pmed.medical.exchange.resources.index:Index")(node)
         node.inner.news.file_grown = lambda: node.attachments.on_grown()  # noqa: PLW0108
         node.tokens.around = node.reader.operation
@@ -273,7 +274,7 @@ def _forget_keys(node: Node) -> None:
 
 async def _keep_wanting(node: Node) -> None:
     """Background task; most nodes never sync by need, and need not load it."""
-    await node.desk.changes.until(lambda: node.desk.syncs_by_need)
+    await node.desk.changes.eventually(lambda: node.desk.syncs_by_need)
     from p2pmed.medical.record.access.wanted_names import WantedNames
 
     await WantedNames(node).keep()
@@ -281,7 +282,7 @@ async def _keep_wanting(node: Node) -> None:
 
 async def _keep_answers_ahead(node: Node) -> None:
     """Background task; only a village with a county needs to load it."""
-    await node.desk.changes.until(lambda: node.desk.scope.held)
+    await node.desk.changes.eventually(lambda: node.desk.scope.held)
     from p2pmed.medical.care.referrals.ahead import keep_answers_ahead
 
     await keep_answers_ahead(node.desk)

@@ -179,7 +179,7 @@ class Node(Reading, Orders):
         for application in applications:
             application.attach(self)
         check_timeline_types(functions, {each.name for each in inner.core.registry}.__contains__)
-        inner.news.stored = (
+        inner.news.stored += (
             *services.hooks("hears", services.built_in),
             *map(contained, services.hooks("hears", functions)),
             self.root_news.heard,

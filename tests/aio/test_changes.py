@@ -59,3 +59,16 @@ async def test_changes_during_a_round_bring_one_more_round():
     assert not third.done()
     changes.announce()
     await third
+
+
+async def test_a_background_wait_looks_seldom_and_misses_no_change():
+    changes, state, checks = Changes(), [], []
+    waiting = asyncio.create_task(changes.eventually(lambda: checks.append(1) or state))
+    for _ in range(200):
+        await turns(2)
+        changes.announce()
+    assert not waiting.done()
+    assert len(checks) < 100
+    state.append(1)
+    changes.announce()  # while it pauses
+    await asyncio.wait_for(waiting, 60)

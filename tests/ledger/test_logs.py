@@ -188,3 +188,15 @@ def test_many_entries_of_one_log_are_appended_in_one_go() -> None:
     lane = logs.lane(writer.lane)
     assert lane is not None
     assert lane.next_seq == 10
+
+
+@pytest.mark.parametrize("is_cached", [True, False])
+@pytest.mark.parametrize("last", [WANG, bytes(16), b""])
+def test_a_subjects_entries_come_newest_first_and_each_once(last, is_cached):
+    writer = Writer(Device("a"))
+    written = [writer.write(subject=each) for each in (WANG, bytes(16), WANG, WANG, last)]
+    logs = logs_with(*written)
+    if not is_cached:
+        logs.forget(written[-1].id)
+    expected = [each for each in reversed(written) if each.envelope.subject == WANG]
+    assert ids(logs.newest_about(writer.lane, WANG)) == ids(expected)

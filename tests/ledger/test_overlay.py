@@ -21,7 +21,7 @@ SEATS = devices(4)
 GENESIS = genesis_of(SEATS)
 
 
-def overlay_of(node: ToyNode, now: Callable[[], int] = lambda: 0) -> Overlay:
+def overlay_of(node: ToyNode, now: Callable[[], int] = lambda: 0, present_ms: int = 0) -> Overlay:
     return Overlay(
         base=node.chain.state,
         logs=node.logs,
@@ -35,6 +35,7 @@ def overlay_of(node: ToyNode, now: Callable[[], int] = lambda: 0) -> Overlay:
             provisional=True,
         ),
         now=lambda: Instant(now()),
+        present_ms=lambda: present_ms,
         weight=node.weight,
     )
 
@@ -281,3 +282,19 @@ def test_worked_out_afresh_it_depends_on_the_set_and_not_on_the_arrival(
     rows = [list(overlay.state().scan(b"toy")) for overlay in (looking, quiet)]
     assert rows[0] == rows[1]
     assert looking.refused() == quiet.refused()
+
+
+@pytest.mark.parametrize(("written", "judged"), [(-5, 0), (5, 5), (500, 100)])
+def test_an_entry_is_judged_as_of_its_writing_between_the_last_block_and_now(
+    written, judged, monkeypatch
+):
+    node, times = ToyNode(GENESIS), []
+
+    def apply(entry, view, context):
+        times.append(context.time_ms - CREATED_MS)
+        return Verdict(code="applied")
+
+    monkeypatch.setattr(node.machine, "apply", apply)
+    node.hold(Writer(SEATS[0]).write(wall=CREATED_MS + written))
+    overlay_of(node, present_ms=CREATED_MS + 100).state()
+    assert times == [judged]

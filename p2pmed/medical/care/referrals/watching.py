@@ -10,7 +10,6 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Iterable, Iterator
-from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
@@ -23,8 +22,8 @@ from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
 from p2pmed.mesh.colleagues import is_at
 
 if TYPE_CHECKING:
+    from p2pmed.ledger.logs import Logs
     from p2pmed.medical.care.referrals.context import ReferralsContext
-    from p2pmed.node.life.news import Unread
 
 SENT: Final = "referral.send"
 VOID: Final = "prescription.void"
@@ -36,7 +35,8 @@ CHANGING: Final = (
     *("consult.withdraw", "drug.return", "prescription.", "slot.", "surgery.", "vaccine.", SENT),
 )
 """Types after which an entry that went along may say something else."""
-AT_ONCE: Final = 256
+ARRIVED_MAX: Final = 4_096
+"""After more, as at a locked node, all open referrals are looked at instead."""
 WRITTEN_MAX: Final = 1_024
 """Entries remembered between two operations; earlier ones are left to the background task."""
 RETRY_S: Final = 60
@@ -52,34 +52,42 @@ class CorrectionWatch:
         self._watched: dict[bytes, set[bytes]] | None = None
         """By subject, or by ``VOID`` and ``ISSUED``: the keys in ``REFERRALS`` that it concerns."""
         self._written: deque[Entry] = deque(maxlen=WRITTEN_MAX)
-        self._due: dict[bytes, None] = {}
+        self._arrived: list[Entry] = []
         """What the background task is to look at."""
+        self._swept: Logs | None = None
+        """The logs in which it has looked at all open referrals."""
+
+    def heard(self, entries: Iterable[Entry]) -> None:
+        """Note entries that were just stored, for the background task."""
+        self._arrived += [each for each in entries if each.kind.startswith(CHANGING)]
+        if len(self._arrived) > ARRIVED_MAX:
+            self._arrived, self._swept = [], None
 
     async def keep(self) -> None:
         """Background task: send what is due whenever entries arrive and the node is unlocked."""
-        node, changes, is_swept = self._node, self._node.desk.changes, False
-        with node.desk.unread(None) as unread:
-            while True:
-                await changes.until(lambda: node.sessions.unlocked)
-                try:
-                    if not is_swept:
-                        self._due |= dict.fromkeys(await self._watch_all())
-                        is_swept = True
-                    await self._follow(unread)
-                except P2pmedError as error:  # locked meanwhile, say, or the disk is full
-                    log.info("a referral's corrections were not sent: %s", type(error).__name__)
-                    await changes.until(lambda: not node.sessions.unlocked, RETRY_S)
-                    continue
-                await changes.until(lambda: unread.has_more)
+        node, changes = self._node, self._node.desk.changes
+        while True:
+            await changes.eventually(lambda: self._has_work() and node.sessions.unlocked)
+            try:
+                await self._follow()
+            except P2pmedError as error:  # locked meanwhile, say, or the disk is full
+                log.info("a referral's corrections were not sent: %s", type(error).__name__)
+                self._swept = None
+                await changes.until(lambda: not node.sessions.unlocked, RETRY_S)
 
-    async def _follow(self, unread: Unread) -> None:
-        """Look at new entries, and send all that is due. What fails stays due."""
-        while entries := [*islice(unread, AT_ONCE)]:
-            self._due |= dict.fromkeys(self._concerned(entries))
-            await self._node.desk.give_way()
-        for key in [*self._due]:
+    def _has_work(self) -> bool:
+        # A node that began again from its disk has new logs, and may not have told of all in them.
+        return bool(self._arrived) or self._swept is not self._node.desk.logs
+
+    async def _follow(self) -> None:
+        """Look at the entries that have arrived, or at all open referrals, and send what is due."""
+        arrived, self._arrived = self._arrived, []
+        due = [*self._concerned(arrived)]
+        if self._swept is not self._node.desk.logs:
+            self._swept = self._node.desk.logs
+            due += await self._watch_all()
+        for key in dict.fromkeys(due):
             await self._send(key)
-            del self._due[key]
 
     def note_written(self, entries: Iterable[Entry]) -> None:
         """Note what this device has written, for ``after_writing``."""

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
 MEETING_S: Final = 10
 """How long a new laptop waits to hear of the clinic that it names."""
 RETRY_S: Final = 5.0
+_FOR_COLLEAGUES: Final = (SealedFor.FACILITY, SealedFor.ADMITTED)
 PAUSE_S: Final = 0.3
 """Shorter than other upkeep's pause, since somebody waits at the new laptop."""
 
@@ -277,12 +278,11 @@ class Facilities:
         """Wake the background task if these new transactions may give it work."""
         # Each visit here writes a note about the shelf, which gives this task nothing to do.
         self._upkeep.heard(e for e in entries if e.kind != NOTE or e.author != self._node.key)
-        sealed_for = (self._node.desk.types.trait(each.kind, SealedFor) for each in entries)
-        if self._has_colleagues and not {SealedFor.FACILITY, SealedFor.ADMITTED}.isdisjoint(
-            sealed_for
-        ):
+        kinds = dict.fromkeys(each.kind for each in entries)
+        sealed_for = (self._node.desk.types.trait(kind, SealedFor) for kind in kinds)
+        if self._has_colleagues and any(each in _FOR_COLLEAGUES for each in sealed_for):
             self._upkeep.stir()
-        if any(e.kind == "access.grant" for e in entries) and any(WITHHELD.rows(self._desk.disk)):
+        if "access.grant" in kinds and any(WITHHELD.rows(self._desk.disk)):
             self._upkeep.stir()  # she may have granted again
 
     async def keep(self) -> None:

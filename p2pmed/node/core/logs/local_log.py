@@ -16,7 +16,7 @@ import itertools
 from collections.abc import Sequence
 from contextlib import suppress
 from copy import copy
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import LocalProtocolError, RottenRow
@@ -43,6 +43,8 @@ from p2pmed.quorum.possession import prove
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk
+
+_IN_COPY_LOG: Final = (EntryTake, EntryWant, EntryCite, LogWitness, CredentialLost)
 
 
 class LocalLog:
@@ -83,7 +85,7 @@ class LocalLog:
         return writer
 
     def _log_for(self, body: object) -> LaneKey:
-        if isinstance(body, EntryTake | EntryWant | EntryCite | LogWitness | CredentialLost):
+        if isinstance(body, _IN_COPY_LOG):
             return copy_log_of(self.key)
         is_account = isinstance(body, Wire) and self._registry.of(body).concerns.extract
         return accounts_log_of(self.key) if is_account else self.key

@@ -27,7 +27,7 @@ from p2pmed.medical import (
     VisitDiagnosis,
 )
 from p2pmed.medical.care.inbox.words import item
-from p2pmed.medical.care.referrals import corrections
+from p2pmed.medical.care.referrals import corrections, watching
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.asked import Then
 from p2pmed.medical.patient.chart import words as chart_words
@@ -38,7 +38,7 @@ from p2pmed.testing import local_network
 from p2pmed.values import replace
 from tests.medical.care.inbox.test_inbox import seen_form, words_of
 from tests.medical.record.access.patients import observation, register
-from tests.node.test_by_need import VILLAGE, rest
+from tests.node.test_by_need import VILLAGE, referred, rest
 
 SHARED = tuple(each for each in Category if each not in SENSITIVE)
 ZINC = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, unit="tablet", times=1, days=10)
@@ -438,6 +438,22 @@ async def county():
             await node.found_mesh()
         await rest()
         yield town, mu
+
+
+@pytest.mark.parametrize("remembered", [0, watching.ARRIVED_MAX])
+def test_a_correction_that_no_operation_follows_is_sent_in_the_background(remembered, monkeypatch):
+    async def story(move_wall):
+        async with referred() as (town, mu, patient, _, _):
+            record = (await mu.patients.add(ferritin(5.125), patient=patient)).id
+            referral = await refer(mu, patient, "shan/town")
+            await rest()
+            await mu.registration.replace(patient, record, ferritin(11.5), reason="typing-error")
+            await rest()
+            assert await lines(town, referral) == "Ferritin: 11.5 ug/L"
+
+    monkeypatch.setattr(watching, "ARRIVED_MAX", remembered)
+    monkeypatch.setattr(watching.CorrectionWatch, "note_written", lambda *_: None)
+    skipping_time.run(story, 1)
 
 
 def test_a_letter_that_names_an_outdated_version_is_followed_by_the_new_one():
