@@ -24,6 +24,7 @@ from p2pmed.medical.care.visits.whole import saved_versions
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.reading import status_of
+from p2pmed.medical.fhir.repeats import remembering
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.types import CATEGORY_OF
 from p2pmed.medical.node_types import Node
@@ -159,7 +160,8 @@ async def history(
         if most is None or len(chosen) < most:
             chosen += group[:most]
     await give_way()
-    happened = [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
+    with remembering():  # each refill has the same order
+        happened = [each async for each in node.desk.paced(_happenings(node, person, chosen), 200)]
     rows = groupby(happened, lambda each: visits.get(each.record) or _day_of(each))
     return [_row(person, key, list(some)) for key, some in rows]
 

@@ -76,11 +76,11 @@ def event_in(members: Mapping[str, Any]) -> str:
     """``Origin.event`` alone, for callers that read every record. An Encounter names itself."""
     if members.get("resourceType") == "Encounter":
         return plain(members.get("id"))
-    named = objects([members.get("encounter") or members.get("context")])
+    named = members.get("encounter") or members.get("context")
     if "implicated" in members and concept_text(members.get("code")) == WARNED:
-        named = objects(members.get("implicated"))
-    if named:
-        return plain(named[0].get("reference")).rpartition("/")[2]
+        named = next(iter(objects(members.get("implicated"))), None)
+    if isinstance(named, dict):
+        return plain(named.get("reference")).rpartition("/")[2]
     return _stored(members).get("event", "")
 
 

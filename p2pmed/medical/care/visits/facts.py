@@ -11,7 +11,6 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from enum import IntEnum
-from itertools import groupby
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
@@ -213,9 +212,11 @@ def kept(facts: Sequence[Fact], today: int | None = None) -> tuple[Fact, ...]:
     newest_first = sorted(
         sorted(_not_overtaken(facts), key=lambda e: e.record), key=when, reverse=True
     )
-    ordered = sorted(newest_first, key=lambda each: (each.what, _shelf(each)))
-    for (what, _), several in groupby(ordered, key=lambda each: (each.what, _shelf(each))):
-        found += list(several)[: KEPT.get(what, 2)]
+    shelves: dict[tuple[What, str], list[Fact]] = {}
+    for each in newest_first:
+        shelves.setdefault((each.what, _shelf(each)), []).append(each)
+    for what, shelf in sorted(shelves):
+        found += shelves[what, shelf][: KEPT.get(what, 2)]
     return tuple(found)
 
 

@@ -160,6 +160,8 @@ def _entries(opened: Opened, records: Iterable[bytes]) -> tuple[VisitEntry, ...]
 
 
 def _rivals(node: VisitsContext, parts: Mapping[str, Sequence[Source]]) -> dict[bytes, bytes]:
+    if not parts[OTHER]:
+        return {}
     state = node.state()
     fields = (some for name, some in parts.items() if name != OTHER)
     shown = {first_version(state, record): record for some in fields for record, _ in some}
@@ -173,16 +175,16 @@ def _separate_ids(orders: Sequence[StoredOrder]) -> tuple[str, ...]:
 
 def _by_field(records: Sequence[Source]) -> dict[str, list[Source]]:
     """Sort a visit's parts into the value's fields; a second one of a single field is ``OTHER``."""
-    found, earlier = defaultdict[str, list[Source]](list), _measured_again(records)
+    found, fields = defaultdict[str, list[Source]](list), {e: _field_of(it) for e, it in records}
+    earlier = _measured_again(each for each in records if fields[each[0]] == "measurements")
     for record, members in records:
-        name = OTHER if record in earlier else _field_of(members)
+        name = OTHER if record in earlier else fields[record]
         found[OTHER if name in _SINGLE and found[name] else name].append((record, members))
     return found
 
 
-def _measured_again(records: Sequence[Source]) -> set[bytes]:
+def _measured_again(readings: Iterable[Source]) -> set[bytes]:
     """The readings, such as a check-in's, of which a later one is the visit's measurement."""
-    readings = (each for each in records if _field_of(each[1]) == "measurements")
     earlier, measured = set[bytes](), set[str]()
     for record, members in sorted(readings, key=lambda each: moment_of(each[1]))[::-1]:
         names = {each.name for each in fhir.readings_of(members)}

@@ -46,9 +46,9 @@ class StoredOrder(Discreet, kw_only=True):
 
 def is_ordered(members: Mapping[str, Any]) -> bool:
     """Whether a FHIR resource is a dispensed medicine of its own, not part of a herbal formula."""
-    directions = dosage_text(members.get("dosageInstruction"))
     return is_from_its_order(members) or (
-        is_handed_out(members) and not term_of(directions, "formula")
+        is_handed_out(members)
+        and not term_of(dosage_text(members.get("dosageInstruction")), "formula")
     )
 
 

@@ -615,8 +615,9 @@ def _last_supply(group: Sequence[Item]) -> list[Item]:
     A later supply, prescription or statement answers that; a single dose does not.
     """
     later = (e for e in group if e.state is not State.NONE and not is_only_planned(e.resource))
-    lasting = (each for each in later if supply_days(each.resource) != 1 and not _is_extra(each))
-    newest = max((_first_taken(each.day, each) for each in lasting), default="")
+    dated = sorted(((_first_taken(e.day, e), e) for e in later), key=lambda e: e[0], reverse=True)
+    lasting = (day for day, e in dated if supply_days(e.resource) != 1 and not _is_extra(e))
+    newest = next(lasting, "")
     return [
         replace(each, state=State.NONE, ran_out=False)
         if each.ran_out and _first_taken(each.day, each) < newest
