@@ -61,8 +61,7 @@ class Witnessing(Component):
     def on_final(self, turn: Turn, final: FinalBlock) -> None:
         """Look after a revocation, a start, or a change of the rules."""
         home = self._node.home
-        executed = (*final.entries, *(entry for entry, _ in final.resumed))
-        is_news = any(entry.kind == "credential.revoke" for entry in executed)
+        is_news = any(entry.kind == "credential.revoke" for entry, _ in final.judged)
         if home and (is_news or home.chain.rules != self._looked_under):
             self._looked_under = home.chain.rules
             self.deadline = earliest(self.deadline, turn.now)
