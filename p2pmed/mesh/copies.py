@@ -28,6 +28,8 @@ from p2pmed.ledger.state import APPLIED, BlockContext, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.extracts import Addressed
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.outcomes import outcome_of
+from p2pmed.mesh.renewals import forget_lapsed
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, Wire
@@ -145,7 +147,14 @@ def applied_before(view: View, entry: Entry, context: BlockContext) -> bool:
     if row.code == APPLIED and not is_accounts_log(entry.lane):
         return True
     forget_copy(view, entry.id)
+    forget_lapsed(view, entry.id)
     return False
+
+
+def adopt_outcome(view: View, entry_id: bytes) -> None:
+    """Make a copy's verdict the one that it got when it was executed late."""
+    if (row := copy_verdict(view, entry_id)) and (later := outcome_of(view, entry_id)):
+        _VERDICTS.put(view, CopyVerdict(later.code, later.other, row.height), entry_id)
 
 
 def forget_copy(view: View, entry_id: bytes) -> None:
@@ -183,6 +192,7 @@ class Taker(Value, kw_only=True):
             assert entry is not None  # a take is executed only when all that it names is here
             if _is_own(entry, context) or entry.is_tombstone:
                 continue
+            forget_lapsed(view, entry.id)
             # The county sends nothing that it refused for a revocation: it was written before.
             counts = is_believed and not is_ordered
             verdict = self._verdict(entry, named.note, view, context, before_revocation=counts)

@@ -321,6 +321,7 @@ class LateMachine:
                 continue
             if is_lapsed(view, entry.id):
                 execute_lapsed(self._medical, entry, view, context)
+                copies.adopt_outcome(view, entry.id)
                 continue
             if not self.is_due(entry, view, context.ledger):
                 continue

@@ -134,6 +134,12 @@ def is_lapsed(state: Readable, entry_id: bytes) -> bool:
     return _LAPSED.get(state, entry_id) is not None
 
 
+def forget_lapsed(view: View, entry_id: bytes) -> None:
+    """Let an act wait no longer, because it is judged afresh."""
+    if is_lapsed(view, entry_id):
+        _LAPSED.delete(view, entry_id)
+
+
 def is_covered(state: Readable, row: Lapsed, now_ms: int) -> bool:
     """Whether a lapsed act may count now. A ledger's time may have been set back since."""
     known = member(state, row.author)

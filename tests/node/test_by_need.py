@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from contextlib import asynccontextmanager
+from functools import partial
 
 import pytest
 import skipping_time
@@ -19,6 +20,8 @@ from p2pmed.mesh.posts import TOPICS
 from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.copies.lists import Lists
 from p2pmed.node.core.copies.recipients import Recipients
+from p2pmed.node.core.membership.renewal import CredentialRenewal
+from p2pmed.node.home import setup
 from p2pmed.node.stick.copies import update_lists
 from p2pmed.testing import local_network
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
@@ -298,5 +301,44 @@ def test_a_message_that_came_as_a_copy_is_found_by_its_id():
             assert last.id != last.entry.id
             assert last.entry.id in mu.desk.logs.copies
             assert mu.find(last.id).id == last.entry.id
+
+    skipping_time.run(story, 1)
+
+
+def test_a_prescription_of_an_expired_hospital_counts_once_that_is_renewed(monkeypatch):
+    async def story(move_wall):
+        async with local_network() as network, asyncio.timeout(7_200):
+            county = await network.open(network.home("county", place="shan"))
+            with monkeypatch.context() as brief:
+                brief.setattr(setup, "answer_request", partial(setup.answer_request, days=1))
+                home = network.home("hospital", place="shan/town")
+            with monkeypatch.context() as late:
+                late.setattr(CredentialRenewal, "renew", lambda *_: None)
+                town = await network.open(home)
+                mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+                for node in (county, mu):
+                    await node.found_mesh()
+                patient = await register(mu, "Sai")
+                await asyncio.sleep(60)
+                await town.follow(county.ledger)
+                await mu.consent.share(patient, town.keys.box_public)
+                await rest()
+                town.inner.shell.set_online(False)
+                move_wall(30 * 3_600_000)
+                issued = await town.prescriptions.issue(patient, "Zinc 20 mg", "1", days=10)
+                entry = issued.receipt.entry
+                town.inner.shell.set_online(True)
+                await asyncio.sleep(120)
+                assert entry.id in mu.desk.logs.copies
+                assert mu.receipt(entry.id).verdict.code == "author_expired"
+            town.inner.shell.set_online(False)
+            await rest()
+            town.inner.shell.set_online(True)
+            await asyncio.sleep(120)
+            assert county.receipt(entry.id).verdict.applied
+            assert mu.receipt(entry.id).verdict.applied
+            assert mu.desk.verdict_of(entry).applied
+            [line] = (await mu.charts.show(patient)).medicines.lines
+            assert line.text.startswith("Zinc")
 
     skipping_time.run(story, 1)

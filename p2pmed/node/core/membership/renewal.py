@@ -121,8 +121,8 @@ class CredentialRenewal(Component):
         """A block is durable: its authors were in contact, and it may cover lapsed acts."""
         if self._issues:
             self.renew(turn, dict.fromkeys(entry.author for entry in final.entries))
-        judged = zip(final.entries, final.verdicts, strict=True)
-        applied = [entry for entry, verdict in judged if verdict.applied]
+        # A village that syncs by need gets renewals as copies, which no block orders.
+        applied = [entry for entry, verdict in final.judged if verdict.applied]
         if any(self._moves_own_end(entry) for entry in applied):
             self.soon(turn)
         elif any(entry.kind in (RENEW, ADMIT, _OPEN, TIME_SET, RESUME) for entry in applied):
@@ -218,7 +218,7 @@ class CredentialRenewal(Component):
         covered = sorted(
             (row.hlc, name) for name, row in all_lapsed(state) if is_covered(state, row, now)
         )
-        due = [name for _, name in covered[:RESUMED_MAX] if self._logs.place(name)]
+        due = [name for _, name in covered[:RESUMED_MAX] if self._logs.has(name)]
         runs = (tuple(due[at : at + REFS_MAX]) for at in range(0, len(due), REFS_MAX))
         if drafts := tuple(Draft(body=EntryResume(), refs=run) for run in runs):
             with suppress(LocalProtocolError):  # a log that forked takes nothing more
