@@ -33,7 +33,7 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.numbers import label_of
 from p2pmed.medical.care.visits.unsigned import patients_waiting
 from p2pmed.medical.care.visits.value import ClinicVisit
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clock_time, today
 from p2pmed.medical.exchange.intake.store import takes_hl7, untied_referrals, waiting_gravities
 from p2pmed.medical.insurance.cashier.answers import VisitBill
 from p2pmed.medical.node_types import Node
@@ -292,7 +292,7 @@ def _line(site: Site, row: Listed) -> Line:
         row=row,
         handle=site.handles.handle(row.patient),
         age=spoken_age(row.birth_date, today(site.node)),
-        since=clock(row.since) if row.since else "",
+        since=clock_time(row.since),
         is_seen=bool(row.danger) and site.node.visits.agenda.is_seen(row.patient, row.record),
     )
 
@@ -367,11 +367,6 @@ async def mark_seen(node: Node, patient: bytes, items: str, then: Then) -> None:
     """Mark the items that a form names, with spaces between their ids, as seen."""
     first, *others = map(node.desk.record, items.split() or [""])
     await node.visits.seen(first, also=others, then=then, patient=patient)
-
-
-def clock(moment_ms: int) -> str:
-    """The time of day, here."""
-    return local(moment_ms).strftime("%H:%M")
 
 
 def picked_moment(text: str) -> int | None:

@@ -62,13 +62,14 @@ from p2pmed.medical.care.visits.standing import standing_of
 from p2pmed.medical.care.visits.unused_goods import return_goods, unused_goods
 from p2pmed.medical.care.visits.whole import saved_versions
 from p2pmed.medical.care.visits.withheld import VisitRecords
+from p2pmed.medical.clinic_time import clock_time
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
-from p2pmed.medical.pages.today import Saved, clock, coming
+from p2pmed.medical.pages.today import Saved, coming
 from p2pmed.medical.patient.chart import Listed, origins_of
 from p2pmed.medical.patient.chart.guessed_origins import visit_before
 from p2pmed.medical.patient.chart.service import Opened
@@ -149,7 +150,7 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         ended=ended,
         refills=_refills(person, visit, ended),
         given_at=_times(person, visit),
-        time_of_day=clock,
+        time_of_day=clock_time,
         checks=await unsigned.check_in_turn(node, person.patient, to_sign, person.opened),
         replacing=to_stop,
         own_papers=[*_own_papers(site, person, visit, ended)] if rules.covers_given else [],
@@ -279,7 +280,7 @@ def _refills(person: Person, visit: VisitSheet, ended: Container[bytes]) -> set[
 def _times(person: Person, visit: VisitSheet) -> dict[bytes, str]:
     """By medicine, when it was given, if the sheet has several events."""
     event_of = origins_of(person.opened).event
-    times = {each.record: clock(each.at_ms) for each in visit.events if each.at_ms}
+    times = {each.record: clock_time(each.at_ms) for each in visit.events if each.at_ms}
     given = visit.given if visit.events[1:] else ()
     return {each.record: times.get(event_of.get(each.record, b""), "") for each in given}
 

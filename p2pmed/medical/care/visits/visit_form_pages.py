@@ -57,7 +57,7 @@ from p2pmed.medical.care.visits.sheet import line_of_given, visit_sheet
 from p2pmed.medical.care.visits.typed_words import TEXTS_MAX
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.catalogue import starter, typed_diagnosis, typed_result
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import clock_time, today
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.fhir.display.standing import is_empty
 from p2pmed.medical.fhir.resources import occurred_day
@@ -67,7 +67,7 @@ from p2pmed.medical.pages.person import Person
 from p2pmed.medical.pages.record_words import ClinicLanguage
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import staff_of
-from p2pmed.medical.pages.today import clock, picked_day
+from p2pmed.medical.pages.today import picked_day
 from p2pmed.medical.patient.chart import Chart, Item, State, could_bear, moment_of, origins_of
 from p2pmed.medical.patient.chart.medicines import (
     is_refill_late,
@@ -294,7 +294,7 @@ def given_lines(site: Site, items: Sequence[Item]) -> list[tuple[str, PaperLine]
     """The time and the words of each medicine that was handed out or administered today."""
     given = sorted(items, key=lambda each: moment_of(each.resource))
     return [
-        (clock(at) if (at := moment_of(e.resource)) else "", line_of_given(site.node, e.resource))
+        (clock_time(moment_of(e.resource)), line_of_given(site.node, e.resource))
         for e in given
         if not is_empty(e.resource)
     ]
