@@ -15,7 +15,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Newest, Table
 from p2pmed.kinds.traits import Trait
-from p2pmed.ledger.state import View
+from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.patients import about_patient
 from p2pmed.medical.record.traits import ReadersChange, SealedFor
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Wire
@@ -44,6 +44,11 @@ class Decline(Newest):
 
 DECLINES: Final = Table("access_decline", Decline, b"aN")
 """Key: pseudonym (16) + the transaction (32)."""
+
+
+def declined_patients(view: Readable) -> list[bytes]:
+    """The patients who have ever said no, to whichever clinic."""
+    return [*dict.fromkeys(key[:16] for key, _ in DECLINES.scan(view))]
 
 
 @transaction(

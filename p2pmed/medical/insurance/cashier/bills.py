@@ -38,8 +38,9 @@ from p2pmed.medical.insurance.cashier.visit_bill import bill_lines, receipt_item
 from p2pmed.medical.insurance.cashier.words import NO_PRICE
 from p2pmed.medical.insurance.scheme import ListedCharge, Status, VisitClaim
 from p2pmed.medical.patient.chart import origins_of
-from p2pmed.medical.record.access.recall_contacts import declined_patients, kept_bills
+from p2pmed.medical.record.access.recall_contacts import kept_bills
 from p2pmed.medical.record.access.shared_rows import shares_rows
+from p2pmed.medical.record.declining import declined_patients
 from p2pmed.medical.record.operations import SURGERIES
 from p2pmed.medical.record.origins import VISIT_ID, event_in
 from p2pmed.medical.record.records import first_version
@@ -170,7 +171,7 @@ class Bills:
 
     def kept_with(self, claim: bytes) -> VisitBill | None:
         """Build the kept bill that has a claim, if there is one and its receipts open here."""
-        for patient in declined_patients(self._node):
+        for patient in declined_patients(self._node.state()):
             if any(each.claim == claim for each in kept_bills(self._node, patient)):
                 with suppress(Denied):
                     return next((e for e in self.kept(patient) if e.claim == claim), None)

@@ -24,7 +24,7 @@ from p2pmed.medical.insurance.cashier.part_payments import OWED
 from p2pmed.medical.insurance.cashier.rows import LISTED_ON, SETTLED
 from p2pmed.medical.insurance.cashier.rules import CANCELLED
 from p2pmed.medical.insurance.cashier.views import CHARGED, first_issued_ms
-from p2pmed.medical.record.access.recall_contacts import declined_patients
+from p2pmed.medical.record.declining import declined_patients
 from p2pmed.medical.supply.drugs import patient_of
 from p2pmed.medical.supply.prices import PRICES_SET, first_priced_day
 from p2pmed.sentences import say
@@ -77,7 +77,7 @@ class Debts:
         }
         async for subject, entries, bills in self._bills_of(unsettled):
             self._remember(subject, entries, bills)
-        async for patient in desk.paced(declined_patients(self._node), 8):
+        async for patient in desk.paced(declined_patients(desk.state()), 8):
             self._note_kept(patient)
         if self._is_whole:
             LISTED_ON.put(desk.disk, b"", desk.days.this_day().to_bytes(4))

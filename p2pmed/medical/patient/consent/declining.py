@@ -10,7 +10,7 @@ from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended import declined_grants, is_for_other_side, last_no
 from p2pmed.medical.record.access.recall_contacts import drop_contact, keep_contact, sealed_decline
 from p2pmed.medical.record.consent import AccessRevoke, Grant, grants
-from p2pmed.medical.record.declining import DECLINE, DECLINES
+from p2pmed.medical.record.declining import DECLINE, declined_patients
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.standing import is_grantee, is_managing, own_grants
@@ -70,8 +70,8 @@ class Declining:
 
     async def finish(self) -> None:
         """Revoke this device's grants that a decline has ended, and its author could not revoke."""
-        node, state = self._node, self._node.state()
-        for patient in dict.fromkeys(key[:16] for key, _ in DECLINES.scan(state)):
+        node = self._node
+        for patient in declined_patients(node.state()):
             left = [each for each in declined_grants(node.desk, patient) if not each.row.revoked]
             left = [each for each in left if not is_for_other_side(node.desk, each)]
             ours = self.clinics_grants(patient) if left else []

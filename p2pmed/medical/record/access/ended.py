@@ -20,7 +20,7 @@ from p2pmed.medical.record.consent import (
     grants,
     readers,
 )
-from p2pmed.medical.record.declining import DECLINES, Decline
+from p2pmed.medical.record.declining import DECLINES, Decline, declined_patients
 from p2pmed.medical.record.emergency import EMERGENCIES
 from p2pmed.medical.record.grant_sources import is_by_blocked_card
 from p2pmed.medical.record.lost_keys import lost_keys
@@ -159,7 +159,7 @@ def revoking(desk: Desk) -> list[bytes]:
     """The patients who revoked this device's access, without those who were erased."""
     state = desk.state()
     turned = [patient for patient, _ in EPOCHS.scan(state)]  # every revocation begins an epoch
-    turned += (key[:16] for key, _ in DECLINES.scan(state))
+    turned += declined_patients(state)
     return [
         each
         for each in dict.fromkeys(turned)

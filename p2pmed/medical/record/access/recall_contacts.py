@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.ended import has_ended, last_no
-from p2pmed.medical.record.declining import DECLINES, KEPT_BYTES_MAX, AccessDecline
+from p2pmed.medical.record.declining import KEPT_BYTES_MAX, AccessDecline, declined_patients
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.searches import AuditSearch
@@ -136,11 +136,6 @@ def kept_bills(node: Records, patient: bytes) -> tuple[KeptBill, ...]:
     return kept.bills if kept and kept.bills and has_ended(node.desk, patient) else ()
 
 
-def declined_patients(node: Records) -> list[bytes]:
-    """The patients who have ever said no, to this clinic or to another."""
-    return [*dict.fromkeys(key[:16] for key, _ in DECLINES.scan(node.state()))]
-
-
 def _kept(node: Records, patient: bytes) -> _Kept | None:
     no = last_no(node.desk, patient)
     entry = node.find(no.id) if no else None
@@ -196,7 +191,7 @@ def erase(erased: Erased) -> None:
 
 def kept_lots(node: Records) -> Iterator[tuple[bytes, str, str, int]]:
     """Patient, code, lot and time of the loose medicines in all copies."""
-    declined = declined_patients(node)
+    declined = declined_patients(node.state())
     for patient in dict.fromkeys((*(key for key, _ in _ROW.rows(node.desk.disk)), *declined)):
         if contact := _opened(node, patient):
             yield from ((patient, *lot) for lot in contact.lots)
