@@ -11,6 +11,7 @@ from typing import Annotated, Any, ClassVar, Final
 
 import msgspec
 
+from p2pmed.kinds.concerns import ENDING
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Newest, Table
@@ -56,7 +57,7 @@ def declined_patients(view: Readable) -> list[bytes]:
     AccessDecline,
     about_patient,
     ordered=False,
-    ends=True,
+    concerns=ENDING,
     since=12,
     title="end of a clinic's access",
     traits=(SealedFor.FACILITY, ReadersChange.REVOKED, Trait.AUTOMATIC),
