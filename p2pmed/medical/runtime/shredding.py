@@ -298,9 +298,8 @@ class Shredding(Erasures):
     def resume(self, turn: Turn) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
         if any(space is Space.LOCAL for space, _, _ in open_notes(self._disk)):
-            for (
-                log
-            ) in self._logs.readable():  # damage may have taken the row that remembers an erasure
+            # Damage may have taken the row that remembers an erasure.
+            for log in self._logs.readable():
                 with suppress(RottenRow):
                     for shred in self._logs.of_kinds(log.key, 0, log.next_seq, SHREDDING):
                         if shred.id not in self._heard.get(shred.envelope.subject, ()):

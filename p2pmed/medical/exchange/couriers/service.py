@@ -405,13 +405,11 @@ class Couriers:
         if not route.sent:
             return 0
         desk, sent = self._node.desk, {each.lane: each.end for each in route.sent}
-        registry = self._node.inner.core.registry
-        kinds = [name for name in registry.ending if name != "shred.receipt"]
         patients = {
             entry.envelope.subject: None
             for lane, end in desk.logs.frontier()
             if end > sent.get(lane, 0) and desk.describe(lane.author).place != place
-            for entry in desk.logs.of_kinds(lane, sent.get(lane, 0), end, kinds)
+            for entry in desk.logs.of_kinds(lane, sent.get(lane, 0), end, desk.types.ending)
             if entry.envelope.subject
         }
         state = desk.state()
