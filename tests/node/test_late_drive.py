@@ -9,6 +9,7 @@ import pytest
 from p2pmed.medical.supply.stockbook.words import stocked
 from p2pmed.mesh.health import DeviceHealth
 from p2pmed.mesh.membership import is_distrusted
+from p2pmed.mesh.programs import ProgramRuns
 from p2pmed.node.access.recovery import tell_words
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.stick import exchanging
@@ -36,6 +37,7 @@ async def test_what_does_not_count_is_named(county, monkeypatch, tmp_path):
     await wang.receipt.final(timeout=30)
     await county.comes([mu], [], lambda: office.is_anchored(wang.receipt.entry))
     await allergy(mu, qian := (await enrolled(mu)).patient)
+    await mu.submit(ProgramRuns(version="0.9.0"))  # no person's work, so it is not named
     late = (await mu.stock.receive("gloves", "100", lot="Z", expiry="2090-06")).receipt
     await late.final(timeout=30)
     await exchanging.exchange(mu, tmp_path)

@@ -38,10 +38,8 @@ HANDED_OVER: Final = say(
     "county's office"
 )
 _HANDING: Final = ("drug.dispense", "prescription.give")
-_TECHNICAL: Final = (
-    *(HEALTH, "record.part", "shred.receipt"),
-    *("county.", "credential.", "entry.", "facility.", "index.", "log.", "mesh."),
-)
+_TECHNICAL: Final = (HEALTH, "record.part", "credential.", "entry.")
+"""Nobody repeats these either, though they do not declare ``Trait.AUTOMATIC``."""
 _CAUSES_MAX: Final = 64
 """Of the entries under one subject, so many are looked at for a refusal's cause."""
 
@@ -139,12 +137,9 @@ def _late_entries(node: Machine) -> Iterator[Entry]:
         if revocation is None or device == node.key:
             continue
         if node.desk.clock.wall_ms() - revocation.envelope.wall < TOLD_MS:
-            kinds = {
-                kind.name
-                for kind in core.registry
-                if kind.concerns.ends or core.records.is_care(kind.name)
-                if not kind.name.startswith(_TECHNICAL)
-            }
+            names = {kind.name for kind in core.registry} - core.registry.having(Trait.AUTOMATIC)
+            work = {e for e in names if core.records.is_care(e) and not e.startswith(_TECHNICAL)}
+            kinds = work | core.registry.ending
             late = entries_after_end(state, core.logs, device, kinds)
             yield from (each for each in late if not node.receipt(each.id).verdict.applied)
 
