@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.finding import own_place
+from p2pmed.kinds.registry import Registry
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.addenda import EntryOutcome
 from p2pmed.medical.record.links import person_of
@@ -30,17 +32,21 @@ VOID: Final = "prescription.void"
 """It names a prescription by a secret tag, so it may be about any of them."""
 ISSUED: Final = "prescription.issue"
 """It has a new name, and may replace any prescription that was withdrawn."""
-CHANGING: Final = (
-    *("record.amend", "record.retract", "record.refile", "record.shred", "result.return"),
-    *("consult.withdraw", "drug.return", "prescription.", "slot.", "surgery.", "vaccine.", SENT),
-)
-"""Types after which an entry that went along may say something else."""
+RESTATING: Final = ("drug.return", "prescription.", "slot.", "vaccine.")
+"""Types that only add to a timeline, and yet may change a line that a letter quotes."""
 ARRIVED_MAX: Final = 4_096
 """After more, as at a locked node, all open referrals are looked at instead."""
 WRITTEN_MAX: Final = 1_024
 """Entries remembered between two operations; earlier ones are left to the background task."""
 RETRY_S: Final = 60
 log = logging.getLogger("p2pmed.node")
+
+
+def may_change(types: Registry, entry: Entry) -> bool:
+    """Whether an entry that went along may say something else after this one."""
+    if entry.kind in types.having(EffectOnReads):
+        return entry.kind.startswith(RESTATING)
+    return bool(entry.envelope.subject) and entry.kind not in types.having(Trait.AUTOMATIC)
 
 
 class CorrectionWatch:
@@ -59,7 +65,7 @@ class CorrectionWatch:
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Note entries that were just stored, for the background task."""
-        self._arrived += [each for each in entries if each.kind.startswith(CHANGING)]
+        self._arrived += [each for each in entries if may_change(self._node.desk.types, each)]
         if len(self._arrived) > ARRIVED_MAX:
             self._arrived, self._swept = [], None
 
@@ -91,7 +97,7 @@ class CorrectionWatch:
 
     def note_written(self, entries: Iterable[Entry]) -> None:
         """Note what this device has written, for ``after_writing``."""
-        self._written.extend(each for each in entries if each.kind.startswith(CHANGING))
+        self._written.extend(each for each in entries if may_change(self._node.desk.types, each))
 
     async def after_writing(self) -> None:
         """Send what this device's own entries have made due: a command's node stops at once."""
@@ -129,7 +135,7 @@ class CorrectionWatch:
 
     def _concerned(self, entries: Iterable[Entry]) -> Iterator[bytes]:
         """The referrals for which these entries may have changed something."""
-        for entry in (each for each in entries if each.kind.startswith(CHANGING)):
+        for entry in (each for each in entries if may_change(self._node.desk.types, each)):
             subject = entry.envelope.subject
             if entry.kind == SENT:
                 yield subject + entry.id

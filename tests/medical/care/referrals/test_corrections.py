@@ -16,6 +16,8 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.answers import plain
 from p2pmed.functions.json_values import to_json
 from p2pmed.identity.persons import PersonKeys
+from p2pmed.kinds import transaction
+from p2pmed.kinds.registry import Registry
 from p2pmed.medical import (
     AllergyIntolerance,
     CaughtUp,
@@ -25,6 +27,7 @@ from p2pmed.medical import (
     MedicationOrder,
     Observation,
     VisitDiagnosis,
+    kinds,
 )
 from p2pmed.medical.care.inbox.words import item
 from p2pmed.medical.care.referrals import corrections, watching
@@ -36,6 +39,7 @@ from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.shredding import ShredReason, is_erased
 from p2pmed.testing import local_network
 from p2pmed.values import replace
+from p2pmed.wire.codec import Wire
 from tests.medical.care.inbox.test_inbox import seen_form, words_of
 from tests.medical.record.access.patients import observation, register
 from tests.node.test_by_need import VILLAGE, referred, rest
@@ -310,6 +314,23 @@ async def test_a_prescription_that_a_visits_correction_writes_again_follows(at):
     assert "once" in (await at.hospital.referrals.show(referral)).text
     now = (await at.hospital.referrals.letter_now(referral)).text
     assert ("once" in now, "twice" in now) == (False, True)
+
+
+def test_a_new_type_is_watched_without_being_listed():
+    class Cancel(Wire):
+        pass
+
+    types = Registry([*kinds(), transaction("ward.cancel", Cancel)(lambda act, view: None)])
+
+    def is_watched(kind, subject=bytes(16)):
+        envelope = SimpleNamespace(subject=subject)
+        return watching.may_change(types, SimpleNamespace(kind=kind, envelope=envelope))
+
+    changing = ("ward.cancel", "record.amend", "consult.withdraw", "surgery.note", "slot.note")
+    assert all(map(is_watched, changing))
+    assert not any(map(is_watched, ("record.add", "record.note", "audit.read", "access.grant")))
+    assert is_watched("prescription.void", b"")
+    assert not is_watched("ward.cancel", b"")
 
 
 async def test_a_prescription_that_is_filled_is_no_change(at):
