@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 CLINICAL: Final = frozenset(
     {"record.add", "record.amend", "patient.register", "prescription.issue", "cashier.receipt"}
 )
+"""The types whose pairs the callers of ``first_lacked`` compare. Others need no row."""
 _LACKED: Final = b"lacked."
 LOOK_BACK: Final = 32
 """With more own entries since a colleague's, one of them is taken to be clinical."""
