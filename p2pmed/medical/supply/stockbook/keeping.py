@@ -23,7 +23,7 @@ from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.rules import SHELVES, End, Kept
 from p2pmed.medical.supply.stockbook.views import moves_of_lot, passed
-from p2pmed.medical.supply.stockbook.waiting import lots_on
+from p2pmed.medical.supply.stockbook.waiting import lots_at, lots_on
 from p2pmed.sentences import error_text, say, say_check
 
 Goods: TypeAlias = tuple[str, str]
@@ -108,7 +108,7 @@ def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
     if held := is_held(desk, code, lot, store_place(desk)):
         return error_text(say_check("This lot is set aside ({0}): do not use it.", say(held)))
-    last = expiry_of(desk.state(), code, lot) or _expiry_of_boxes(desk, code, lot)
+    last = _last_day(desk, code, lot)
     expired = last and (desk.days.this_day() if day is None else day) > last
     return (
         error_text(say_check("It expired on {0}: do not use it.", day_text(last)))
@@ -117,7 +117,10 @@ def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     )
 
 
-def _expiry_of_boxes(desk: Desk, code: str, lot: str) -> int:
+def _last_day(desk: Desk, code: str, lot: str) -> int:
+    """A lot's expiry date by the book, or else by its scanned boxes; 0 if it has none."""
+    if booked := expiry_of(desk.state(), code, lot):
+        return booked
     boxes = boxed_lots(desk, store_place(desk), code).get((code, lot), ()) if lot else ()
     return min((each.expiry for each in boxes), default=0)
 
@@ -127,13 +130,14 @@ def lots_to_give(desk: Desk, code: str, typed: str = "") -> list[str]:
     if typed:
         return [typed_code(typed)]
     store = End(place=store_place(desk), kind=Kept.STORE)
-    lots = _in_order(desk, code, lots_on(desk, store, code), store.place)
+    left = [name for name, each in lots_at(desk, store, code).items() if each.is_left]
+    lots = _in_order(desk, code, left or lots_on(desk, store, code), store.place)
     return [each for each in lots if not unfit(desk, code, each)] or lots[:1]
 
 
 def _in_order(desk: Desk, code: str, lots: list[str], place: str) -> list[str]:
     def rank(lot: str) -> tuple[int, int, str]:
-        last = expiry_of(desk.state(), code, lot) or 10**9
+        last = _last_day(desk, code, lot) or 10**9
         return -warm_percent(desk, code, lot, place), last, lot
 
     return sorted(lots, key=rank)

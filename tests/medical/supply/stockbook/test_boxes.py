@@ -148,6 +148,23 @@ async def test_boxes_of_a_scanned_lot_are_counted_at_their_own_size(clinic):
     assert on_shelf(node) == {"K1": (0, 2), "L1": (200, 0)}
 
 
+async def test_a_box_that_is_sold_by_name_has_the_size_of_the_lot_that_goes_first(clinic):
+    node = clinic.node
+    await node.stock.receive(NAME, "2 boxes", lot="L1", expiry="2090-03", pack=100)
+    await scan_in(clinic, NAME, PRODUCT, "K1", 6, size=20, expiry="2080-01")
+    sold = await sell(node, "1 box")
+    assert on_shelf(node) == {"K1": (0, 5), "L1": (200, 0)}
+    assert "one pack was counted as 20 tablets" in words_of(sold.goods[0])
+
+
+async def test_the_lot_of_boxes_that_expires_first_is_proposed(clinic):
+    await scan_in(clinic, NAME, PRODUCT, "K1", 1)
+    await scan_in(clinic, NAME, PRODUCT, "K2", 1, first=2, expiry="2080-01")
+    with pytest.raises(ConfigError, match="which one") as asked:
+        await clinic.node.stock.move(NAME, "10", to="ward 2")
+    assert asked.value.hint == "use K2 first"
+
+
 @pytest.mark.parametrize(("answer", "left"), [("one", (0, 2)), ("two", (200, 2))])
 async def test_a_delivery_that_was_typed_and_scanned_is_asked_about(clinic, answer, left):
     node, asks = clinic.node, "the stock has 200 tablets"
