@@ -198,13 +198,6 @@ def published(view: Readable, gtin: str, codes: Iterable[str]) -> list[Published
     return [PublishedPrice(each.hlc, each.id, each.price) for each in _loose_rows(view, codes)]
 
 
-def only_currency(view: Readable, place: str, day: int) -> str:
-    """The currency of the prices that hold at a place on a day; empty unless they have just one."""
-    prices = (row.price for table in (_LOOSE, _LISTED) for _, row in table.scan(view, b""))
-    found = {each.currency for each in prices if _holds(each, place, day)}
-    return found.pop() if len(found) == 1 else ""
-
-
 def in_force(rows: Iterable[PublishedPrice], place: str, day: int) -> list[PublishedPrice]:
     """List the prices that hold at a place on a day; the first one counts."""
     return sorted((e for e in rows if _holds(e.price, place, day)), key=_rank, reverse=True)
@@ -243,10 +236,10 @@ def first_priced_day(view: Readable, place: str) -> int | None:
     return min(days + _first_days((row for _, row in _LOOSE.scan(view)), place), default=None)
 
 
-def list_currency(view: Readable, place: str) -> str:
-    """The currency of a place's list prices; empty if it has none, or several."""
+def list_currency(view: Readable, place: str, day: int | None = None) -> str:
+    """The currency of a place's list prices, or of those of a day; empty for none, or several."""
     prices = [row.price for _, row in _LISTED.scan(view)] + [e.price for _, e in _LOOSE.scan(view)]
-    currencies = {each.currency for each in prices if _holds(each, place, each.since)}
+    currencies = {e.currency for e in prices if _holds(e, place, e.since if day is None else day)}
     return min(currencies) if len(currencies) == 1 else ""
 
 

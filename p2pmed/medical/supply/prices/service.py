@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from fractions import Fraction
 from functools import partial
 from typing import Annotated, Any, Final, TypeAlias, TypeVar
 
@@ -49,9 +48,9 @@ from p2pmed.medical.supply.prices.rules import (
     PriceList,
     PriceMistake,
     in_oldest_form,
+    list_currency,
     listed_price,
     loose_price,
-    only_currency,
     paid_at,
     paid_for,
     product_key,
@@ -276,12 +275,8 @@ def _key(price: ListPrice | LoosePrice) -> tuple[str, str, int]:
     return product_key(price), price.place, price.since
 
 
-def _of_one(price: ListPrice | LoosePrice) -> int | Fraction:
-    return price.amount if isinstance(price, ListPrice) else price.of_one
-
-
 def _terms(price: ListPrice | LoosePrice) -> tuple[object, ...]:
-    return _of_one(price), price.currency, price.until
+    return price.of_one, price.currency, price.until
 
 
 def _only(kind: type[T], prices: Sequence[object]) -> list[T]:
@@ -425,7 +420,7 @@ class Prices:
         units = product.units if (product := product_of(state, key)) else per * bool(row)
         if quantity and not units:
             raise Invalid.of("quantity", "nobody has published how many are in a pack")
-        may = line_price(_of_one(listed), per) if listed and listed.currency == money_of else None
+        may = line_price(listed.of_one, per) if listed and listed.currency == money_of else None
         return Compared(
             gtin=key,
             name=row.name if row else pack_name(state, own_place(self._desk), key),
@@ -526,7 +521,7 @@ class Prices:
         """As it was typed, or the price list's or country's. Raises ``ConfigError`` without any."""
         desk = self._desk
         found = typed.strip().upper() or (listed or country_of(desk)).currency
-        found = found or only_currency(desk.state(), own_place(desk), desk.days.this_day())
+        found = found or list_currency(desk.state(), own_place(desk), desk.days.this_day())
         if not found:
             raise Invalid.of("currency", "which?", hint="such as --currency CNY")
         return found
