@@ -27,7 +27,7 @@ from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.medicines import upkeep
 from p2pmed.medical.supply.medicines.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.checks import Finding
-from p2pmed.medical.supply.medicines.lot_choice import LotChoice
+from p2pmed.medical.supply.medicines.lot_choice import NEVER, LotChoice
 from p2pmed.medical.supply.medicines.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import (
     facility_of,
@@ -89,7 +89,6 @@ if TYPE_CHECKING:
 BACK_DAYS: Final = 90
 """So long the other computer may take to book it."""
 NUMBER_BYTES: Final = 12
-NEVER: Final = 10**9
 
 Lots: TypeAlias = tuple[tuple[str, int], ...]
 """Each with its quantity; 0 for a lot that is only named, since the goods may be of it."""
