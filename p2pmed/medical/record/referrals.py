@@ -67,6 +67,10 @@ class ReferralRow(Wire):
     """The smallest id of what accepts it, or empty."""
     closed: OptionalId
 
+    def has_ended(self, now_ms: int) -> bool:
+        """Whether it is closed, or its leave to read has run out."""
+        return bool(self.closed or (self.until and self.until <= now_ms))
+
 
 REFERRALS: Final = Table("referral", ReferralRow, b"rl")
 """Key: pseudonym (16) + id of the send transaction (32)."""

@@ -38,6 +38,6 @@ async def ask_for_answers(desk: NodeDesk) -> None:
     """Ask the county for the record of each patient with an open referral from here."""
     own, now = desk.scope.own_place, desk.now_ms()
     rows = ((row, key[:16]) for key, row in REFERRALS.scan(desk.state()) if row.place == own)
-    sent = [(row, patient) for row, patient in rows if not row.closed and not 0 < row.until <= now]
+    sent = [(row, patient) for row, patient in rows if not row.has_ended(now)]
     for row, patient in sorted(sent, key=lambda each: -each[0].until)[:ASKED_MAX]:
         await desk.asking.ask(replace(patient_thing(desk, patient), kept_at=row.to), force=True)

@@ -428,7 +428,7 @@ class Referrals:
         row = referral.row
         if row.author == self._node.key or is_of_this_place(self._node.desk, row.author):
             return False
-        return bool(row.closed or (row.until and self._node.opener.now_ms() >= row.until))
+        return row.has_ended(self._node.opener.now_ms())
 
     async def _returned(self, entry: Entry, case: CaseKeys, sender: bytes) -> Result | None:
         body = self._node.body(entry)

@@ -25,15 +25,14 @@ async def service_request(
     if (found := referrals.by_id(entry.id)) is None:
         return b"", {}
     row = found.row
-    has_run_out = not row.closed and 0 < row.until <= desk.now_ms()
-    if not (row.closed or has_run_out):
+    if not row.has_ended(desk.now_ms()):
         letter = await referrals.letter_now(entry.id)
         return found.patient, request_members(found.patient, row, entry, letter)
     # Its letter no longer opens, but both parties must learn that it has ended.
     if entry.is_blank or {row.place, row.to}.isdisjoint(places_of(desk.state(), own_place(desk))):
         return b"", {}
     members = request_members(found.patient, row, entry, None)
-    return found.patient, members | ({"status": "revoked"} if has_run_out else {})
+    return found.patient, members | ({} if row.closed else {"status": "revoked"})
 
 
 def request_members(

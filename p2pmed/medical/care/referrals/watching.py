@@ -146,7 +146,7 @@ class CorrectionWatch:
     def _is_open(self, row: ReferralRow) -> bool:
         """Whether a referral is open, and this facility's."""
         node = self._node
-        has_ended = row.closed or 0 < row.until <= node.desk.now_ms()
+        has_ended = row.has_ended(node.desk.now_ms())
         return not has_ended and is_at(node.state(), own_place(node.desk), row.place)
 
     async def _send(self, key: bytes) -> None:

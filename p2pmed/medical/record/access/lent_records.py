@@ -136,8 +136,7 @@ class LentRecords:
     def _is_open(self, row: ReferralRow) -> bool:
         me = member(self._node.state(), self._node.key)
         received = me is not None and row.place != me.place == row.to
-        ended = row.closed or (row.until and self._node.opener.now_ms() >= row.until)
-        return received and not ended
+        return received and not row.has_ended(self._node.opener.now_ms())
 
     def _found(self, patient: bytes, record: bytes) -> Iterator[tuple[bytes, bytes]]:
         for registration, referral in self.of_person(patient):

@@ -24,7 +24,7 @@ from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.story import story, told
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.person import Correction
-from p2pmed.medical.record.referrals import Urgency
+from p2pmed.medical.record.referrals import ReferralRow, Urgency
 from p2pmed.node.node import Node
 
 Meet = Callable[..., Awaitable[None]]
@@ -476,3 +476,14 @@ async def test_a_hospital_corrects_and_withdraws_its_visit_of_a_referred_patient
     page = story(village, person := await person_of(village, patient, ""), told(person))
     reasons = {each.withdrawn.reason for each in page if each.withdrawn}
     assert reasons == {"typing error", "wrong patient"}
+
+
+@pytest.mark.parametrize(
+    ("closed", "until", "has_ended"),
+    [(b"", 0, False), (b"", 6, False), (b"", 5, True), (b"", -1, True), (bytes(32), 0, True)],
+)
+def test_a_referral_ends_when_it_is_closed_or_its_leave_runs_out(
+    closed: bytes, until: int, has_ended: bool
+) -> None:
+    row = ReferralRow(bytes(32), "shan/mu", "shan/county", Urgency.ROUTINE, until, b"", closed)
+    assert row.has_ended(5) is has_ended
