@@ -12,7 +12,9 @@ from datetime import date
 from typing import Any, Final
 
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.observations import number_in
+from p2pmed.medical.fhir.repeats import remembered, remembering
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import age_of, days_of
 from p2pmed.medical.patient.chart.measurements import is_impossible, measured_codes
@@ -72,6 +74,7 @@ class Chart(Discreet, kw_only=True):
     """The newest first."""
 
 
+@remembering()
 def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str) -> list[Chart]:
     """Draw a graph for each measurement of which a patient has two or more readings."""
     found: dict[tuple[str, str], dict[int, dict[int, tuple[str, float]]]] = {}
@@ -83,7 +86,7 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str)
             and (number := number_in(members))
             and not (number.comparator or is_impossible(members))
         ):
-            (name, line), unit = CODES[code], number.text.partition(" ")[2]
+            (name, line), unit = CODES[code], _unit(number.digits, number.quantity)
             days[moment_ms] = days.get(moment_ms) or occurred_day(members)
             by_moment = found.setdefault((name, SPELLED.get(unit, unit)), {})
             by_moment.setdefault(moment_ms, {})[line] = number.digits, float(number.value)
@@ -94,6 +97,12 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str)
         for name, unit in chosen
         if len(found[name, unit]) > 1 and _is_told(name, days[min(found[name, unit])], birth_date)
     ]
+
+
+@remembered
+def _unit(_digits: str, quantity: Mapping[str, Any]) -> str:
+    """The unit as it is shown. The digits are only the key that ``remembered`` needs first."""
+    return quantity_text(quantity).partition(" ")[2]
 
 
 def _is_told(name: str, first_day: str, birth_date: str) -> bool:

@@ -561,17 +561,25 @@ def _was_handed_out(members: Mapping[str, Any]) -> bool:
     return members.get("status", "completed") == "completed" or "whenHandedOver" in members
 
 
+def _newest_doses(
+    doses: Iterable[tuple[str, Item, tuple[str, str]]], today: date
+) -> dict[tuple[str, str, bool], str]:
+    """By dose, and whether it is taken, the last day on which it began."""
+    newest: dict[tuple[str, str, bool], str] = {}
+    for begun, each, own in sorted(doses, key=lambda e: e[0], reverse=True):
+        dose = *own, each.state is not State.NONE and not _is_spent_supply(each)
+        if dose not in newest and _sets_dose(each) and _first_taken(begun, each) <= str(today):
+            newest[dose] = begun
+    return newest
+
+
 def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     """Of one medicine's records, each with the day on which its dose began.
 
     A supply that is used up replaces nothing that goes on.
     """
-    newest: dict[tuple[str, str, bool], str] = {}
     doses = [(begun, each, _dose_of(each)) for begun, each in group]
-    for begun, each, own in doses:
-        if _sets_dose(each) and _first_taken(begun, each) <= str(today):
-            dose = *own, each.state is not State.NONE and not _is_spent_supply(each)
-            newest[dose] = max(newest.get(dose, ""), begun)
+    newest = _newest_doses(doses, today)
 
     def stands(begun: str, item: Item, own: tuple[str, str]) -> bool:
         days = days_of(_first_taken(begun, item))
