@@ -11,6 +11,7 @@ holds the logs themselves, so these types change nothing there. Implements ``spe
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Annotated, Any, Final, Protocol
 
 import msgspec
@@ -24,12 +25,12 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.executing import is_vouched, vouch
 from p2pmed.ledger.lane import is_accounts_log, is_copy_log
-from p2pmed.ledger.state import APPLIED, BlockContext, Readable, Verdict, View
+from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.extracts import Addressed
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.outcomes import outcome_of
-from p2pmed.mesh.renewals import forget_lapsed
+from p2pmed.mesh.renewals import forget_lapsed, is_lapsed
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, Wire
@@ -46,6 +47,7 @@ _TOO_EARLY: Final = (
     Rejection.UNKNOWN_TYPE,
 )
 """Refusals that a later copy, or newer rules, may overturn."""
+_NOT_WAITING: Final = (APPLIED, Rejection.AUTHOR_EXPIRED)
 
 
 class EntryTake(Wire):
@@ -207,7 +209,8 @@ class Taker(Value, kw_only=True):
         """Whether all is here that an entry rests on: its type, its author and its references."""
         is_known = entry.seq == 0 or member(state, entry.author) is not None
         has_type = self.rules.find(entry.kind, entry.envelope.kind_version) is not None
-        return is_known and has_type and self._is_connected(entry, state)
+        is_connected = self._is_connected(entry, state) and not _names_lapsed(state, entry)
+        return is_known and has_type and is_connected
 
     def _is_connected(self, entry: Entry, state: Readable) -> bool:
         refs = entry.envelope.refs
@@ -225,7 +228,11 @@ class Taker(Value, kw_only=True):
             return self._apply_alone(kind, entry, note, view, context)
         if not self._is_connected(entry, view):
             return Verdict(code=Rejection.REFERENCE_MISSING.value)
-        return self.execute(entry, view, context, before_revocation=before_revocation)
+        execute = partial(self.execute, entry, context=context, before_revocation=before_revocation)
+        # One whose own author has expired is resumed after the same renewal.
+        if _names_lapsed(view, entry) and execute(view=Layer(view)).code not in _NOT_WAITING:
+            return Verdict(code=Rejection.REFERENCE_MISSING.value)
+        return execute(view=view)
 
     def _apply_alone(
         self, kind: Kind[Any], entry: Entry, note: bytes, view: View, context: BlockContext
@@ -241,6 +248,11 @@ class Taker(Value, kw_only=True):
         act = Act(body=body, entry=entry, member=author, context=context)
         kind.concerns.apply_alone(act, view, note)
         return Verdict(code=APPLIED)
+
+
+def _names_lapsed(state: Readable, entry: Entry) -> bool:
+    """Whether an entry refers to one that waits for its author's renewal."""
+    return any(is_lapsed(state, ref) for ref in entry.envelope.refs)
 
 
 def _is_of_this_village(take: Entry, state: Readable, context: BlockContext) -> bool:

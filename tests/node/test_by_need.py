@@ -305,40 +305,69 @@ def test_a_message_that_came_as_a_copy_is_found_by_its_id():
     skipping_time.run(story, 1)
 
 
-def test_a_prescription_of_an_expired_hospital_counts_once_that_is_renewed(monkeypatch):
-    async def story(move_wall):
-        async with local_network() as network, asyncio.timeout(7_200):
-            county = await network.open(network.home("county", place="shan"))
-            with monkeypatch.context() as brief:
-                brief.setattr(setup, "answer_request", partial(setup.answer_request, days=1))
-                home = network.home("hospital", place="shan/town")
-            with monkeypatch.context() as late:
-                late.setattr(CredentialRenewal, "renew", lambda *_: None)
-                town = await network.open(home)
-                mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
-                for node in (county, mu):
-                    await node.found_mesh()
-                patient = await register(mu, "Sai")
-                await asyncio.sleep(60)
-                await town.follow(county.ledger)
-                await mu.consent.share(patient, town.keys.box_public)
-                await rest()
-                town.inner.shell.set_online(False)
-                move_wall(30 * 3_600_000)
-                issued = await town.prescriptions.issue(patient, "Zinc 20 mg", "1", days=10)
-                entry = issued.receipt.entry
-                town.inner.shell.set_online(True)
-                await asyncio.sleep(120)
-                assert entry.id in mu.desk.logs.copies
-                assert mu.receipt(entry.id).verdict.code == "author_expired"
-            town.inner.shell.set_online(False)
+@asynccontextmanager
+async def prescribed_while_expired(monkeypatch, move_wall, *, is_village_away):
+    """The county has the prescription, and then renews the hospital."""
+    async with local_network() as network, asyncio.timeout(7_200):
+        county = await network.open(network.home("county", place="shan"))
+        with monkeypatch.context() as brief:
+            brief.setattr(setup, "answer_request", partial(setup.answer_request, days=1))
+            home = network.home("hospital", place="shan/town")
+        with monkeypatch.context() as late:
+            late.setattr(CredentialRenewal, "renew", lambda *_: None)
+            town = await network.open(home)
+            mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+            for node in (county, mu):
+                await node.found_mesh()
+            patient = await register(mu, "Sai")
+            await asyncio.sleep(60)
+            await town.follow(county.ledger)
+            await mu.consent.share(patient, town.keys.box_public)
             await rest()
+            town.inner.shell.set_online(False)
+            move_wall(30 * 3_600_000)
+            issued = await town.prescriptions.issue(patient, "Zinc 20 mg", "1", days=10)
+            entry = issued.receipt.entry
             town.inner.shell.set_online(True)
             await asyncio.sleep(120)
-            assert county.receipt(entry.id).verdict.applied
+            assert entry.id in mu.desk.logs.copies
+            assert mu.receipt(entry.id).verdict.code == "author_expired"
+        town.inner.shell.set_online(False)
+        mu.inner.shell.set_online(not is_village_away)
+        await rest()
+        town.inner.shell.set_online(True)
+        await asyncio.sleep(120)
+        assert county.receipt(entry.id).verdict.applied
+        yield town, mu, patient, entry
+
+
+def test_a_prescription_of_an_expired_hospital_counts_once_that_is_renewed(monkeypatch):
+    async def story(move_wall):
+        scene = prescribed_while_expired(monkeypatch, move_wall, is_village_away=False)
+        async with scene as (_, mu, patient, entry):
             assert mu.receipt(entry.id).verdict.applied
             assert mu.desk.verdict_of(entry).applied
             [line] = (await mu.charts.show(patient)).medicines.lines
             assert line.text.startswith("Zinc")
+
+    skipping_time.run(story, 1)
+
+
+def test_a_step_that_arrives_with_the_renewal_waits_for_its_prescription(monkeypatch):
+    async def story(move_wall):
+        scene = prescribed_while_expired(monkeypatch, move_wall, is_village_away=True)
+        async with scene as (town, mu, _, entry):
+            await town.prescriptions.give(entry.id.hex())
+            await rest()
+            with monkeypatch.context() as slow:  # as in a village whose blocks take a while
+                slow.setattr(CredentialRenewal, "_resume", lambda *_: None)
+                mu.inner.shell.set_online(True)
+                await asyncio.sleep(120)
+            mu.inner.core.component(CredentialRenewal).deadline = 0
+            await register(mu, "Next")
+            await asyncio.sleep(120)
+            steps = [*town.desk.logs.about(entry.envelope.subject)]
+            assert steps[-1].kind == "prescription.give"
+            assert {mu.receipt(each.id).verdict.code for each in steps} == {"applied"}
 
     skipping_time.run(story, 1)

@@ -301,6 +301,7 @@ class CopyClient(Component):
                 yield node.copy_keeper.named_as(copies.id_at(position) or b"")
         if not isinstance(machine := node.overlay.machine, TakingMachine):
             return
-        for each in waiting_copies(state):
-            if (entry := node.logs.find(each.id)) and machine.taker.is_due(entry, state):
-                yield each
+        found = ((node.logs.find(each.id), each) for each in waiting_copies(state))
+        due = [(e.envelope.hlc, each) for e, each in found if e and machine.taker.is_due(e, state)]
+        # In the order of their writing: a step need not name the one before it.
+        yield from (each for _, each in sorted(due, key=lambda pair: pair[0]))
