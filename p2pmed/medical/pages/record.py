@@ -14,7 +14,6 @@ from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.form_pages import named_visit
-from p2pmed.medical.care.visits.lists import awaited_day
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.sheet import own_visits
 from p2pmed.medical.care.visits.visit_form_pages import trends_of
@@ -141,8 +140,7 @@ async def _followed(site: Site, person: Person) -> dict[str, Any]:
     node = site.node
     if person.died or "visits" not in site.frame.shown():
         return {"trends": (), "next_day": ""}
-    facts = [e for n in node.linking.person(person.patient) for e in await node.visits.agenda.of(n)]
-    day = awaited_day(facts, node.desk.days.this_day())
+    day = await node.visits.agenda.awaited(node.linking.person(person.patient))
     return {"trends": trends_of(node, person), "next_day": day_text(day) if day else ""}
 
 

@@ -35,6 +35,7 @@ from p2pmed.medical.care.visits.lists import (
     LONG_DAYS,
     DayList,
     Row,
+    awaited_day,
     expected_for,
     expected_row,
     last_plan,
@@ -188,14 +189,30 @@ class Agenda:
         at_home = own is not None and other is not None and own.place == other.place != ""
         return author == self._node.key or at_home
 
+    async def _has_all(self, patient: bytes) -> bool:
+        """Refresh a patient's rows; whether they hold every fact that opens now."""
+        node = self._node
+        await node.views.refresh(DAYS, patients=[patient])
+        ours = "SELECT 1 FROM registration WHERE patient = ? AND ours"
+        is_ours = bool(node.views.query(DAYS, ours, (patient,)))
+        return is_ours and not node.opener.opens_more(patient)
+
+    async def awaited(self, names: Sequence[bytes]) -> int:
+        """The ``awaited_day`` of a person's registrations. Only a day that has come needs facts."""
+        today = self._node.desk.days.this_day()
+        if len(names) == 1 and await self._has_all(names[0]):
+            rows = self._node.views.query(DAYS, "SELECT day FROM day_plan WHERE patient = ?", names)
+            day: int = rows[0][0] if rows else 0
+            if not day or day > today:
+                return day
+        return awaited_day([fact for each in names for fact in await self.of(each)], today)
+
     async def of(self, patient: bytes) -> tuple[Fact, ...]:
         """The facts of somebody who is here now: also of a stranger, and those that only a card, an
         emergency or a passphrase opens, which the view does not have.
         """
         node = self._node
-        await node.views.refresh(DAYS, patients=[patient])
-        ours = "SELECT 1 FROM registration WHERE patient = ? AND ours"
-        if node.views.query(DAYS, ours, (patient,)) and not node.opener.opens_more(patient):
+        if await self._has_all(patient):
             return self.facts([patient]).get(patient, ())
         with node.sessions.unattended():  # nobody asked to read these
             items = await node.timelines.of(patient, purpose=Purpose.UPKEEP)

@@ -66,6 +66,19 @@ async def test_today_s_reading_counts_and_a_planned_date_stays(lone):
     assert re.search(r"Next visit \d.* fasting goal: under 7 mmol/L 6.1 fasting", top)
 
 
+async def test_a_planned_day_is_awaited_until_she_has_come(lone):
+    node, patient = lone
+    day, number, awaited = today(node), node.desk.days.this_day(), node.visits.agenda.awaited
+    assert await awaited([patient]) == 0
+    for visit, expected in [
+        ({"at": day - timedelta(30), "next_visit": day - timedelta(9)}, number - 9),
+        ({}, 0),
+        ({"next_visit": day + timedelta(7)}, number + 7),
+    ]:
+        await node.visits.save(patient, ClinicVisit(diagnoses=("Common cold",), **visit))
+        assert await awaited([patient]) == expected
+
+
 @pytest.mark.parametrize(
     ("earlier", "days"),
     [("Common cold", 84), ("Diabetes", 28), ("Pregnancy check", 14)],
