@@ -305,9 +305,10 @@ class Registry:
 
     def trait(self, name: str, wanted: type[TraitT]) -> TraitT | None:
         """A type's trait of this class, if it declares one."""
-        if name not in self._having.get(wanted, ()):  # the usual answer, several times a write
-            return None
-        return next(each for each in self._traits[name] if isinstance(each, wanted))
+        for each in self._traits.get(name, ()):  # no generator: each write asks four times
+            if isinstance(each, wanted):
+                return each
+        return None
 
     @cached_property
     def _traits(self) -> Mapping[str, set[Hashable]]:

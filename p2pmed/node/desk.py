@@ -629,7 +629,7 @@ class NodeDesk:
         """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
         if not text.startswith(FACILITY):
             return find_reader(self, text)
-        found = list(_of_medicine(FACILITY_KEYS)(self, text.removeprefix(FACILITY)))
+        found = list[bytes](_of_medicine(FACILITY_KEYS)(self, text.removeprefix(FACILITY)))
         if len(found) > 1:
             raise Invalid(
                 "that facility has no key of its own yet",

@@ -292,7 +292,7 @@ def _line(site: Site, row: Listed) -> Line:
         row=row,
         handle=site.handles.handle(row.patient),
         age=spoken_age(row.birth_date, today(site.node)),
-        since=clock_time(row.since),
+        since=clock_time(row.since or 0),
         is_seen=bool(row.danger) and site.node.visits.agenda.is_seen(row.patient, row.record),
     )
 
