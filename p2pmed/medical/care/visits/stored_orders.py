@@ -14,7 +14,7 @@ from p2pmed.medical.care.prescriptions import prescriptions_of
 from p2pmed.medical.care.visits import unsigned
 from p2pmed.medical.care.visits.value import MedicationOrder
 from p2pmed.medical.care.visits.whole import Whole
-from p2pmed.medical.fhir.display.values import dosage_text
+from p2pmed.medical.fhir.display.values import is_ingredient
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.record.origins import is_dose, origin_in
@@ -24,7 +24,6 @@ from p2pmed.medical.supply.medicines.order_values import PrescriptionTerms
 from p2pmed.medical.supply.medicines.parts import additive_of
 from p2pmed.medical.supply.medicines.repeats import marks_in
 from p2pmed.medical.supply.medicines.stored import entered_in, order_in, with_days
-from p2pmed.sentences import term_of
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -46,10 +45,7 @@ class StoredOrder(Discreet, kw_only=True):
 
 def is_ordered(members: Mapping[str, Any]) -> bool:
     """Whether a FHIR resource is a dispensed medicine of its own, not part of a herbal formula."""
-    return is_from_its_order(members) or (
-        is_handed_out(members)
-        and not term_of(dosage_text(members.get("dosageInstruction")), "formula")
-    )
+    return is_from_its_order(members) or (is_handed_out(members) and not is_ingredient(members))
 
 
 def stored_orders(

@@ -29,7 +29,7 @@ from p2pmed.medical.fhir.timing import (
     repeat_in,
 )
 from p2pmed.medical.stored_english import read
-from p2pmed.sentences import Sentence, say, say_amount, say_as, say_check
+from p2pmed.sentences import Sentence, say, say_amount, say_as, say_check, term_of
 
 ABSENT: Final = "http://hl7.org/fhir/StructureDefinition/data-absent-reason"
 UCUM: Final = "http://unitsofmeasure.org"
@@ -174,6 +174,12 @@ def dosage_text(dosage: Any) -> str:
     parts += [each for each in map(concept_text, more) if each.casefold() not in said]
     whole = listed(", ", parts)
     return say_check(whole) if isinstance(whole, Sentence) else whole
+
+
+def is_ingredient(members: Mapping[str, Any]) -> bool:
+    """Whether a medicine's directions say that it is part of a traditional formula."""
+    dosages = objects(members.get("dosageInstruction"))
+    return any(term_of(read(worded(each, "text"), "dosage"), "formula") for each in dosages)
 
 
 def _beside(text: str, dosage: Mapping[str, Any]) -> list[str]:

@@ -13,8 +13,9 @@ from typing import Any, Final
 
 from p2pmed.medical.catalogue.medicines import UNKNOWN, MedicineCodes, ProductCode, codes_of
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text, concept_words
-from p2pmed.medical.fhir.display.parts import objects, plain, worded
+from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_only_planned, is_over
+from p2pmed.medical.fhir.display.values import is_ingredient
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.reading import status_of
 from p2pmed.medical.fhir.repeats import remembered
@@ -51,8 +52,7 @@ from p2pmed.medical.patient.chart.treatments import (
 )
 from p2pmed.medical.record.access.recall_contacts import MEDICINE as LIST
 from p2pmed.medical.record.origins import is_dose
-from p2pmed.medical.stored_english import read, value_in
-from p2pmed.sentences import term_of
+from p2pmed.medical.stored_english import value_in
 from p2pmed.values import replace
 
 ORDERED: Final = "MedicationRequest"
@@ -341,7 +341,8 @@ def _used_up(item: Item, days: int | None, today: date) -> Item:
     said = says_lasting(item.resource)
     is_recent = item.until > str(today - timedelta(UNSAID_DAYS))
     is_open = is_recent and is_in_doubt(said, days, item.product)
-    if may_last(said, days, item.product) or (is_open and not _is_ingredient(item)):
+    # A formula ends with its last day.
+    if may_last(said, days, item.product) or (is_open and not is_ingredient(item.resource)):
         return replace(item, state=State.MAYBE, ran_out=True)
     return replace(item, state=State.NONE)
 
@@ -469,12 +470,6 @@ def ordered_days(members: Mapping[str, Any]) -> int | None:
     return supply_days({"daysSupply": request.get("expectedSupplyDuration")})
 
 
-def _is_ingredient(item: Item) -> bool:
-    """Of a formula, which ends with its last day."""
-    dosages = objects(item.resource.get("dosageInstruction"))
-    return any(term_of(read(worded(each, "text"), "dosage"), "formula") for each in dosages)
-
-
 def assumed_over(medicines: Listed, since: str) -> list[Item]:
     """The orders and supplies that are only assumed to have ended, on a day or later."""
     return [*_guessed_orders(medicines, since), *_unsaid_supplies(medicines, since)]
@@ -509,7 +504,7 @@ def _unsaid_supplies(medicines: Listed, since: str) -> list[Item]:
     for each in medicines.items:
         last.pop(medicine_of(each), None)
     unsaid = (each for each in last.values() if says_lasting(each.resource) is None)
-    found = (each for each in unsaid if not (each.ended or _is_ingredient(each)))
+    found = (each for each in unsaid if not (each.ended or is_ingredient(each.resource)))
     return sorted(found, key=lambda each: each.day, reverse=True)
 
 

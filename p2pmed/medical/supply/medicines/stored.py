@@ -16,7 +16,7 @@ from typing import Any, Final
 from p2pmed.medical.catalogue.medicines import codes_of
 from p2pmed.medical.fhir.display.codes import concept_text, concept_words
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.fhir.display.values import dosage_text, quantity_text
+from p2pmed.medical.fhir.display.values import dosage_text, is_ingredient, quantity_text
 from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.repeats import remembered
 from p2pmed.medical.patient.chart.medicines import MEDICINE, dosages_of, ordered_days
@@ -36,7 +36,6 @@ from p2pmed.medical.supply.medicines.quantities import Unit, decimal
 from p2pmed.medical.supply.medicines.reading import RowOf
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.salts import element_share
-from p2pmed.sentences import term_of
 from p2pmed.values import Discreet, replace
 
 PACK_SYSTEM: Final = "urn:p2pmed:pack"
@@ -272,8 +271,7 @@ def _number(dose: Dose, first: Dose | None) -> int | Decimal | str:
 def _weighed(members: Mapping[str, Any]) -> Fraction | None:
     counts = (decimal_of(each.get("value")) for each in objects([members.get("quantity")]))
     count = next(counts, None)
-    is_ingredient = term_of(dosage_text(members.get("dosageInstruction")), "formula")
-    return Fraction(count) if count and is_ingredient and 0 < count <= COUNT_MAX else None
+    return Fraction(count) if count and is_ingredient(members) and 0 < count <= COUNT_MAX else None
 
 
 def _amount(recorded: Any, typed: int, usual: Unit) -> tuple[int | None, str]:
