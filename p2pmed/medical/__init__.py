@@ -66,7 +66,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.fraud.signs import Rule as FraudRule
     from p2pmed.medical.insurance.payments.books import Account as BookAccount
     from p2pmed.medical.insurance.scheme.rules import SchemeClaim
-    from p2pmed.medical.patient.chart.standings import Standing
+    from p2pmed.medical.patient.chart.record_standing import Standing
     from p2pmed.medical.patient.registration.feed.events import (
         CaughtUp,
         CurrentRecord,

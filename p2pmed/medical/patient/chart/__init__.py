@@ -33,6 +33,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.chart.pregnancy import LONGEST_DAYS, Pregnancy, could_bear
     from p2pmed.medical.patient.chart.pregnancy_clues import PERIOD_WORDS, TICK_WORDS, TOLD_IN
     from p2pmed.medical.patient.chart.problems import problems_of
+    from p2pmed.medical.patient.chart.record_standing import Standing
     from p2pmed.medical.patient.chart.refills import ORDERS, OrderHistory
     from p2pmed.medical.patient.chart.sources import (
         BarReason,
@@ -44,7 +45,7 @@ if TYPE_CHECKING:  # what other functions may import
         days_of,
         moment_of,
     )
-    from p2pmed.medical.patient.chart.standings import CHARTED, Standing, unlisted_standing
+    from p2pmed.medical.patient.chart.standings import CHARTED, unlisted_standing
     from p2pmed.medical.patient.chart.weight import Weight
 
 __all__ = [

@@ -40,8 +40,9 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
 from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of, with_other_parts
+from p2pmed.medical.patient.chart.record_standing import Standing
 from p2pmed.medical.patient.chart.sources import days_of, moment_of
-from p2pmed.medical.patient.chart.standings import Standing, listed_standings, unlisted_standing
+from p2pmed.medical.patient.chart.standings import listed_standings, unlisted_standing
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
 from p2pmed.medical.patient.search.uncompared import earlier_namesakes

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from datetime import date
-from typing import Any, Final, Literal
+from typing import Any, Final
 
 from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -18,26 +18,15 @@ from p2pmed.medical.patient.chart.allergies import ALLERGY
 from p2pmed.medical.patient.chart.assembling import Chart
 from p2pmed.medical.patient.chart.medicines import MEDICINES, begins_on, dosages_of
 from p2pmed.medical.patient.chart.order_ends import told_end
+from p2pmed.medical.patient.chart.record_standing import Standing
 from p2pmed.medical.patient.chart.sources import Item, Listed, State, days_of
 from p2pmed.medical.patient.chart.treatments import supply_days
-from p2pmed.values import Discreet
 
 CHARTED: Final = frozenset({"Condition", ALLERGY, *MEDICINES})
 """The types whose standing depends on other records, and so needs a chart."""
 _PLANNED: Final = frozenset({"intended", "planned", "proposed", "draft", "preparation"})
 _LASTING: Final = frozenset({"CarePlan", "Coverage", "Flag", "RelatedPerson"})
 """Types that hold for their ``period``; that of an Encounter only says when it took place."""
-
-
-class Standing(Discreet):
-    """Whether a record holds today, whatever status it was written with."""
-
-    state: Literal["current", "ended", "assumed-over", "not-begun"]
-    """``ended``: a record says so. ``assumed-over``: only time has passed, or it is in doubt."""
-    day: str
-    """A FHIR date: since when it has that state, or when it begins. Empty if nothing says."""
-    is_sure: bool = True
-    """False for what is suspected, contradicted or assumed, and for a medicine that has run out."""
 
 
 def listed_standings(chart: Chart) -> dict[bytes, Standing]:
