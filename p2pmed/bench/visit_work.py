@@ -9,6 +9,7 @@ whichever package is first on ``PYTHONPATH``. It prints milliseconds of processo
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
 import sys
 import tempfile
@@ -88,6 +89,7 @@ async def measure(home: Path, invitation: str, people: int) -> dict[str, float]:
         long, _ = await _last_visits(node, max(1, people // 4), MANY)
         # These push the long records out of memory, as a day's other patients would.
         short, figures["save"] = await _last_visits(node, people, FEW)
+        gc.collect()  # a full collection would be a third of the reading that it fell into
         _, figures["read short"] = await _timed(map(node.visits.read, short))
         _, figures["read long"] = await _timed(map(node.visits.read, long))
     return figures | {"read growth": figures["read long"] / figures["read short"]}

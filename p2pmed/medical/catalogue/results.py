@@ -217,6 +217,14 @@ def unit_of(row: Row) -> str:
     return re.sub("[{}_]", "", row.units[0]) if row.units else ""
 
 
+def key_of_test(catalogue: Catalogue, row: str, name: str, result: str) -> tuple[str, ...]:
+    """Equal for repeats of one test. X-rays of two parts differ only in their result."""
+    known = catalogue.rows.get(row)
+    if known is None or row == "other-test":
+        return (name.casefold(),)
+    return (row, result) if known.kind == "service" else (row,)
+
+
 def is_test(members: Mapping[str, Any]) -> bool:
     """Whether a resource is filed as a laboratory's."""
     return any("laboratory" in codes_in(each) for each in objects(members.get("category")))

@@ -28,7 +28,6 @@ if TYPE_CHECKING:  # what other functions may import
         charges_in,
         charges_of,
         day_of_care,
-        key_of_test,
     )
     from p2pmed.medical.care.visits.facts import LABORATORY, What, facts_of, has_fever, is_ours
     from p2pmed.medical.care.visits.known import day_sent_on
@@ -59,7 +58,6 @@ __all__ = [
     "is_ours",
     "is_own_unit",
     "is_suspected",
-    "key_of_test",
     "last_visit",
     "recorded_visits",
     "without_doubt",

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.visits.resources import is_called_in
 from p2pmed.medical.catalogue import Catalogue, Result, is_test, result_in, result_of
+from p2pmed.medical.catalogue.results import key_of_test
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import listed, objects, plain
 from p2pmed.medical.fhir.display.standing import is_empty
@@ -165,14 +166,6 @@ def charges_of_parts(
         replace(some[0], result=listed("; ", (e.result for e in some))) if some[1:] else some[0]
         for some in same.values()
     ]
-
-
-def key_of_test(catalogue: Catalogue, row: str, name: str, result: str) -> tuple[str, ...]:
-    """Equal for repeats of one test. X-rays of two parts differ only in their result."""
-    known = catalogue.rows.get(row)
-    if known is None or row == "other-test":
-        return (name.casefold(),)
-    return (row, result) if known.kind == "service" else (row,)
 
 
 def charges_in(
