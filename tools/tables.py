@@ -112,8 +112,10 @@ def answered() -> Iterator[str | tuple[str, str]]:
 def decided() -> Iterator[str]:
     """What answers say of operations, devices and days."""
     yield from (standing.value for standing in Standing)
-    for name in (f"p2pmed.medical.{folder}.words" for folder in FOLDERS):
-        yield from getattr(import_module(name), "SHOWN", ()) if find_spec(name) else ()
+    for name in (f"p2pmed.medical.{folder}" for folder in FOLDERS):
+        # A small function may be one module, which has no ``words`` below it.
+        if hasattr(import_module(name), "__path__") and find_spec(f"{name}.words"):
+            yield from getattr(import_module(f"{name}.words"), "SHOWN", ())
     yield from ("write what was found", "vital signs", "not answered")
     yield f"by the clock today is {{0}}: {CLOCK_HINT}"
     yield "if it is a {0} date, it is {1} in ours: write it so"
