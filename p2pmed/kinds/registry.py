@@ -305,10 +305,14 @@ class Registry:
 
     def trait(self, name: str, wanted: type[TraitT]) -> TraitT | None:
         """A type's trait of this class, if it declares one."""
-        for each in self._traits.get(name, ()):  # no generator: each write asks four times
-            if isinstance(each, wanted):
-                return each
-        return None
+        found: TraitT | None = self._by_class.get((name, wanted))
+        return found
+
+    @cached_property
+    def _by_class(self) -> Mapping[tuple[str, type], Any]:
+        """Each trait under its type's name and its classes: a write asks for several."""
+        declared = ((name, each) for name, traits in self._traits.items() for each in traits)
+        return {(name, base): each for name, each in declared for base in type(each).__mro__}
 
     @cached_property
     def _traits(self) -> Mapping[str, set[Hashable]]:

@@ -44,9 +44,10 @@ log = logging.getLogger("p2pmed.node")
 
 def may_change(types: Registry, entry: Entry) -> bool:
     """Whether an entry that went along may say something else after this one."""
-    if entry.kind in types.having(EffectOnReads):
-        return entry.kind.startswith(RESTATING)
-    return bool(entry.envelope.subject) and entry.kind not in types.having(Trait.AUTOMATIC)
+    kind = entry.kind
+    if types.trait(kind, EffectOnReads) is not None:
+        return kind.startswith(RESTATING)
+    return bool(entry.envelope.subject) and kind not in types.having(Trait.AUTOMATIC)
 
 
 class CorrectionWatch:
@@ -65,7 +66,7 @@ class CorrectionWatch:
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Note entries that were just stored, for the background task."""
-        self._arrived += [each for each in entries if may_change(self._node.desk.types, each)]
+        self._arrived += self._changing(entries)
         if len(self._arrived) > ARRIVED_MAX:
             self._arrived, self._swept = [], None
 
@@ -97,7 +98,11 @@ class CorrectionWatch:
 
     def note_written(self, entries: Iterable[Entry]) -> None:
         """Note what this device has written, for ``after_writing``."""
-        self._written.extend(each for each in entries if may_change(self._node.desk.types, each))
+        self._written += self._changing(entries)
+
+    def _changing(self, entries: Iterable[Entry]) -> list[Entry]:
+        types = self._node.desk.types
+        return [each for each in entries if may_change(types, each)]
 
     async def after_writing(self) -> None:
         """Send what this device's own entries have made due: a command's node stops at once."""
@@ -135,7 +140,7 @@ class CorrectionWatch:
 
     def _concerned(self, entries: Iterable[Entry]) -> Iterator[bytes]:
         """The referrals for which these entries may have changed something."""
-        for entry in (each for each in entries if may_change(self._node.desk.types, each)):
+        for entry in entries:
             subject = entry.envelope.subject
             if entry.kind == SENT:
                 yield subject + entry.id

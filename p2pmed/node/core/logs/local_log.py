@@ -77,11 +77,11 @@ class LocalLog:
 
     def for_drafts(self, drafts: Sequence[Draft]) -> LocalLog:
         """The writer of the log that a submission goes into. Raises ``ConfigError``."""
-        logs = {self._log_for(each.body) for each in drafts}
-        if len(logs) != 1 or self.key in logs:
+        logs = [self._log_for(each.body) for each in drafts]
+        if self.key in logs or len(set(logs)) != 1:
             return self
         writer = copy(self)
-        writer.key = logs.pop()
+        writer.key = logs[0]
         return writer
 
     def _log_for(self, body: object) -> LaneKey:
@@ -187,8 +187,10 @@ class LocalLog:
         """The next entry's hybrid clock; with a ``subject`` it also numbers the entry."""
         if not subject:
             return self._clock.tick(wall_ms)
-        unstored = (each for each in reversed(signed) if each.envelope.subject == subject)
-        earlier = itertools.chain(unstored, self._logs.newest_about(self.key, subject))
+        earlier = self._logs.newest_about(self.key, subject)
+        if signed:  # they are not stored yet
+            unstored = (each for each in reversed(signed) if each.envelope.subject == subject)
+            earlier = itertools.chain(unstored, earlier)
         return self._clock.tick_to(wall_ms, next_number(earlier, self._registry.counted), MODULUS)
 
     def _plain(self, body: Wire, subject: bytes) -> tuple[Any, bytes]:
