@@ -97,7 +97,7 @@ class Changes:
         return False
 
     async def eventually(self, holds: Callable[[], object]) -> None:
-        """As ``until``, for a background task that may wait for ever: it looks less often.
+        """Wait in a background task until ``holds()`` is true, checking every ``LOOK_S`` at most.
 
         A task that wakes after every step slows each write down.
         """

@@ -135,7 +135,7 @@ def is_lapsed(state: Readable, entry_id: bytes) -> bool:
 
 
 def forget_lapsed(view: View, entry_id: bytes) -> None:
-    """Let an act wait no longer, because it is judged afresh."""
+    """End an entry's wait for its author's renewal, because it is executed again."""
     if is_lapsed(view, entry_id):
         _LAPSED.delete(view, entry_id)
 

@@ -48,7 +48,7 @@ DECLINES: Final = Table("access_decline", Decline, b"aN")
 
 
 def declined_patients(view: Readable) -> list[bytes]:
-    """The patients who have ever said no, to whichever clinic."""
+    """The patients who have ever ended any clinic's access to their record."""
     return [*dict.fromkeys(key[:16] for key, _ in DECLINES.scan(view))]
 
 

@@ -68,7 +68,7 @@ class ReferralRow(Wire):
     closed: OptionalId
 
     def has_ended(self, now_ms: int) -> bool:
-        """Whether it is closed, or its leave to read has run out."""
+        """Whether the referral is closed, or its permission to read has expired."""
         return bool(self.closed or (self.until and self.until <= now_ms))
 
 

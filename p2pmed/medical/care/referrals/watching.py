@@ -43,7 +43,7 @@ log = logging.getLogger("p2pmed.node")
 
 
 def may_change(types: Registry, entry: Entry) -> bool:
-    """Whether an entry that went along may say something else after this one."""
+    """Whether a new entry may change a record that was sent with a referral."""
     kind = entry.kind
     if types.trait(kind, EffectOnReads) is not None:
         return kind.startswith(RESTATING)

@@ -198,7 +198,7 @@ class Agenda:
         return is_ours and not node.opener.opens_more(patient)
 
     async def awaited(self, names: Sequence[bytes]) -> int:
-        """The ``awaited_day`` of a person's registrations. Only a day that has come needs facts."""
+        """The day of a person's next planned visit, or 0. A future day is read from the index."""
         today = self._node.desk.days.this_day()
         if len(names) == 1 and await self._has_all(names[0]):
             rows = self._node.views.query(DAYS, "SELECT day FROM day_plan WHERE patient = ?", names)
