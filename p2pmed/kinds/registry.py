@@ -27,7 +27,7 @@ from p2pmed.kinds.concerns import Concerns, Opening, Opens, PlacePairs
 from p2pmed.kinds.editions import editions_of, own_edition
 from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
-from p2pmed.kinds.traits import require_readership
+from p2pmed.kinds.traits import Trait, require_readership
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.sentences import say, say_as
@@ -302,6 +302,10 @@ class Registry:
     def having(self, trait: Hashable) -> frozenset[str]:
         """The names of the types that declare a trait, or any trait of a class."""
         return self._having.get(trait, frozenset())
+
+    def is_work(self, name: str) -> bool:
+        """Whether entries of a type are a person's work: neither automatic, nor upkeep."""
+        return name not in self.having(Trait.AUTOMATIC) and name not in self.having(Trait.UPKEEP)
 
     def trait(self, name: str, wanted: type[TraitT]) -> TraitT | None:
         """A type's trait of this class, if it declares one."""

@@ -21,6 +21,12 @@ class Trait(Enum):
 
     AUTOMATIC = auto()
     """A node writes it without being told, so pages do not count it as a person's work."""
+    UPKEEP = auto()
+    """It keeps cards, logs, clocks or settings in order, and is no work on patients or goods.
+    A spare laptop that wrote only such entries was never in use (``Registry.is_work``)."""
+    TOLD_IF_REFUSED = auto()
+    """If the county refuses it for its author's qualification, other places are still told that
+    the goods may have been handed over. So nobody is asked to write it again."""
     READ_TO_LOOK_BACK = auto()
     """It comes with daily work, and no later work reads it. It is never deleted, but a county may
     move old entries into its store (``county/history_keeping.py``)."""

@@ -22,6 +22,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Registry
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.executing import is_vouched, vouch
 from p2pmed.ledger.lane import is_accounts_log, is_copy_log
@@ -269,7 +270,7 @@ def check_in_copy_log(act: Act[Any], view: View) -> Checked:
     return None if is_in_place else Rejection.MALFORMED
 
 
-_transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE)
+_transaction: Final = Family(ordered=False, concerns=LOCAL, since=SINCE, traits=(Trait.UPKEEP,))
 
 
 @_transaction(TAKE, EntryTake, check_in_copy_log)

@@ -17,6 +17,7 @@ from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import as_enrolled, member, standing
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS
@@ -136,14 +137,16 @@ def asked_marks(view: Readable, gap: bytes) -> tuple[bytes, ...]:
     return tuple(mark for _, row in _ASKED.scan(view, gap) for mark in row.marks)
 
 
-@transaction(GAP_ANSWER, GapAnswer, no_patient, ordered=False, since=11)
+@transaction(GAP_ANSWER, GapAnswer, no_patient, ordered=False, since=11, traits=(Trait.UPKEEP,))
 def _answer(act: Act[GapAnswer], view: View) -> None:
     """It names no patient. It counts only from the device's colleague, successor or supervisor."""
     row = AnswerRow(act.body, act.entry.author, act.member.place, act.entry.envelope.wall)
     _ANSWERS.put(view, row, act.body.gap, act.entry.id)
 
 
-@transaction("gap.asked", GapAsked, no_patient, ordered=False, roles=CARERS, since=11)
+@transaction(
+    "gap.asked", GapAsked, no_patient, ordered=False, roles=CARERS, since=11, traits=(Trait.UPKEEP,)
+)
 def _asked(act: Act[GapAsked], view: View) -> None:
     """It names no patient."""
     _ASKED.put(view, act.body, act.body.gap, act.entry.id)

@@ -14,6 +14,7 @@ from p2pmed.kinds.concerns import INVOLVED
 from p2pmed.kinds.declaring import transaction, well_formed
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.programs import Version, note_version
 from p2pmed.wire.codec import Count, TimeMs, Wire
@@ -81,7 +82,14 @@ def last_report(state: Readable, device: bytes) -> Reported | None:
 
 
 @transaction(
-    HEALTH, DeviceHealth, well_formed, ordered=False, prunable=True, since=8, concerns=INVOLVED
+    HEALTH,
+    DeviceHealth,
+    well_formed,
+    ordered=False,
+    prunable=True,
+    since=8,
+    concerns=INVOLVED,
+    traits=(Trait.UPKEEP,),
 )
 def _report(act: Act[DeviceHealth], view: View) -> None:
     """Refused `malformed` if it names a patient, or a finding is not given by codes. It replaces

@@ -24,6 +24,7 @@ from typing import Any, Final, Protocol
 from p2pmed.identity.revocation import Revocation
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.block import verdict_leaf
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
@@ -72,6 +73,7 @@ _RESUME: Final = Kind(
     local=True,
     since=postponing.JOINT_SINCE,
     rules="Written by a seat for entries that wait. One that does not wait is left alone.",
+    traits=(Trait.UPKEEP,),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _RESUME,

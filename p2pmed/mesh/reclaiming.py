@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Registry
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.executing import tip_in
 from p2pmed.ledger.state import BlockContext, Readable, View
@@ -50,6 +51,7 @@ _RECLAIM: Final = Kind(
     rules="Written by a restored device for what it spent in an earlier ledger, also while its "
     "credential has expired; from edition 8 also for what a revoked device of its place spent. "
     "Other entries, and executed ones, are left alone.",
+    traits=(Trait.UPKEEP,),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _RECLAIM,

@@ -21,6 +21,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import INVITATION, MEMBERS, NAMED_KITS, FirstLaptop, member, standing
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
@@ -183,6 +184,7 @@ def _check(act: Act[DeviceSucceed], view: View) -> Checked:
     ordered=False,
     since=10,
     concerns=Concerns(topics=lambda body: [body.device, body.successor]),
+    traits=(Trait.UPKEEP,),
 )
 def _succeed(act: Act[DeviceSucceed], view: View) -> None:
     """Refused `issuer_not_above` unless its author may revoke the old device, and is neither that

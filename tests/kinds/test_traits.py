@@ -73,3 +73,13 @@ def test_a_types_traits_are_added_to_its_familys():
     assert types.having(EffectOnReads.ADDS) == types.having(Trait) == {"ward.letter"}
     assert types.having(EffectOnReads.NONE) == set()
     assert types.trait("ward.letter", EffectOnReads) is EffectOnReads.ADDS
+
+
+def test_a_type_is_work_unless_it_says_otherwise():
+    def is_work(*traits):
+        return Registry([declared(Letter, traits=traits)]).is_work("ward.letter")
+
+    assert is_work()
+    assert is_work(EffectOnReads.ADDS)
+    assert not is_work(Trait.AUTOMATIC)
+    assert not is_work(Trait.UPKEEP)

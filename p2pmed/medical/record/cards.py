@@ -28,6 +28,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Refusal, always
 from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.custody import MASTER_WRAP_BYTES
 from p2pmed.medical.record.grant_sources import end_everywhere, end_source, ending
@@ -160,7 +161,7 @@ NUMBERS: Final = Table("card_number", NumberRow, b"cn")
 """Key: fallback number (4) + card id (16)."""
 _NOTICED: Final = Table("card_notice", NumberRow, b"Cn")
 """Key: card id (16)."""
-_transaction: Final = Family(ordered=False)
+_transaction: Final = Family(ordered=False, traits=(Trait.UPKEEP,))
 
 
 # --- the card's key -------------------------------------------------------------------------

@@ -211,7 +211,7 @@ def _check_request(act: Act[CardRequest], view: View) -> Rejection | None:
     CardRequest,
     _check_request,
     title="request for a new card",
-    traits=(PublicReason(), ReadersChange.CARD_RECOVERY),
+    traits=(PublicReason(), ReadersChange.CARD_RECOVERY, Trait.UPKEEP),
 )
 def _request(act: Act[CardRequest], view: View) -> None:
     """Refused unless it names a custody of the patient's key."""
@@ -243,7 +243,7 @@ def _check_release(act: Act[CardRelease], view: View) -> Rejection | None:
     "card.release",
     CardRelease,
     _check_release,
-    traits=(SealedFor.NAMED, ReadersChange.CARD_RECOVERY),
+    traits=(SealedFor.NAMED, ReadersChange.CARD_RECOVERY, Trait.UPKEEP),
 )
 def _release(act: Act[CardRelease], view: View) -> None:
     """Refused unless it answers a request of the patient and a person signed it."""

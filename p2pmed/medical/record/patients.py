@@ -30,7 +30,7 @@ from p2pmed.medical.record.holding import Holding
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.scopes import Told
 from p2pmed.medical.record.sealed import Sealed
-from p2pmed.medical.record.traits import SealedFor
+from p2pmed.medical.record.traits import MedicalTrait, SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
@@ -238,7 +238,7 @@ def _drop_stand_in(view: View, patient: bytes) -> None:
     concerns=Concerns(opens=granted),
     ordered=False,
     title="registration of a patient",
-    traits=(SealedFor.RECORD, EffectOnReads.ADDS),
+    traits=(SealedFor.RECORD, EffectOnReads.ADDS, MedicalTrait.COMPARED_APART),
 )
 def _register(act: Act[PatientRegister], view: View) -> None:
     """Refused if the pseudonym is registered already."""

@@ -41,7 +41,13 @@ from p2pmed.medical.record.sealed import (
     seal_body,
 )
 from p2pmed.medical.record.standing import is_reader
-from p2pmed.medical.record.traits import InViews, PublicReason, ReadersChange, SealedFor
+from p2pmed.medical.record.traits import (
+    InViews,
+    MedicalTrait,
+    PublicReason,
+    ReadersChange,
+    SealedFor,
+)
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
@@ -400,7 +406,7 @@ def _check_retract_any(act: Act[RecordRetract], view: View) -> Rejection | None:
     Part,
     _check_part,
     prunable=True,
-    traits=(SealedFor.RECORD, EffectOnReads.ADDS, InViews.SKIPPED),
+    traits=(SealedFor.RECORD, EffectOnReads.ADDS, InViews.SKIPPED, Trait.UPKEEP),
 )
 def _part(act: Act[Part], view: View) -> None:
     """Refused unless it names a patient and its index is below the total.
@@ -422,7 +428,7 @@ _AMEND: Final = Kind(
     "patient's registration, or a correction of it, and its author has leave.",
     title="correction of an entry",
     concerns=COUNTED,
-    traits=(SealedFor.RECORD, PublicReason(), ReadersChange.REFILED),
+    traits=(SealedFor.RECORD, PublicReason(), ReadersChange.REFILED, MedicalTrait.COMPARED_APART),
 )
 """From edition 2 on the state tells the first version, so that one visit is claimed once, and who
 a patient is can be corrected."""
@@ -440,7 +446,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused unless the patient is registered, before it in every order.",
         title="entry in a patient's record",
         concerns=COUNTED,
-        traits=(SealedFor.RECORD, EffectOnReads.ADDS),
+        traits=(SealedFor.RECORD, EffectOnReads.ADDS, MedicalTrait.COMPARED_APART),
     ),
     _part,
     _AMEND,

@@ -41,6 +41,16 @@ class ReadersChange(StrEnum):
     ERASED = auto()
 
 
+class MedicalTrait(Enum):
+    """What else medical code needs to know of a type."""
+
+    CHANGES_LETTERS = auto()
+    """Despite its ``EffectOnReads``, it may change a line that a referral's letter quotes."""
+    COMPARED_APART = auto()
+    """Two entries that laptops wrote without seeing each other are compared for a clash, so the
+    later writer notes what it lacked (``access/written_apart.py``)."""
+
+
 class InViews(Enum):
     """How the views of records treat an entry (``runtime/views/following.py``)."""
 

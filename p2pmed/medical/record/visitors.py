@@ -16,6 +16,7 @@ from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.executing import is_vouched, vouch
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.cards import cards_of
@@ -88,7 +89,7 @@ def _check(act: Act[PatientVisitor], view: View) -> Checked:
     return None if act.entry.envelope.subject else Rejection.MALFORMED
 
 
-@transaction(VISITOR, PatientVisitor, _check, ordered=False, since=8)
+@transaction(VISITOR, PatientVisitor, _check, ordered=False, since=8, traits=(Trait.UPKEEP,))
 def _visitor(act: Act[PatientVisitor], view: View) -> None:
     """Refused unless it names a patient. It changes no patient whose registration is here."""
     patient, body = act.entry.envelope.subject, act.body

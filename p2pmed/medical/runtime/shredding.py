@@ -88,10 +88,6 @@ IN_VIEWS: Final = b"in views "
 the receipt to sign once the patient is deleted from them."""
 VIEWED: Final = b"viewed "
 """Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
-_UPKEEP: Final = (
-    *("access.", "audit.", "card.", "gap.", "shred."),
-    *("patient.rekey", "patient.visitor", "log.gap", "record.reseal"),
-)
 HEARD_MAX: Final = 1_000_000
 AGAIN_MS: Final = 1_000
 """Between two looks whether a reader of the database, such as a backup, has let erased bytes go."""
@@ -113,7 +109,6 @@ def medical_rules(
         visited=_visited,
         dependants=wards_of,
         lost_readers=_lost_readers,
-        is_care=lambda kind: not kind.startswith(_UPKEEP),
         topic=topic,
         cursors=(CURSOR.prefix, VIEWED),
     )

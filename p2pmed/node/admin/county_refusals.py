@@ -15,7 +15,6 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.health import HEALTH
 from p2pmed.mesh.membership import revocation_of
 from p2pmed.mesh.outcomes import entries_after_end
 from p2pmed.node.core.maintenance.findings import Finding
@@ -37,9 +36,6 @@ HANDED_OVER: Final = say(
     "other places are told that it may have been handed over: do not write it again, and tell the "
     "county's office"
 )
-_HANDING: Final = ("drug.dispense", "prescription.give")
-_TECHNICAL: Final = (HEALTH, "record.part", "credential.", "entry.")
-"""Nobody repeats these either, though they do not declare ``Trait.AUTOMATIC``."""
 _CAUSES_MAX: Final = 64
 """Of the entries under one subject, so many are looked at for a refusal's cause."""
 
@@ -54,17 +50,16 @@ class CountyRefusal(Value):
     remedy: str
 
 
-def _what_to_do(kind: str, code: str) -> str:
+def _what_to_do(node: Machine, kind: str, code: str) -> str:
     """About a transaction of this type that the county refused for this reason."""
-    return HANDED_OVER if kind in _HANDING and code.startswith("qualification") else WRITE_AGAIN
+    is_told = kind in node.desk.types.having(Trait.TOLD_IF_REFUSED)
+    return HANDED_OVER if is_told and code.startswith("qualification") else WRITE_AGAIN
 
 
 def _can_be_written_again(node: Machine, entry: Entry) -> bool:
     """Nobody repeats a lost device's audit entries, grants or reports."""
     core = node.inner.core
-    is_automatic = entry.kind in core.registry.having(Trait.AUTOMATIC)
-    is_care = core.records.is_care(entry.kind) and entry.kind != HEALTH and not is_automatic
-    return is_care or not core.trust.is_revoked(entry.author)
+    return core.registry.is_work(entry.kind) or not core.trust.is_revoked(entry.author)
 
 
 def county_refusals(node: Machine) -> list[CountyRefusal]:
@@ -106,7 +101,7 @@ def _revoked_cause(node: Machine, entry: Entry, code: str) -> Entry | None:
 def remedy(node: Machine, entry: Entry, code: str) -> str:
     """What to do about a refusal, or about the refusal from which it follows."""
     if (cause := _revoked_cause(node, entry, code)) is None:
-        return _what_to_do(entry.kind, code)
+        return _what_to_do(node, entry.kind, code)
     return say(
         "unless a thief wrote it, the county’s office can bring it back: it revokes {0} again, "
         "with the true `--since` or `--since never`, and `--keep` for each computer that stays",
@@ -137,8 +132,7 @@ def _late_entries(node: Machine) -> Iterator[Entry]:
         if revocation is None or device == node.key:
             continue
         if node.desk.clock.wall_ms() - revocation.envelope.wall < TOLD_MS:
-            names = {kind.name for kind in core.registry} - core.registry.having(Trait.AUTOMATIC)
-            work = {e for e in names if core.records.is_care(e) and not e.startswith(_TECHNICAL)}
+            work = {kind.name for kind in core.registry if core.registry.is_work(kind.name)}
             kinds = work | core.registry.ending
             late = entries_after_end(state, core.logs, device, kinds)
             yield from (each for each in late if not node.receipt(each.id).verdict.applied)

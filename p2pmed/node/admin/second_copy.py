@@ -44,5 +44,5 @@ def _has_other_work(node: Machine) -> bool:
         each.envelope.hlc > opening.envelope.hlc and 0 <= now - each.envelope.wall < RECENT_MS
         for log in others
         for each in logs.entries(log.key, max(0, log.next_seq - LAST_ENTRIES), log.next_seq)
-        if news.is_work(each.kind)
+        if node.desk.types.is_work(each.kind)
     )

@@ -27,7 +27,7 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
-from p2pmed.medical.record.traits import PublicReason, SealedFor
+from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
 from p2pmed.mesh.colleagues import SINCE, is_at, places_of
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import member
@@ -309,7 +309,7 @@ def refused(
     roles=roles(Role.CLINIC, Role.HOSPITAL),
     refusals=SlotRefusal,
     since=5,
-    traits=(EffectOnReads.ADDS,),
+    traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
 )
 def _offer(act: Act[SlotOffer], view: View) -> None:
     """Only the device that it names may book these times; from edition 11, any at its place."""
@@ -402,7 +402,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused by what its author knew: `slot_not_yours`, `slot_booked`, `slot_withdrawn`, "
         "`slot_returned`. Two bookings that did not know of each other open a discrepancy, "
         "`slot_twice`.",
-        traits=(SealedFor.ADMITTED, EffectOnReads.ADDS),
+        traits=(SealedFor.ADMITTED, EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
     ),
     replace(
         _offer,
@@ -417,6 +417,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="The owner passes a free time on or gives it back; the owner's place or the hospital "
         "cancels a booking; only the hospital withdraws a time, or says who came. Refused "
         "`not_the_party` for others.",
-        traits=(PublicReason(), EffectOnReads.ADDS),
+        traits=(PublicReason(), EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
     ),
 )

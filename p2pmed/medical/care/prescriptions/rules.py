@@ -24,7 +24,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
-from p2pmed.kinds.traits import EffectOnReads
+from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionEnd,
@@ -51,7 +51,7 @@ from p2pmed.medical.care.prescriptions.rows import (
     facts_of,
 )
 from p2pmed.medical.care.prescriptions.supplies import excess
-from p2pmed.medical.record.traits import PublicReason, SealedFor
+from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
@@ -59,7 +59,9 @@ from p2pmed.wire.codec import Wire
 
 GIFTS_MAX: Final = 48
 """Of one prescription: all of them fit among an entry's references."""
-_transaction: Final = Family(everywhere=True, traits=(EffectOnReads.ADDS,))
+_transaction: Final = Family(
+    everywhere=True, traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS)
+)
 
 
 # --- what an author knew -------------------------------------------------------------------
@@ -180,7 +182,7 @@ def _addressee(body: PrescriptionIssue) -> str:
     refusals=PrescriptionRefusal,
     since=5,
     title="writing of a prescription",
-    traits=(SealedFor.ADMITTED,),
+    traits=(SealedFor.ADMITTED, MedicalTrait.COMPARED_APART),
 )
 def _issue(act: Act[PrescriptionIssue], view: View) -> None:
     """Refused `repeat_not_allowed` for a controlled medicine with more than one supply."""
@@ -333,7 +335,7 @@ def _kind(
         follows=_follows,
         roles=CARERS,
         rules=rules,
-        traits=(*traits, EffectOnReads.ADDS),
+        traits=(*traits, EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
     )
 
 
@@ -366,7 +368,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "Refused by what its author knew: `prescription_held`, `quantity_over`, "
         "`prescription_early`, and for what is filled, ended or too old. What the author did not "
         "know opens a discrepancy, `prescription_twice` or `prescription_after_end`, and counts.",
-        traits=(SealedFor.ADMITTED,),
+        traits=(SealedFor.ADMITTED, Trait.TOLD_IF_REFUSED),
     ),
     _kind(
         "undo",

@@ -21,6 +21,7 @@ from p2pmed.medical.record.access.addenda import EntryOutcome
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.referrals import REFERRALS, ReferralRow, as_it_stands
+from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.mesh.colleagues import is_at
 
 if TYPE_CHECKING:
@@ -32,8 +33,6 @@ VOID: Final = "prescription.void"
 """It names a prescription by a secret tag, so it may be about any of them."""
 ISSUED: Final = "prescription.issue"
 """It has a new name, and may replace any prescription that was withdrawn."""
-RESTATING: Final = ("drug.return", "prescription.", "slot.", "vaccine.")
-"""Types that only add to a timeline, and yet may change a line that a letter quotes."""
 ARRIVED_MAX: Final = 4_096
 """After more, as at a locked node, all open referrals are looked at instead."""
 WRITTEN_MAX: Final = 1_024
@@ -46,7 +45,7 @@ def may_change(types: Registry, entry: Entry) -> bool:
     """Whether a new entry may change a record that was sent with a referral."""
     kind = entry.kind
     if types.trait(kind, EffectOnReads) is not None:
-        return kind.startswith(RESTATING)
+        return kind in types.having(MedicalTrait.CHANGES_LETTERS)
     return bool(entry.envelope.subject) and kind not in types.having(Trait.AUTOMATIC)
 
 

@@ -25,7 +25,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
-from p2pmed.medical.record.traits import PublicReason, SealedFor
+from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
 from p2pmed.mesh.colleagues import places_of
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
@@ -147,7 +147,9 @@ _EVENTS: Final = Table("vaccine_event", EventRow, b"ve")
 
 _WITHDRAWN: Final = Table("vaccine_withdrawn", _WithdrawnRow, b"vW")
 """Key: id of the event (32)."""
-_transaction: Final = Family(everywhere=True, traits=(EffectOnReads.ADDS,))
+_transaction: Final = Family(
+    everywhere=True, traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS)
+)
 
 
 def voided_by(view: Readable, event: bytes) -> bytes:

@@ -22,6 +22,7 @@ from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.kinds.tables import Newest, put_newest
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.wire.codec import Wire
 
 Word = Annotated[str, msgspec.Meta(min_length=1, max_length=80)]
@@ -134,7 +135,7 @@ def _check(act: Act[VaccineSchedule], view: View) -> Rejection | None:
     ordered=False,
     roles=OVERSEERS,
     since=5,
-    traits=(EffectOnReads.ADDS,),
+    traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS),
 )
 def _schedule(act: Act[VaccineSchedule], view: View) -> None:
     """Refused if a vaccine stands twice in it; it names no patient."""

@@ -20,6 +20,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, End, Move, book, keeps, keeps_all
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
@@ -107,7 +108,9 @@ class VialRow(Wire):
 
 VIALS: Final = Table("vial", VialRow, b"vo")
 """Key: place + 00 + id of ``vaccine.open`` (32)."""
-_transaction: Final = Family(roles=KEEPERS, prunable=True, since=5, traits=(EffectOnReads.ADDS,))
+_transaction: Final = Family(
+    roles=KEEPERS, prunable=True, since=5, traits=(EffectOnReads.ADDS, MedicalTrait.CHANGES_LETTERS)
+)
 
 
 def vial_number(vial: bytes) -> str:

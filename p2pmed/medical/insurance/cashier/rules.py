@@ -21,7 +21,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads, Trait
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.parties import Readers
-from p2pmed.medical.record.traits import PublicReason, SealedFor
+from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
 from p2pmed.mesh.colleagues import is_at
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 
@@ -151,7 +151,12 @@ SETTLED_BY: Final = Table("receipt_settles", SettlementRow, b"Mi")
     since=6,
     title="receipt for a payment",
     concerns=INVOLVED,
-    traits=(SealedFor.FACILITY, EffectOnReads.ADDS, Trait.READ_TO_LOOK_BACK),
+    traits=(
+        SealedFor.FACILITY,
+        EffectOnReads.ADDS,
+        Trait.READ_TO_LOOK_BACK,
+        MedicalTrait.COMPARED_APART,
+    ),
 )
 def _issue(act: Act[IssueReceipt], view: View) -> None:
     """It names no patient, and gets the next number of its author's log."""

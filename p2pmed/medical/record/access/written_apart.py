@@ -13,18 +13,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from p2pmed.functions.desk import Desk
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
+from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
 
-CLINICAL: Final = frozenset(
-    {"record.add", "record.amend", "patient.register", "prescription.issue", "cashier.receipt"}
-)
-"""The types whose pairs the callers of ``first_lacked`` compare. Others need no row."""
 _LACKED: Final = b"lacked."
 LOOK_BACK: Final = 32
-"""With more own entries since a colleague's, one of them is taken to be clinical."""
+"""With more own entries since a colleague's, one of them is taken to be of a compared type."""
 
 
 class TimeApart(NamedTuple):
@@ -47,7 +44,8 @@ class TimeApart(NamedTuple):
 def note_arrivals(node: Records, entries: Sequence[Entry]) -> None:
     """Hook for new entries: note those of a colleague that are older than an own one."""
     desk = node.desk
-    firsts = {each.lane: each for each in reversed(entries) if each.kind in CLINICAL}
+    compared = desk.types.having(MedicalTrait.COMPARED_APART)
+    firsts = {each.lane: each for each in reversed(entries) if each.kind in compared}
     for log, entry in firsts.items():
         if _is_neighbour(node, log.author) and _has_written_since(node, entry):
             end = desk.logs.next_seq(desk.own_log).to_bytes(8)
@@ -68,7 +66,7 @@ def _has_written_since(node: Records, entry: Entry) -> bool:
         written = logs.entry(own, seq)
         if written is None or written.envelope.hlc < entry.envelope.hlc:
             return False
-        if written.kind in CLINICAL:
+        if written.kind in node.desk.types.having(MedicalTrait.COMPARED_APART):
             return True
     return logs.next_seq(own) > LOOK_BACK
 

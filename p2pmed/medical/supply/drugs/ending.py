@@ -27,6 +27,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.supply.drugs.boxes import take_out
 from p2pmed.medical.supply.drugs.custody import (
     STOCKISTS,
@@ -152,6 +153,7 @@ def _check_return(act: Act[ReturnPack], view: View) -> Checked:
     roles=CARERS,
     title="return of a pack",
     concerns=INVOLVED,
+    traits=(MedicalTrait.CHANGES_LETTERS,),
 )
 def _return(act: Act[ReturnPack], view: View) -> None:
     """Refused `unit_unknown`, `unit_not_dispensed`, and `unit_not_held` where another place says

@@ -352,7 +352,7 @@ DISPENSE: Final = Kind(
     "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
     title="hand-over of a pack",
     concerns=INVOLVED,
-    traits=(SealedFor.ADMITTED, EffectOnReads.ADDS),
+    traits=(SealedFor.ADMITTED, EffectOnReads.ADDS, Trait.TOLD_IF_REFUSED),
 )
 
 KINDS: Final[tuple[Kind[Any], ...]] = (

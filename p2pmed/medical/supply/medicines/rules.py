@@ -229,7 +229,7 @@ def _recall(act: Act[MedicineRecall], view: View) -> None:
     put_newest(RECALLS, view, row, f"{_scope(act)}\0{body.medicine}\0{body.lot}".encode())
 
 
-@_transaction("starter.adopt", StarterAdopt, _check)
+@_transaction("starter.adopt", StarterAdopt, _check, traits=(Trait.UPKEEP,))
 def _adopt(act: Act[StarterAdopt], view: View) -> None:
     """Refused if a part stands twice in it; it speaks of the author's place."""
     for each in act.body.parts:

@@ -110,8 +110,6 @@ class RecordRules(Value, kw_only=True):
     """The patients with a grant that came from this person's cards or keys."""
     lost_readers: Callable[[Readable, bytes], Iterable[bytes]] = lambda state, patient: ()
     """The readers' keys that revoked devices hold, while a patient's keys await their rotation."""
-    is_care: Callable[[str], bool] = lambda kind: True
-    """Whether a transaction type shows that people dealt with its subject, and not with keys."""
     topic: Callable[[str], Topic | None] = lambda name: None
     """The lookup by which a county answers questions of this name."""
     cursors: tuple[bytes, ...] = ()

@@ -212,7 +212,8 @@ class CountyLookup:
         if not entries:
             return not all(map(node.trust.is_revoked, node.news.devices_at(lost.place)))
         later = (e for e in entries if e.envelope.wall > lost.until)
-        authors = (member(self.unrecorded, e.author) for e in later if node.records.is_care(e.kind))
+        work = (e for e in later if node.registry.is_work(e.kind))
+        authors = (member(self.unrecorded, e.author) for e in work)
         return any(by and not by.revoked and self.places.get(by.place) == 0 for by in authors)
 
     def result(self, key: bytes, value: bytes) -> None:

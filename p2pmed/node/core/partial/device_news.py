@@ -84,11 +84,6 @@ _OWN_GAPS: Final = b"own gaps"
 """Row of ``Space.LOCAL``: the ``LogGap`` of each of this home's latest restores."""
 OWN_GAPS_MAX: Final = 16
 LEAVE: Final = "mesh.leave"
-_HOUSEKEEPING: Final = (
-    *("log.", "mesh.", "entry.", "time.", "device.", "program.", "facility.", "county."),
-    *("index.", "match.", "starter.", "emergency.key"),
-)
-"""Types that an unused spare writes too."""
 LAST_MAX: Final = 16
 """A retired device's log may go on so far behind its ``LEAVE``, with reports and audits."""
 
@@ -403,14 +398,10 @@ class DeviceNews(Component):
         with suppress(OutOfReach, RottenRow):  # what cannot be read may be work
             for log in self.logs_of(device):
                 kinds = (each.kind for each in node.logs.entries(log.key, 0, log.next_seq))
-                if any(map(self.is_work, kinds)):
+                if any(map(node.registry.is_work, kinds)):
                     return True
             return False
         return True
-
-    def is_work(self, kind: str) -> bool:
-        """Whether a transaction type is about patients or goods."""
-        return self._node.records.is_care(kind) and not kind.startswith(_HOUSEKEEPING)
 
     def _tells_loss(self, revocation: Entry) -> bool:
         body = self._node.registry.body(revocation)

@@ -188,12 +188,15 @@ async def test_revoking_a_silent_laptop_asks_whether_its_work_is_lost(places, mo
         "whole": ("superseded", "no", True, False),
         "stolen": ("key_compromised", "no", True, False),
         "retired": ("superseded", "unknown", False, False),
+        "store": ("superseded", "no", True, False),
         "spare": ("superseded", "unknown", False, False),
         "spare in use": ("affiliation_ended", "yes", False, True),
     }
     for name in cases:
         laptop = await places.start("clinic", "shan/mu", name)
-        if "spare" not in name:
+        if name == "store":  # equipment is work, though its types begin with "device."
+            await laptop.equipment.register("Fridge 1", "refrigerator")
+        elif "spare" not in name:
             await people(laptop, "Lu")
         if name == "retired":
             await laptop.submit(MeshLeave(epoch=0))
