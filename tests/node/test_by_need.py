@@ -12,11 +12,13 @@ import skipping_time
 
 from p2pmed import MeshPolicy, open_node
 from p2pmed.errors import CredentialError
+from p2pmed.kinds import Concerns, EntryReach, Wire, transaction
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.referrals import ahead
 from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.medical.runtime.proofs.service import prove
 from p2pmed.mesh.posts import TOPICS
+from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.node.core.copies.copy_server import CopyServer
 from p2pmed.node.core.copies.lists import Lists
 from p2pmed.node.core.copies.recipients import Recipients
@@ -57,11 +59,11 @@ def knows_of(node, patient):
 
 
 @asynccontextmanager
-async def referred():
+async def referred(kinds=()):
     """The hospital has seen a stranger before the village refers its patient."""
     async with local_network() as network, asyncio.timeout(7_200):
-        town = await network.open(network.home("hospital", place="shan/town"))
-        mu = await network.open(network.home("clinic", place="shan/mu"), mesh=VILLAGE)
+        town = await network.open(network.home("hospital", place="shan/town"), kinds=kinds)
+        mu = await network.open(network.home("clinic", place="shan/mu"), kinds=kinds, mesh=VILLAGE)
         for node in (town, mu):
             await node.found_mesh()
         stranger, patient = await register(town, "Stranger"), await register(mu, "Sai")
@@ -247,6 +249,31 @@ def test_an_erasure_follows_a_single_entry_that_was_cited():
     skipping_time.run(story, 1)
 
 
+class WardNote(Wire):
+    bed: int
+
+
+@transaction("ward.note", WardNote, ordered=False, concerns=Concerns(reach=EntryReach.LOCAL))
+def note_bed(act, view):
+    """Never refused."""
+
+
+def test_a_local_entry_about_a_shared_patient_goes_only_where_it_is_cited():
+    async def story(move_wall):
+        async with referred([note_bed]) as (town, mu, patient, _, stranger):
+            note = await town.submit(WardNote(bed=4), patient=patient)
+            await rest()
+            assert mu.find(note.id) is None
+            await town.desk.cite([stranger], [note.id])
+            await rest()
+            assert mu.find(note.id) is None
+            await town.desk.cite([patient], [note.id])
+            await rest()
+            assert mu.find(note.id).kind == "ward.note"
+
+    skipping_time.run(story, 1)
+
+
 def test_a_grant_waits_for_a_laptop_that_has_never_called():
     async def story(move_wall):
         async with local_network() as network, asyncio.timeout(7_200):
@@ -347,6 +374,7 @@ def test_a_prescription_of_an_expired_hospital_counts_once_that_is_renewed(monke
         async with scene as (_, mu, patient, entry):
             assert mu.receipt(entry.id).verdict.applied
             assert mu.desk.verdict_of(entry).applied
+            assert not is_lapsed(mu.desk.state(), entry.id)
             [line] = (await mu.charts.show(patient)).medicines.lines
             assert line.text.startswith("Zinc")
 
