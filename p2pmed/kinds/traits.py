@@ -6,14 +6,18 @@ A trait is any hashable value, so a package declares words of its own beside the
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Hashable, Iterable
 from enum import Enum, auto
-from typing import Final
+from functools import cache
+from typing import Final, get_args
+
+import msgspec
 
 from p2pmed.wire.codec import Wire
 
-_SEALED_WORDS: Final = ("sealed", "wrap")
-"""Found in the name or type of a built-in field with sealed content; a test looks deeper."""
+SHORT_BYTES: Final = 64
+"""Ids, keys and signatures are no longer than this. A longer byte string may be sealed content."""
 
 
 class Trait(Enum):
@@ -44,14 +48,44 @@ class EffectOnReads(Enum):
 
 
 class Readership(Enum):
-    """Base class of the enums that name the readers of a type's sealed content."""
+    """Base class of the enums that say who can read the long byte strings in a type's body."""
+
+
+class NotSealed(Readership):
+    """Says that a type's long byte strings need no key."""
+
+    PUBLIC = auto()
+    """Every member may have them: proofs, packed tables, blind tags or an application's data."""
 
 
 def require_readership(name: str, body: type[Wire], traits: Iterable[Hashable]) -> None:
-    """Raise ``TypeError`` if a built-in type has sealed content, and does not say who gets it."""
-    if any(isinstance(each, Readership) for each in traits):
-        return
-    # Annotations are read as text: evaluating those of all types would slow each start.
-    fields = f"{body.__struct_fields__} {body.__annotations__}".lower()
-    if any(word in fields for word in _SEALED_WORDS):
-        raise TypeError(f"{name} has sealed content: say who gets it, by traits=(SealedFor...,)")
+    """Raise ``TypeError`` if a built-in type may have sealed content, and does not say for whom."""
+    declared = {each for each in traits if isinstance(each, Readership)}
+    if len(declared) > 1:
+        raise TypeError(f"{name} names more than one readership")
+    if not declared and (field := _opaque_field(body)):
+        raise TypeError(
+            f"{name} may have sealed content in `{field}`: say who can open it, by "
+            "traits=(SealedFor...,), or declare NotSealed.PUBLIC"
+        )
+
+
+@cache
+def _opaque_field(body: type[msgspec.Struct]) -> str:
+    """The first field that can hold a long byte string, at any depth; empty if there is none."""
+    # ``msgspec.inspect`` would do, but takes several times as long at each start.
+    for base in body.__mro__:
+        for field, hint in inspect.get_annotations(base, eval_str=True).items():
+            if field in body.__struct_fields__ and _is_opaque(hint):
+                return field
+    return ""
+
+
+def _is_opaque(hint: object) -> bool:
+    if isinstance(hint, type):
+        return bool(_opaque_field(hint)) if issubclass(hint, msgspec.Struct) else hint is bytes
+    inner = get_args(hint)
+    if inner and inner[0] is bytes:
+        limits = (each.max_length for each in inner if isinstance(each, msgspec.Meta))
+        return not any(each is not None and each <= SHORT_BYTES for each in limits)
+    return any(map(_is_opaque, inner))

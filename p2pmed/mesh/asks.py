@@ -20,7 +20,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Opening
 from p2pmed.kinds.tables import PREFIX_BYTES, Newest, Table, put_newest
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
@@ -143,7 +143,7 @@ def _check(act: Act[CountyAsk], view: View) -> Checked:
     concerns=Concerns(opens=_asked),
     ordered=False,
     since=7,
-    traits=(Trait.AUTOMATIC,),
+    traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
 )
 def _ask(act: Act[CountyAsk], view: View) -> None:
     """Refused unless it has a subject, which need not be known yet."""

@@ -30,7 +30,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.evidence import Case, Evidence, check_evidence, decode_evidence
 from p2pmed.ledger.state import Readable, View
@@ -199,7 +199,7 @@ _PRESENT: Final[tuple[Kind[Any], ...]] = (
         rules="Refused `evidence_wrong` unless the proof holds by itself: every signature, every "
         "signer's seat in that epoch. Opens a case for each device it names, which then takes no "
         "seat; repeated evidence changes nothing.",
-        traits=(Trait.AUTOMATIC,),
+        traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
     ),
     Kind(
         name="evidence.settle",

@@ -16,7 +16,7 @@ from p2pmed.identity.credentials import CREDENTIAL_BYTES_MAX, covers
 from p2pmed.kinds.declaring import no_patient, transaction
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
@@ -71,7 +71,7 @@ def listed_kits(state: Readable) -> Iterator[tuple[tuple[bytes, ...], ListedKit]
     roles=frozenset({"county"}),
     ordered=False,
     since=9,
-    traits=(Trait.AUTOMATIC,),
+    traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
 )
 def _list(act: Act[CountyKits], view: View) -> None:
     """It names no patient. Kits for places outside the author's are passed over."""

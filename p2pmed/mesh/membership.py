@@ -44,7 +44,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, always
 from p2pmed.kinds.roles import SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.root_tables import is_retired, note_top
@@ -536,7 +536,7 @@ _OPEN: Final = Kind(
     "to this device, `author_revoked` if that credential was revoked, or one above it before the "
     "device had a log here, `malformed` if it is not the first entry of its log, "
     "`vote_key_unproven` if a vote key did not sign for this device.",
-    traits=(Trait.AUTOMATIC,),
+    traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
 )
 """From edition 3 on a revoked issuer makes no members any more."""
 

@@ -23,7 +23,7 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
 from p2pmed.limits import BLOCK_ENTRIES_MAX
 from p2pmed.mesh.agreements import is_agreed
@@ -231,6 +231,6 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused `not_admitted`, `anchor_stale` if all these blocks were imported, "
         "`import_early` if earlier ones were not, `anchor_mismatch` if the blocks certify other "
         "verdicts. Other ledgers only carry it.",
-        traits=(Trait.AUTOMATIC,),
+        traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
     ),
 )

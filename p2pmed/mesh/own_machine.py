@@ -56,6 +56,7 @@ from p2pmed.errors import (
 )
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import EmptyState, Layer, Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.machines import answers, conflicts, groups, origins, restating, villages
@@ -527,6 +528,7 @@ class Rules:
             needs=7,
             skippable=True,
             prunable=True,
+            traits=(NotSealed.PUBLIC,),
         )
         self.answered: Kind[answers.Answered] = Kind(
             name=f"{self.name}.calls.answered",
@@ -538,6 +540,7 @@ class Rules:
             needs=answers.SINCE,
             skippable=True,
             prunable=True,
+            traits=(NotSealed.PUBLIC,),
         )
         self.decided: Kind[answers.Decided] = Kind(
             name=f"{self.name}.calls.decided",
@@ -549,6 +552,7 @@ class Rules:
             since=first,
             needs=answers.SINCE,
             prunable=True,
+            traits=(NotSealed.PUBLIC,),
         )
         missed = replace(
             self.decided,
@@ -565,6 +569,7 @@ class Rules:
             since=first,
             needs=answers.SINCE,
             prunable=True,
+            traits=(NotSealed.PUBLIC,),
         )
         others = self.group, self.answered, self.decided, missed, self.piece
         self.kinds = (*self._kinds.values(), *others, *self._kinds_of_edition_9())
@@ -630,6 +635,7 @@ class Rules:
             since=since,
             skippable=each is not None,
             prunable=True,
+            traits=(NotSealed.PUBLIC,),
         )
 
     def kind(self, name: str) -> Kind[Any]:

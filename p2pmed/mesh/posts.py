@@ -7,6 +7,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.kinds.registry import Kind
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
@@ -43,6 +44,7 @@ POST: Final = Kind(
     ordered=False,
     prunable=True,
     rules="Any member may post. It changes no row.",
+    traits=(NotSealed.PUBLIC,),
 )
 """Not among the medical types, whose rules would get another hash."""
 POSTS: Final[Kind[Any]] = replace(POST, name="topic.posts", body=Posts, since=7)

@@ -21,7 +21,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.retirements import roots_now
 from p2pmed.mesh.seats import epoch_for
@@ -122,7 +122,14 @@ def _check_release(act: Act[ProgramRelease], view: View) -> Checked:
     return None
 
 
-@_transaction("program.release", ProgramRelease, _check_release, ordered=False, everywhere=True)
+@_transaction(
+    "program.release",
+    ProgramRelease,
+    _check_release,
+    ordered=False,
+    everywhere=True,
+    traits=(NotSealed.PUBLIC,),
+)
 def _release(act: Act[ProgramRelease], view: View) -> None:
     """Refused `issuer_not_above` unless a root key of the network signed the release, `malformed`
     if the manifest is another network's.

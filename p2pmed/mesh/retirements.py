@@ -19,6 +19,7 @@ from p2pmed.identity.roots import RetirementSigned, check_retirement, voters_aft
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import MEMBERS, forget_revocations
 from p2pmed.mesh.root_tables import RETIRED, TOPS, VOTERS, RetiredRow, VotersRow
@@ -53,7 +54,7 @@ def _check(act: Act[RootsRetire], view: View) -> Rejection | None:
     return None
 
 
-@transaction("roots.retire", RootsRetire, _check, everywhere=True)
+@transaction("roots.retire", RootsRetire, _check, everywhere=True, traits=(NotSealed.PUBLIC,))
 def _retire(act: Act[RootsRetire], view: View) -> None:
     """Refused `issuer_not_above` unless a majority of the network's roots, and at least two, signed
     it as the next retirement; `malformed` if the manifest is another network's.

@@ -1,4 +1,4 @@
-from typing import get_args
+from typing import Annotated, get_args
 
 import msgspec
 import pytest
@@ -6,11 +6,11 @@ import pytest
 from p2pmed.kinds import transaction
 from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.registry import Registry
-from p2pmed.kinds.traits import EffectOnReads, Readership, Trait
+from p2pmed.kinds.traits import EffectOnReads, NotSealed, Readership, Trait
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.node.home.kinds import built_in_kinds
-from p2pmed.wire.codec import Wire
+from p2pmed.wire.codec import Bytes32, TimeMs, Wire
 
 
 class Letter(Wire):
@@ -36,23 +36,45 @@ def classes_in(hint):
     return {hint}.union(*map(classes_in, inner))
 
 
-def test_a_built_in_type_with_sealed_content_must_say_who_gets_it():
-    built_in = msgspec.defstruct("Letter", [("sealed", bytes)], bases=(Wire,), module="p2pmed.ward")
-    with pytest.raises(TypeError, match=r"ward\.letter has sealed content"):
-        declared(built_in, traits=(EffectOnReads.ADDS,))
-    assert declared(built_in, traits=(SealedFor.NAMED,)).name == "ward.letter"
+def built_in(base=Wire, **fields):
+    return msgspec.defstruct("Body", [*fields.items()], bases=(base,), module="p2pmed.ward")
+
+
+@pytest.mark.parametrize(
+    ("body", "field"),
+    [
+        (built_in(day=int, ciphertext=bytes), "ciphertext"),
+        (built_in(note=Annotated[bytes, msgspec.Meta(max_length=65)] | None), "note"),
+        (built_in(keys=tuple[Wrapped, ...]), "keys"),
+        (built_in(copies=tuple[Letter, ...]), "copies"),
+        (built_in(Letter, day=int), "sealed"),
+    ],
+)
+def test_a_built_in_type_with_sealed_content_must_say_who_gets_it(body, field):
+    with pytest.raises(TypeError, match=f"ward.letter may have sealed content in `{field}`"):
+        declared(body, traits=(EffectOnReads.ADDS,))
+    with pytest.raises(TypeError, match="more than one"):
+        declared(body, traits=(SealedFor.NAMED, SealedFor.RECORD))
+    for trait in (SealedFor.NAMED, NotSealed.PUBLIC):
+        assert declared(body, traits=(trait,)).name == "ward.letter"
+
+
+def test_plain_fields_need_no_readership_whatever_they_are_called():
+    signature = Annotated[bytes, msgspec.Meta(max_length=64)]
+    body = built_in(sealed_at=TimeMs, is_wrapped=bool, sealed_by=Bytes32, seal=signature)
+    assert declared(body).traits == ()
 
 
 def test_an_applications_type_needs_no_trait():
     assert Registry([declared(Letter)]).trait("ward.letter", Readership) is None
 
 
-def test_sealed_content_deep_in_a_body_has_its_one_readership_too():
+def test_what_a_body_calls_sealed_has_one_readership_in_all_its_versions():
     found = {}
     for kind in built_in_kinds(medicine=True):
         if any("sealed" in name or "wrap" in name for name in field_names(kind.body)):
             found.setdefault(kind.name, set()).update(
-                each for each in kind.traits if isinstance(each, Readership)
+                each for each in kind.traits if isinstance(each, SealedFor)
             )
     assert found["fraud.note"] == {SealedFor.NAMED}
     assert [name for name, said in found.items() if len(said) != 1] == []

@@ -29,7 +29,7 @@ from p2pmed.kinds.declaring import Family
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.keyring import CategoryKey, Keeper, KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX, about_patient, wraps_fault
@@ -249,7 +249,12 @@ def _check_entry(act: Act[IndexEntry], view: View) -> Rejection | None:
 
 
 @_transaction(
-    "index.entry", IndexEntry, _check_entry, prunable=True, concerns=Concerns(topics=_index_of)
+    "index.entry",
+    IndexEntry,
+    _check_entry,
+    prunable=True,
+    concerns=Concerns(topics=_index_of),
+    traits=(NotSealed.PUBLIC,),
 )
 def _entry(act: Act[IndexEntry], view: View) -> None:
     """Refused unless the patient is registered and the number of tokens fits.

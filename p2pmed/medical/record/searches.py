@@ -21,7 +21,7 @@ from p2pmed.kinds.concerns import LOCAL
 from p2pmed.kinds.declaring import transaction
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.kinds.traits import EffectOnReads, Trait
+from p2pmed.kinds.traits import EffectOnReads, NotSealed, Trait
 from p2pmed.ledger.state import View
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, Count, Wire
@@ -164,7 +164,7 @@ def _check(act: Act[AuditSearch], view: View) -> Rejection | None:
     _check,
     ordered=False,
     concerns=LOCAL,
-    traits=(Trait.AUTOMATIC, EffectOnReads.NONE, Trait.READ_TO_LOOK_BACK),
+    traits=(Trait.AUTOMATIC, EffectOnReads.NONE, Trait.READ_TO_LOOK_BACK, NotSealed.PUBLIC),
 )
 def _search(act: Act[AuditSearch], view: View) -> None:
     """Refused unless its subject is that of all searches.

@@ -19,6 +19,7 @@ from p2pmed.kinds.fields import FieldFault, gtin_check_digit
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
 from p2pmed.kinds.tables import Table
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.custody import shares_shelf
 from p2pmed.mesh.membership import member
@@ -102,7 +103,15 @@ def _fine(act: Act[Captured], view: View) -> None:
     return None
 
 
-@_transaction("epcis.capture", Captured, _fine, ordered=False, prunable=True, concerns=INVOLVED)
+@_transaction(
+    "epcis.capture",
+    Captured,
+    _fine,
+    ordered=False,
+    prunable=True,
+    concerns=INVOLVED,
+    traits=(NotSealed.PUBLIC,),
+)
 def _keep(act: Act[Captured], view: View) -> None:
     """Any member may say what it saw."""
     CAPTURED.put(view, _Captured(written=act.entry.envelope.wall), act.entry.id)

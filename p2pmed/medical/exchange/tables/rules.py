@@ -15,6 +15,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.kinds.tables import PREFIX_BYTES, put_newest
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import View
 from p2pmed.limits import ENTRY_BYTES_MAX
 from p2pmed.values import replace
@@ -80,7 +81,14 @@ def _check_withdraw(act: Act[TableWithdraw], view: View) -> Checked:
     return Rejection.MALFORMED if any(getattr(each, "fault", "") for each in fields) else None
 
 
-@transaction("tables.withdraw", TableWithdraw, _check_withdraw, ordered=False, since=7)
+@transaction(
+    "tables.withdraw",
+    TableWithdraw,
+    _check_withdraw,
+    ordered=False,
+    since=7,
+    traits=(NotSealed.PUBLIC,),
+)
 def _withdraw(act: Act[TableWithdraw], view: View) -> None:
     """Refused `not_the_party` unless its author could publish these rows. It names no patient."""
     body = act.body

@@ -21,7 +21,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
-from p2pmed.kinds.traits import Trait
+from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme.judged import Order
 from p2pmed.medical.insurance.scheme.pricing import Bill, Use
@@ -536,7 +536,14 @@ _SETTLE: Final = _kind(
     traits=(SealedFor.NAMED, Trait.READ_TO_LOOK_BACK),
 )
 KINDS: Final[tuple[Kind[Any], ...]] = (
-    _kind("product", SchemeProduct, _product, INSURERS, "It counts at the places that sign it."),
+    _kind(
+        "product",
+        SchemeProduct,
+        _product,
+        INSURERS,
+        "It counts at the places that sign it.",
+        traits=(NotSealed.PUBLIC,),
+    ),
     _kind("agree", SchemeAgree, _agree, CARERS, "Readers heed it from a place in the product."),
     _kind(
         "policy",
@@ -579,7 +586,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         concerns=_OF_FAMILY,
     ),
     _SETTLE,
-    extract_kind("scheme.extract", SchemeExtract, [_SETTLE]),
+    extract_kind("scheme.extract", SchemeExtract, [_SETTLE], SealedFor.NAMED),
     _kind(
         "report",
         SchemeReport,

@@ -19,6 +19,7 @@ from p2pmed.kinds.published import Published
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARERS, SUPERVISORS
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
@@ -182,7 +183,13 @@ def _define(act: Act[ReportDefine], view: View) -> None:
 
 
 @_transaction(
-    "report.define", CompressedReportDefine, well_formed, version=2, roles=SUPERVISORS, since=9
+    "report.define",
+    CompressedReportDefine,
+    well_formed,
+    version=2,
+    roles=SUPERVISORS,
+    since=9,
+    traits=(NotSealed.PUBLIC,),
 )
 def _define_long(act: Act[CompressedReportDefine], view: View) -> None:
     """As version 1, for a longer definition; refused `malformed` if it cannot be read."""

@@ -19,6 +19,7 @@ from p2pmed.kinds.roles import OVERSEERS, STAFF
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import View
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS, SEALED_BYTES, Secret, mark_of
+from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Text, Wire
@@ -145,7 +146,9 @@ def _box(act: Act[FeedbackBox], view: View) -> None:
         SLIPS.put(view, SlipRow(entry.id, False), entry.author, mark)
 
 
-@_transaction("feedback.bag", FeedbackBag, no_patient, roles=STAFF | OVERSEERS)
+@_transaction(
+    "feedback.bag", FeedbackBag, no_patient, roles=STAFF | OVERSEERS, traits=(SealedFor.NAMED,)
+)
 def _bag(act: Act[FeedbackBag], view: View) -> None:
     """It names no patient, facility or reader."""
     BAGS.put(view, Newest(act.entry.envelope.hlc, act.entry.id), act.entry.id)

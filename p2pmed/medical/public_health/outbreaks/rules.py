@@ -20,6 +20,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member
 from p2pmed.kinds.roles import SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.oversight.reports.rules import COMPRESSED_BYTES_MAX, LONG_LINES_MAX
 from p2pmed.wire.codec import Bytes16, Wire
@@ -181,7 +182,13 @@ def _define(act: Act[OutbreakDefine], view: View) -> None:
 
 
 @_transaction(
-    "outbreak.define", CompressedOutbreakDefine, well_formed, version=2, roles=SUPERVISORS, since=9
+    "outbreak.define",
+    CompressedOutbreakDefine,
+    well_formed,
+    version=2,
+    roles=SUPERVISORS,
+    since=9,
+    traits=(NotSealed.PUBLIC,),
 )
 def _define_long(act: Act[CompressedOutbreakDefine], view: View) -> None:
     """As version 1, for a longer table; refused `malformed` if it cannot be read."""
