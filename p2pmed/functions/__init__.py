@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.notes import NotedAnswer
     from p2pmed.functions.own_arguments import Patient
     from p2pmed.functions.purposes import reads_to
+    from p2pmed.functions.turns import TurnMode
     from p2pmed.functions.views import OpenedRecord, View
     from p2pmed.sentences import say, say_check, say_stop
     from p2pmed.values import Value
@@ -36,6 +37,7 @@ __all__ = [
     "Result",
     "Says",
     "TimelineSource",
+    "TurnMode",
     "Value",
     "View",
     "Written",

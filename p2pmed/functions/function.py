@@ -34,6 +34,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache, partial
 from importlib import import_module
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar, cast
 
 from p2pmed.errors import DecodeError, LocalProtocolError
@@ -114,7 +115,7 @@ class _Said(Value, kw_only=True):
     writes_words: bool = False
     """By it others than carers write words into a record, so its form says who will read them."""
     does: str = ""
-    """What its form's button says. It also marks a change that writes no transaction."""
+    """What its form's button says. It also marks a change whose answer has no receipt."""
     deletes: bool = False
     """Its button says Delete, and its form first asks whose records are meant."""
     within: Callable[..., AbstractContextManager[Any]] | None = None
@@ -122,7 +123,8 @@ class _Said(Value, kw_only=True):
     shows: Callable[..., Any] | None = None
     """From the desk and the texts that it names, the ``Thing`` that a village asks about."""
     turn: TurnMode | None = None
-    """Of a built-in change: how it waits for other calls; if left out, as its function says."""
+    """How a change waits for other calls. If left out, a built-in one does as its function says,
+    and an application's waits for none."""
     typed: bool = True
     """Whether it has a command of its own."""
     ignored: tuple[str, ...] = ()
@@ -495,6 +497,15 @@ def _merged(own: tuple[Parameter, ...], around: tuple[Parameter, ...]) -> tuple[
     return (*(each for each in own if each.argument not in names), *around)
 
 
+def _refuse_unmarked_change(made: Act, method: Callable[..., Any]) -> None:
+    """A change that counted as a reading would take no turn, and be open to more roles."""
+    # An application's may lack an answer: released ones do.
+    lacks_answer = made.answer is NoneType and method.__module__.startswith("p2pmed.")
+    if (made.turn or lacks_answer) and not made.changes:
+        name = method.__name__
+        raise TypeError(f"{name} counts as a reading: return a receipt, or give it `does`")
+
+
 def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
     given = _merged(_asked(value, 1), _asked(marked.within))
     if function.public and all(each.name != "patient" for each in given):
@@ -514,6 +525,7 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
         parameters=tuple(each for each in given if not each.says.hidden),
         answer=typing.get_type_hints(value, include_extras=True)["return"],
     )
+    _refuse_unmarked_change(made, value)
     if marked.roles is not None:
         return made
     if made.changes:

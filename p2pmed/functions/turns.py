@@ -6,7 +6,7 @@ from enum import Enum, auto
 
 
 class TurnMode(Enum):
-    """What a built-in operation declares by ``@act(turn=...)``."""
+    """What an operation declares by ``@act(turn=...)``."""
 
     ALONE = auto()
     """It waits for all earlier turns, and nothing runs beside it."""

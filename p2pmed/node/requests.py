@@ -25,8 +25,8 @@ from p2pmed.errors import InvalidArgument, Locked, P2pmedError
 from p2pmed.functions.calls import HOSTS
 from p2pmed.functions.function import Act, Function, act, mark_of
 from p2pmed.functions.notes import RequestNotes
-from p2pmed.functions.partly_saved import naming_what_is_saved
-from p2pmed.functions.roles import CARE, StaffRoles
+from p2pmed.functions.partly_saved import naming_what_is_saved, saving
+from p2pmed.functions.roles import ANYBODY, CARE, StaffRoles
 from p2pmed.functions.turns import TurnMode
 from p2pmed.node.access.sessions import SignedIn
 from p2pmed.node.access.staff_roles import built_in_act, has_role, require_role
@@ -63,6 +63,8 @@ async def around_operation(node: Node, operation: Act, call: OperationCall) -> A
     async with AsyncExitStack() as stack:
         if operation.changes:
             stack.enter_context(naming_what_is_saved())
+        elif not call.is_built_in and operation.roles == ANYBODY and node.has_medicine:
+            stack.enter_context(_warning_of_writes(node, operation))
         if node.sessions.is_attended:
             stack.enter_context(node.desk.noting(operation, call))
             for application in node.applications:
@@ -71,6 +73,19 @@ async def around_operation(node: Node, operation: Act, call: OperationCall) -> A
         if call.must_flush:
             await node.desk.flush()
     _warn_of_limits(operation, call)
+
+
+@contextmanager
+def _warning_of_writes(node: Node, operation: Act) -> Iterator[None]:
+    """Warn if a reading that all staff may call writes. A refusal would break released programs."""
+    with saving() as saved:
+        yield
+    if any(node.desk.types.is_work(each.entry.kind) for each in saved.receipts):
+        log.warning(
+            "%s has written, but counts as a reading that all staff may call: "
+            "return a receipt, or give it `does`",
+            operation.operation,
+        )
 
 
 @asynccontextmanager
@@ -184,9 +199,10 @@ class ServiceHost:
 
     @cached_property
     def _taking_turns(self) -> Mapping[int, Act]:
-        """Neither an application's code nor the node's administration ever waits for a turn."""
+        """An application's operations and the node's administration take one only if declared."""
         is_among = self._function.service.startswith(self._node.desk.turn_takers)
-        return {mark: e for mark, e in self._operations.items() if is_among and e.changes}
+        found = self._operations.items()
+        return {mark: e for mark, e in found if e.changes and (is_among or e.turn)}
 
     def turn(
         self, marked: act, method: str, given: Mapping[str, Any], instead: TurnMode | None = None

@@ -1,0 +1,98 @@
+"""An application's operation says whether it changes something, and how it waits for others."""
+
+import asyncio
+
+import pytest
+
+from p2pmed.functions import Desk, Function, TurnMode, Written, act
+from p2pmed.kinds import Wire, transaction
+from p2pmed.testing import local_network
+
+
+class Lent(Wire):
+    thing: str
+
+
+@transaction("loans.lent", Lent, ordered=False)
+def lend(act, view):
+    """Never refused."""
+
+
+KINDS = (lend,)
+
+
+class Loans:
+    def __init__(self, desk: Desk) -> None:
+        self._desk, self.lent = desk, []
+
+    async def _lend_if_free(self, thing):
+        if thing not in self.lent:
+            await self._desk.submit(Lent(thing))
+            self.lent.append(thing)
+
+    @act(does="Lend", turn=TurnMode.ALONE)
+    async def alone(self, thing: str) -> None:
+        """Lend a thing."""
+        await self._lend_if_free(thing)
+
+    @act(does="Lend")
+    async def beside(self, thing: str) -> None:
+        """Lend a thing."""
+        await self._lend_if_free(thing)
+
+    @act()
+    async def unmarked(self, thing: str) -> None:
+        """Lend a thing."""
+        await self._lend_if_free(thing)
+
+    @act()
+    async def receipted(self, thing: str) -> Written:
+        """Lend a thing."""
+        return Written(receipt=await self._desk.submit(Lent(thing)))
+
+
+class Careless(Loans):
+    @act(turn=TurnMode.ALONE)
+    async def reading(self) -> None:
+        """Do nothing."""
+
+
+def loans(service="Loans"):
+    service = f"{__name__}:{service}"
+    return Function(name="loans", help="", service=service, attribute="loans", kinds=(__name__,))
+
+
+@pytest.fixture
+async def service():
+    async with local_network("clinic", functions=[loans()]) as network:
+        yield network.nodes[0].service("loans")
+
+
+@pytest.mark.parametrize(("name", "times"), [("alone", 1), ("beside", 2)])
+async def test_it_takes_a_turn_only_if_it_says_so(service, name, times):
+    await asyncio.gather(*(getattr(service, name)("crutch") for _ in range(2)))
+    assert service.lent == ["crutch"] * times
+
+
+async def test_a_reading_that_writes_is_logged(service, caplog):
+    await service.receipted("cane")
+    await service.beside("crutch")
+    await service.unmarked("crutch")  # it is lent, so nothing is written
+    assert "counts as a reading" not in caplog.text
+    await service.unmarked("bed")
+    assert "loans.unmarked has written, but counts as a reading" in caplog.text
+
+
+def test_a_reading_cannot_declare_a_turn():
+    [(name, (_, why))] = loans("Careless").faulty_acts().items()
+    assert name == "loans.reading"
+    assert "return a receipt, or give it `does`" in why
+
+
+def test_a_built_in_operation_without_an_answer_must_be_marked_as_a_change():
+    async def forget(self) -> None:
+        """Forget all."""
+
+    forget.__module__ = "p2pmed.ward"
+    with pytest.raises(TypeError, match="forget counts as a reading"):
+        asyncio.run(act()(forget)(None))
