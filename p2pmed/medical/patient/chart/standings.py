@@ -20,7 +20,7 @@ from p2pmed.medical.patient.chart.medicines import MEDICINES, begins_on, dosages
 from p2pmed.medical.patient.chart.order_ends import told_end
 from p2pmed.medical.patient.chart.record_standing import Standing
 from p2pmed.medical.patient.chart.sources import Item, Listed, State, days_of
-from p2pmed.medical.patient.chart.treatments import supply_days
+from p2pmed.medical.patient.chart.treatments import start_of, supply_days
 
 CHARTED: Final = frozenset({"Condition", ALLERGY, *MEDICINES})
 """The types whose standing depends on other records, and so needs a chart."""
@@ -94,8 +94,9 @@ def _past_illness(item: Item) -> Standing:
 
 
 def _taken(item: Item, today: str) -> Standing:
-    begins = begins_on(item)
-    if item.is_order and begins > max(item.day, today):
+    # Tablets may be handed out days before the first is taken.
+    begins = start_of(item.resource)[:10] if item.is_supply else begins_on(item)
+    if begins > max(item.day, today):
         return Standing("not-begun", begins)
     return Standing("not-begun", "") if is_only_planned(item.resource) else _current(item)
 

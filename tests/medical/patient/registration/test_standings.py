@@ -93,6 +93,20 @@ async def test_a_visit_keeps_its_id_and_an_unchanged_one_is_not_written(node, pa
 
 
 @story
+async def test_tablets_that_are_handed_out_ahead_have_not_begun(node, patient, move_wall):
+    today = date.fromordinal(date(1970, 1, 1).toordinal() + node.desk.days.this_day())
+    begins = str(today + timedelta(6))
+    zinc = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=1, days=5, start=begins)
+    await node.visits.save(patient, ClinicVisit(orders=(zinc,)))
+    event = await latest(node.patients.changes(chart=True))
+    [given] = (each for each in event.records if each.kind == "MedicationDispense")
+    assert given.standing == medical.Standing("not-begun", begins)
+    move_wall(7 * DAY_MS)
+    event = await latest(node.patients.changes(chart=True))
+    assert states(event, "MedicationDispense") == ["current"]
+
+
+@story
 async def test_time_changes_the_standings_for_a_reader_of_charts(node, patient, move_wall):
     zinc = MedicationOrder(medicine="Zinc 20 mg tablet", dose=1, times=1, days=10)
     illnesses = VisitDiagnosis("Common cold"), VisitDiagnosis("Hypertension")
