@@ -105,7 +105,9 @@ def test_packs_on_the_shelf_and_over_the_counter(typed: Typed) -> None:
     traced = typed(f"trace {GTIN} A0001").splitlines()
     assert ["commissioned" in traced[0], "dispensed" in traced[1]] == [True, True]
     assert "dispensed" in typed(f"trace {GTIN} A0001 --backwards").splitlines()[0]
-    assert "2 held" in typed(f"trace {GTIN} --lot L1")
+    holder, note = typed(f"trace {GTIN} --lot L1").splitlines()
+    assert "2 held" in holder
+    assert "sold by name still stand as held" in note
     assert "this pack is unknown here" in typed(f"trace {GTIN} Z")
     refused = typed(f"drugs recall {GTIN} L1 mould", status=1)
     assert "refused: role_missing" in refused

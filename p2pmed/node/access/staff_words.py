@@ -82,13 +82,13 @@ def sessions(answer: Mapping[str, Any]) -> list[str]:
 
 
 def safeguards(answer: Mapping[str, Any]) -> list[str]:
-    """What ends with a person's keys, each with how to renew it."""
+    """What ends with a person's keys, each with what to do about it."""
     return [
         line
         for each in answer["safeguards"]
         for line in (
             say("LOST: {0}", say(each["text"])) if each["lost"] else say(each["text"]),
-            say("  renew it: {0}", say(each["renewal"])),
+            say("  what to do: {0}", say(each["renewal"])),
         )
     ]
 

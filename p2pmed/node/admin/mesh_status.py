@@ -109,6 +109,7 @@ def describe_seats(node: Machine, home: LocalLedger) -> dict[str, Any]:
     """Seats, learners and the change that is under way, for people."""
     state = home.chain.state
     newer = node.inner.core.component(RuleUpgrades).newer()
+    rules = registry_under(node.inner.core.registry, home.chain.rules)
     behind = node.inner.core.component(RuleUpgrades).behind()
     seats, here = [], _present(node, home)
     for seat, validator in enumerate(() if closed_into(home.epoch) else home.epoch.validators):
@@ -136,6 +137,7 @@ def describe_seats(node: Machine, home: LocalLedger) -> dict[str, Any]:
         "votes": home.engine is not None,
         "vote_key_lost": node.inner.core.component(Validators).is_keyless(),
         "rules": home.chain.rules.hex(),
+        "edition": rules.edition if rules else None,
         "newer_rules": bool(newer),
         "rules_wait_for": [
             {"device": device.hex(), "name": row.name if (row := member(state, device)) else None}

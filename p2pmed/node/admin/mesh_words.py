@@ -213,6 +213,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         *_seat_lines(answer),
         *_program_lines(answer),
         *_odd_lines(answer),
+        *([say("  rules of edition {0}", answer["edition"])] if answer.get("edition") else []),
         say("  checkpoint {0}", answer["checkpoint"]),
     ]
 

@@ -512,7 +512,7 @@ class Meshes:
         if not newer:
             raise LocalProtocolError(
                 "this program knows no newer rules than the ledger's",
-                hint="install the newer version here first",
+                hint="the mesh is up to date, unless a newer version is still to be installed here",
             )
         state = home.chain.state
         ready = {rules: len(ready_for(state, home.epoch, rules)) for rules in newer}

@@ -146,6 +146,8 @@ class MeshStatus(AttributeDict):
     """Whether this node has a seat, but not the key to vote with."""
     rules: str
     """The hash of the rules in force."""
+    edition: int | None
+    """The edition of p2pmed's own rules in force; ``None`` if this version does not know them."""
     newer_rules: bool
     """Whether this node knows newer rules."""
     rules_wait_for: list[MeshDevice]

@@ -110,6 +110,7 @@ async def test_a_home_of_an_earlier_version_keeps_what_it_used_or_may_have_used(
         ("zh", "传染病报告卡", "/outbreaks"),
         ("zh", "新患者", "/register"),
         ("zh", "修改身份证", "/find"),
+        ("en", "Put a computer out", "/acts/facility.put-out"),
         ("zh", "改价", "/prices"),
         ("zh", "转诊单", "/refer"),
         ("en", "stop a lot", "/stock"),

@@ -72,7 +72,8 @@ class Mistakes:
             for line in (each for each in sold if each.item in priced.items and _is_payment(each)):
                 right = line_price(priced.listed or 0, line.quantity)
                 if line.paid != right and any(_explains(e, line.due, right) for e in self.recent):
-                    yield _paid_wrongly(priced.name, line.paid, right, currency)
+                    note = _paid_wrongly(priced.name, line.paid, right, currency)
+                    yield say("{0} Cancel the receipt, and sign again.", note)
 
     def in_sales(self, book: ReceiptBook, but: Iterable[bytes]) -> Iterator[list[str]]:
         """Yield the same notes for each sale since the first mistake, but for those of ``but``."""
@@ -89,6 +90,8 @@ class Mistakes:
         for line in receipt.lines:
             if (right := self._right_amount(line)) is not None and right != line.paid:
                 note = _paid_wrongly(line.name, line.paid, right, receipt.currency)
+                # Cancelling a sale would put the buyer's goods back into the stock.
+                note = say("{0} Correct the amount on its receipt.", note)
                 yield say("Receipt {0} of {1}: {2}", receipt.full_number, receipt.day, note)
 
     def _right_amount(self, line: ReceiptLine) -> int | None:
@@ -118,8 +121,7 @@ def _explains(mistake: PriceMistake, then: int | None, now: int) -> bool:
 
 def _paid_wrongly(name: str, paid: int, right: int, currency: str) -> str:
     return say(
-        "{0} was paid at a mistyped price: {1} in place of {2}. "
-        "Cancel the receipt, and sign again.",
+        "{0} was paid at a mistyped price: {1} in place of {2}.",
         name or say("closed"),
         money(paid, currency),
         money(right, currency),

@@ -171,7 +171,7 @@ class Facilities:
         partly=True,
     )
     async def put_out(self, device: DeviceKey) -> ClinicComputers:
-        """Put one of this clinic's computers out: it reads nothing that is written from now on.
+        """Put a computer out of this clinic: it reads nothing that is written from now on.
 
         It keeps what it holds, and may be admitted again. If it is stolen, have it revoked too.
         """

@@ -179,7 +179,7 @@ class LotOwner(Value, kw_only=True):
 
     holder: Device
     held: tuple[str, ...]
-    """The packs that it has."""
+    """The packs that it has not scanned out; it may have given or sold from them by name."""
     in_transit: tuple[str, ...]
     """The packs in transit."""
     dispensed: tuple[tuple[str, bytes], ...]

@@ -436,6 +436,13 @@ def _reach_lines(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["reach"]
     ]
     lines = columns(rows, empty=say("no pack of this lot is known here"))
+    if any(row["held"] for row in answer["reach"]):
+        lines.append(
+            say(
+                "Only scans count here: packs that were given or sold by name still stand as "
+                "held. At each facility, `p2pmed drugs patients` counts all of a recalled lot."
+            )
+        )
     for other in answer.get("like", ()):
         packs = sum(len(row[name]) for row in other["reach"] for name in STATES)
         recall = say("`p2pmed drugs recall {0} {1} REASON`", answer["gtin"], other["lot"])

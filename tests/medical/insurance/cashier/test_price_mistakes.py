@@ -57,10 +57,10 @@ async def test_unpaid_bills_follow_a_correction_and_paid_ones_are_listed(shop, i
     assert "no bill changes" in (await shop.prices.set(TABLETS, "0.30", mistake=True)).to_do[0]
     assert await debts(shop) == {"Early": 750, "Wang": 900, "Li": 0}
     assert (await shop.cashier.bill_of(wang)).to_do == ()
-    assert "90.00 CNY in place of 9.00 CNY" in (await shop.cashier.bill_of(li)).to_do[0]
+    assert "90.00 CNY in place of 9.00 CNY. Cancel" in (await shop.cashier.bill_of(li)).to_do[0]
     [sale] = (await shop.cashier.unpaid()).to_do
     assert sold.issued.full_number in sale
-    assert "6.00 CNY in place of 0.60 CNY" in sale
+    assert sale.endswith("6.00 CNY in place of 0.60 CNY. Correct the amount on its receipt.")
     await shop.cashier.cancel(paid.issued.id, "typing-error")
     assert (await shop.cashier.take(li)).issued.total == 900
     assert "Li" not in await debts(shop)
