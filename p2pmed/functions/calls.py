@@ -184,7 +184,7 @@ class _CheckedMethod:
 
     def _counts_as_done(self, way: WayIn) -> bool:
         """Whether it is a change without a transaction. A built-in page keeps track itself."""
-        is_change = self._marked.does and not self._declared.writes
+        is_change = self._declared.does and not self._declared.writes
         return bool(is_change) and (way.name == PYTHON.name or not self.is_built_in)
 
     def _check_limits(self, given: Mapping[str, Any], call: OperationCall) -> None:

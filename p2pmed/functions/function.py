@@ -123,8 +123,7 @@ class _Said(Value, kw_only=True):
     shows: Callable[..., Any] | None = None
     """From the desk and the texts that it names, the ``Thing`` that a village asks about."""
     turn: TurnMode | None = None
-    """How a change waits for other calls. If left out, a built-in one does as its function says,
-    and an application's waits for none."""
+    """How it waits for other calls; if left out, as its function says. It also marks a change."""
     typed: bool = True
     """Whether it has a command of its own."""
     ignored: tuple[str, ...] = ()
@@ -385,8 +384,9 @@ class Function(Value, kw_only=True):
     """Without effect: every service is built when it is first used."""
     staff: tuple[str, ...] = ()
     """Staff roles, beside the administrator, for those of its changes that declare none."""
-    turn: TurnMode = TurnMode.ALONE
-    """Of a built-in function: how those of its changes wait for other calls that do not say."""
+    turn: TurnMode | None = None
+    """The turn of its changes that declare none. If left out, a built-in function's run ``ALONE``,
+    and an application's wait for nothing."""
     kinds: tuple[str, ...] = ()
     """Modules whose ``KINDS`` are its transaction types."""
     tasks: tuple[str, ...] = ()
@@ -497,13 +497,17 @@ def _merged(own: tuple[Parameter, ...], around: tuple[Parameter, ...]) -> tuple[
     return (*(each for each in own if each.argument not in names), *around)
 
 
-def _refuse_unmarked_change(made: Act, method: Callable[..., Any]) -> None:
-    """A change that counted as a reading would take no turn, and be open to more roles."""
-    # An application's may lack an answer: released ones do.
-    lacks_answer = made.answer is NoneType and method.__module__.startswith("p2pmed.")
-    if (made.turn or lacks_answer) and not made.changes:
+def _marked_if_change(made: Act, method: Callable[..., Any]) -> Act:
+    """Keep a change from counting as a reading, which takes no turn and is open to more roles."""
+    if made.changes:
+        return made
+    if made.turn:
+        return replace(made, does="Save")
+    # Released applications have such operations, and keep their roles.
+    if made.answer is NoneType and method.__module__.startswith("p2pmed."):
         name = method.__name__
         raise TypeError(f"{name} counts as a reading: return a receipt, or give it `does`")
+    return made
 
 
 def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
@@ -525,7 +529,7 @@ def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
         parameters=tuple(each for each in given if not each.says.hidden),
         answer=typing.get_type_hints(value, include_extras=True)["return"],
     )
-    _refuse_unmarked_change(made, value)
+    made = _marked_if_change(made, value)
     if marked.roles is not None:
         return made
     if made.changes:

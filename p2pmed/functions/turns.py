@@ -11,7 +11,9 @@ class TurnMode(Enum):
     ALONE = auto()
     """It waits for all earlier turns, and nothing runs beside it."""
     SHARED = auto()
-    """It checks only its own subject and one common resource, so calls about others overlap."""
+    """It waits only for calls about the same ``patient``, and for those that run alone. All else
+    that it checks is unprotected, but for a built-in one's shelf. Without a patient, or without
+    medicine, it runs alone."""
     NONE = auto()
     """It only adds, goes through all entries, waits for another system, or has a lock of its own.
     The operations that it calls take their own turns."""

@@ -10,7 +10,8 @@ import inspect
 from collections.abc import Hashable, Iterable
 from enum import Enum, auto
 from functools import cache
-from typing import Final, get_args
+from types import NoneType
+from typing import Annotated, Any, Final, Literal, get_args, get_origin
 
 import msgspec
 
@@ -18,6 +19,7 @@ from p2pmed.wire.codec import Wire
 
 SHORT_BYTES: Final = 64
 """Ids, keys and signatures are no longer than this. A longer byte string may be sealed content."""
+_PLAIN: Final = (int, str, Enum, NoneType)
 
 
 class Trait(Enum):
@@ -81,11 +83,18 @@ def _opaque_field(body: type[msgspec.Struct]) -> str:
     return ""
 
 
-def _is_opaque(hint: object) -> bool:
-    if isinstance(hint, type):
-        return bool(_opaque_field(hint)) if issubclass(hint, msgspec.Struct) else hint is bytes
-    inner = get_args(hint)
-    if inner and inner[0] is bytes:
-        limits = (each.max_length for each in inner if isinstance(each, msgspec.Meta))
-        return not any(each is not None and each <= SHORT_BYTES for each in limits)
-    return any(map(_is_opaque, inner))
+def _is_opaque(hint: Any) -> bool:
+    """Whether a field of this type can hold a long byte string; an unknown type can."""
+    origin, inner = get_origin(hint), get_args(hint)
+    if origin is Annotated:
+        return _is_opaque(inner[0]) and not (inner[0] is bytes and any(map(_is_short, inner)))
+    if inner:
+        return origin is not Literal and any(_is_opaque(e) for e in inner if e is not ...)
+    if isinstance(hint, type) and issubclass(hint, msgspec.Struct):
+        return bool(_opaque_field(hint))
+    return not (isinstance(hint, type) and issubclass(hint, _PLAIN))
+
+
+def _is_short(note: object) -> bool:
+    limit = note.max_length if isinstance(note, msgspec.Meta) else None
+    return limit is not None and limit <= SHORT_BYTES

@@ -200,7 +200,8 @@ class ServiceHost:
     @cached_property
     def _taking_turns(self) -> Mapping[int, Act]:
         """An application's operations and the node's administration take one only if declared."""
-        is_among = self._function.service.startswith(self._node.desk.turn_takers)
+        function = self._function
+        is_among = function.turn or function.service.startswith(self._node.desk.turn_takers)
         found = self._operations.items()
         return {mark: e for mark, e in found if e.changes and (is_among or e.turn)}
 

@@ -1,4 +1,4 @@
-from typing import Annotated, get_args
+from typing import Annotated, Literal, NewType, get_args
 
 import msgspec
 import pytest
@@ -45,6 +45,8 @@ def built_in(base=Wire, **fields):
     [
         (built_in(day=int, ciphertext=bytes), "ciphertext"),
         (built_in(note=Annotated[bytes, msgspec.Meta(max_length=65)] | None), "note"),
+        (built_in(blob=NewType("Blob", bytes)), "blob"),
+        (built_in(parts=Annotated[tuple[bytes, ...], msgspec.Meta(max_length=2)]), "parts"),
         (built_in(keys=tuple[Wrapped, ...]), "keys"),
         (built_in(copies=tuple[Letter, ...]), "copies"),
         (built_in(Letter, day=int), "sealed"),
@@ -63,6 +65,12 @@ def test_plain_fields_need_no_readership_whatever_they_are_called():
     signature = Annotated[bytes, msgspec.Meta(max_length=64)]
     body = built_in(sealed_at=TimeMs, is_wrapped=bool, sealed_by=Bytes32, seal=signature)
     assert declared(body).traits == ()
+    assert declared(built_in(seal=Literal["wax"] | None, days=tuple[int, ...])).traits == ()
+
+
+def test_no_built_in_type_has_two_effects_on_reads():
+    types = Registry(built_in_kinds(medicine=True))
+    assert types.having(EffectOnReads.NONE).isdisjoint(types.having(EffectOnReads.ADDS))
 
 
 def test_an_applications_type_needs_no_trait():

@@ -5,8 +5,10 @@ import asyncio
 import pytest
 
 from p2pmed.functions import Desk, Function, TurnMode, Written, act
+from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.kinds import Wire, transaction
 from p2pmed.testing import local_network
+from p2pmed.values import replace
 
 
 class Lent(Wire):
@@ -30,7 +32,7 @@ class Loans:
             await self._desk.submit(Lent(thing))
             self.lent.append(thing)
 
-    @act(does="Lend", turn=TurnMode.ALONE)
+    @act(turn=TurnMode.ALONE)
     async def alone(self, thing: str) -> None:
         """Lend a thing."""
         await self._lend_if_free(thing)
@@ -51,27 +53,31 @@ class Loans:
         return Written(receipt=await self._desk.submit(Lent(thing)))
 
 
-class Careless(Loans):
-    @act(turn=TurnMode.ALONE)
-    async def reading(self) -> None:
-        """Do nothing."""
-
-
-def loans(service="Loans"):
-    service = f"{__name__}:{service}"
-    return Function(name="loans", help="", service=service, attribute="loans", kinds=(__name__,))
+LOANS = Function(
+    name="loans", help="", service=f"{__name__}:Loans", attribute="loans", kinds=(__name__,)
+)
 
 
 @pytest.fixture
 async def service():
-    async with local_network("clinic", functions=[loans()]) as network:
+    async with local_network("clinic", functions=[LOANS]) as network:
         yield network.nodes[0].service("loans")
 
 
-@pytest.mark.parametrize(("name", "times"), [("alone", 1), ("beside", 2)])
-async def test_it_takes_a_turn_only_if_it_says_so(service, name, times):
-    await asyncio.gather(*(getattr(service, name)("crutch") for _ in range(2)))
+@pytest.mark.parametrize(
+    ("name", "usual", "times"),
+    [("alone", None, 1), ("beside", None, 2), ("beside", TurnMode.ALONE, 1)],
+)
+async def test_it_takes_a_turn_only_if_it_or_its_function_says_so(name, usual, times):
+    async with local_network("clinic", functions=[replace(LOANS, turn=usual)]) as network:
+        service = network.nodes[0].service("loans")
+        await asyncio.gather(*(getattr(service, name)("crutch") for _ in range(2)))
     assert service.lent == ["crutch"] * times
+
+
+def test_one_that_declares_a_turn_has_a_changes_roles():
+    roles = {each.name: each.roles for each in LOANS.acts()}
+    assert roles["alone"] == roles["receipted"] == ADMINISTRATOR
 
 
 async def test_a_reading_that_writes_is_logged(service, caplog):
@@ -81,12 +87,6 @@ async def test_a_reading_that_writes_is_logged(service, caplog):
     assert "counts as a reading" not in caplog.text
     await service.unmarked("bed")
     assert "loans.unmarked has written, but counts as a reading" in caplog.text
-
-
-def test_a_reading_cannot_declare_a_turn():
-    [(name, (_, why))] = loans("Careless").faulty_acts().items()
-    assert name == "loans.reading"
-    assert "return a receipt, or give it `does`" in why
 
 
 def test_a_built_in_operation_without_an_answer_must_be_marked_as_a_change():

@@ -20,6 +20,7 @@ from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
 from p2pmed.kinds.roles import CARERS, Role, roles
+from p2pmed.kinds.traits import NotSealed
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMED,
@@ -112,6 +113,7 @@ def _check_publish(act: Act[ProductPublish], view: View) -> Checked:
     everywhere=True,
     roles=roles(Role.INSURER),
     since=5,
+    traits=(NotSealed.PUBLIC,),
 )
 def _publish(act: Act[ProductPublish], view: View) -> None:
     """Refused `not_the_party` unless the author is the insurer named, `product_exists` for a
