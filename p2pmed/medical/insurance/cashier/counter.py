@@ -49,6 +49,7 @@ from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.stockbook import (
+    Kept,
     ask_about_amount,
     counted,
     item_at,
@@ -293,6 +294,13 @@ class SoldGoods:
 
     def _untaken(self, line: SoldItem, code: str) -> list[str]:
         """Say that a line took nothing; only of goods is that a warning."""
+        if code and self._loose.lying(replace(self._loose.store, kind=Kept.WAY), item=code):
+            text = say_check(
+                "CAREFUL: the stock of {0} was not lowered: the book has it as on its way here. "
+                "Record that it has come, and then count it.",
+                line.item,
+            )
+            return [text]
         if self._is_stock(line, code):
             return [_not_lowered(line)]
         if self._buyer:  # a further item of a visit is usually a service

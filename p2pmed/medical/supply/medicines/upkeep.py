@@ -17,9 +17,7 @@ from p2pmed.ledger.partly import partly
 from p2pmed.medical.record.access.shared_rows import send_rows
 from p2pmed.medical.supply import stockbook
 from p2pmed.medical.supply.drugs import full_months, lots_on, shelf_of
-from p2pmed.medical.supply.shops import (
-    store_place,
-)
+from p2pmed.medical.supply.shops import is_shop, store_place
 from p2pmed.medical.supply.stockbook.counts import counted_items, has_timed_counts, settlements
 from p2pmed.medical.supply.stockbook.rests import rest_entries
 from p2pmed.medical.supply.stockbook.rules import StockUndo
@@ -111,7 +109,8 @@ async def book_all(node: MedicinesContext) -> int:
 
 def keeps_stock(desk: Desk) -> bool:
     """Whether this place keeps a stock book, of loose goods or of packs."""
-    if first_days(desk, store_place(desk), shelved=True):
+    # A shop's book begins when the clinic sends it goods: it may sell before anybody presses.
+    if first_days(desk, store_place(desk), shelved=not is_shop(desk.state(), desk.key)):
         return True
     return any(lots_on(desk, shelf_of(desk.state(), desk.key)))
 

@@ -74,6 +74,25 @@ async def test_a_shop_has_its_own_shelf_and_drawer(village):
     assert ([*MEMBERS.scan(shop.state())], {*shop.desk.secrets()}) == (members, keys)
 
 
+async def test_a_sale_of_goods_that_are_still_on_their_way_says_that_the_stock_stays(village):
+    clinic, shop = village.clinic, village.shop
+
+    async def notes():
+        sold = await shop.cashier.sell(lines=(f"{NAME}:1:0.10",), currency="CNY", from_stock=True)
+        return sold.goods
+
+    await shop.stock.shop()
+    await village.sync()
+    assert await notes() == ()  # it may never keep a book
+    await clinic.stock.move(NAME, "48", "shop")
+    await village.sync()
+    [note] = await notes()
+    assert "not lowered: the book has it as on its way here" in note
+    await shop.stock.receive(NAME, "48", sent=True)
+    assert "CAREFUL" not in str(await notes())
+    assert lying(shop) == 47
+
+
 async def test_a_shared_shelf_is_parted_by_counts_or_by_sending_goods(village):
     clinic, shop = village.clinic, village.shop
     earlier = await sell(shop, 5, "0.50")
