@@ -116,6 +116,8 @@ def _limits(answer: Mapping[str, Any]) -> Iterator[str]:
             "prescriptions. Those stay on the computer that has them.",
             joined(", ", map(say_code, kept)),
         )
+        # A newcomer's stricter policy guards its own patients: it cannot close the shared key.
+        yield say("But each computer reads all that the clinic's own policy gives its shared key.")
     if answer.get("is_put_out"):
         yield say("This computer was put out of its clinic, and gets nothing new from it.")
     if count := answer.get("patients_with_old_keys"):

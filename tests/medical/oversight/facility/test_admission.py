@@ -249,7 +249,7 @@ async def test_an_admission_shares_what_both_policies_allow_and_says_the_rest(la
     await laptops.sync(*both)
     shown = await east.facility.admit(west.key)
     assert shown.kept_back == (Category.HIV_STI,)
-    assert "Not shared" in clinic_lines(plain(shown))[-1]
+    assert "Not shared" in clinic_lines(plain(shown))[-2]
     await east.consent.own_place.run()
     await laptops.sync(*both)
     await east.consent.hand_out(category=Category.SURGERY, audiences=["facility"])
@@ -260,6 +260,21 @@ async def test_an_admission_shares_what_both_policies_allow_and_says_the_rest(la
     await west.consent.share_restricted()
     await laptops.sync(*both)
     assert (Category.HIV_STI in east.opener.ring(hers).categories) == bool(strict)
+
+
+@pytest.mark.parametrize("way", ["one place"])
+async def test_an_admission_says_that_the_shared_key_opens_to_a_stricter_laptop(laptops):
+    east, west, north = [await laptops.open(each) for each in ("East", "West", "North")]
+    await north.consent.hand_out(category=Category.HIV_STI, audiences=["device"])
+    await laptops.sync(east, west, north)
+    await east.consent.hand_out(category=Category.HIV_STI, audiences=["facility"])
+    await laptops.admit(east, west)
+    ours, hers = await register(east), await register(north, "Moe")
+    shown = await east.facility.admit(north.key)
+    await laptops.sync(east, west, north)
+    assert Category.HIV_STI in north.opener.ring(ours).categories
+    assert Category.HIV_STI not in east.opener.ring(hers).categories
+    assert "reads all that the clinic's own policy gives" in clinic_lines(plain(shown))[-1]
 
 
 @invited
