@@ -32,6 +32,7 @@ from p2pmed.wire.text import digits, is_printable
 
 STAFF_BYTES_MAX: Final = 8 * 1024
 NAME_CHARS_MAX: Final = 64
+ENVELOPE: Final = "envelope"
 WORDS_CHARS_MIN: Final = 8
 PIN_CHARS_MIN: Final = 4
 BOXES_MAX: Final = 8
@@ -65,6 +66,11 @@ class StaffFile(Wire):
     pin: _Way | None
     boxes: Annotated[bytes, msgspec.Meta(max_length=sealing.WRAP_BYTES + BOXES_MAX * 32)]
     """The device's box secrets, wrapped to ``box_key``."""
+
+    @property
+    def is_person(self) -> bool:
+        """Whether it is somebody's account, and neither the home's own nor the envelope's."""
+        return not self.anonymous and self.name != ENVELOPE
 
 
 class _Content(Wire):

@@ -192,7 +192,7 @@ class MeshStatus(AttributeDict):
             (dict, "restarted_from waiting_types"),
             (list, "rules_wait_for seats learners waits motions"),
             (list, "could_merge expects expected_by turned_away"),
-            (type(None), "seat next_election_ms moves_to villages_max"),
+            (type(None), "edition seat next_election_ms moves_to villages_max"),
         )
         for name in names.split()
     }

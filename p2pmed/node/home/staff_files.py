@@ -21,6 +21,7 @@ import msgspec
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, Conflict, DecodeError, Locked, NotFound
+from p2pmed.identity import staff
 from p2pmed.identity.staff import STAFF_BYTES_MAX, StaffFile, make_staff, read_staff
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.sentences import say
@@ -34,7 +35,7 @@ SUFFIX: Final = ".staff"
 TRIES_SUFFIX: Final = ".tries"
 DEFAULT_NAME: Final = "keeper"
 """Who is made with the home, and opened by its passphrase."""
-ENVELOPE: Final = "envelope"
+ENVELOPE: Final = staff.ENVELOPE
 """The staff member that a sealed paper is (``home/envelope.py``): meant only where it is named."""
 STAFF_MAX: Final = 64
 PIN_TRIES_MAX: Final = 10

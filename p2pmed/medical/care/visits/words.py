@@ -19,6 +19,7 @@ LISTS: Final = {
     "open": say("Came on an earlier day, and nobody wrote how it ended"),
     "apart": say("Changed on two devices: check the medicines"),
     "clashes": say("Entered while two computers were apart"),
+    "twice": say("Entered on two computers: once or twice?"),
     "missed": say("Missed visits"),
     "came": say("Referrals that came"),
     "sent": say("Sent, no answer"),
@@ -56,7 +57,7 @@ def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:
         when = say("since {0}", moment(row["since"])[11:])
     if row.get("taken_by"):
         when = say("called in by {0}", row["taken_by"])
-    if name == "clashes":
+    if name in ("clashes", "twice"):
         when = row["record"][:8]
     if name == "apart":
         when = say("visit {0}", row["record"][:8])
