@@ -6,7 +6,7 @@ from enum import Enum, auto
 
 
 class TurnMode(Enum):
-    """What an operation declares by ``@act(turn=...)``."""
+    """How an operation waits for concurrent calls; it declares one by ``@act(turn=...)``."""
 
     ALONE = auto()
     """It waits for all earlier turns, and nothing runs beside it."""

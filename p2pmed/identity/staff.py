@@ -69,7 +69,7 @@ class StaffFile(Wire):
 
     @property
     def is_person(self) -> bool:
-        """Whether it is somebody's account, and neither the home's own nor the envelope's."""
+        """Whether it is a named person's account: not the default one, nor the recovery paper's."""
         return not self.anonymous and self.name != ENVELOPE
 
 

@@ -42,7 +42,7 @@ class ReadersChange(StrEnum):
 
 
 class MedicalTrait(Enum):
-    """What else medical code needs to know of a type."""
+    """Traits of a transaction type that referrals, and the check for clashes, look for."""
 
     CHANGES_LETTERS = auto()
     """Despite its ``EffectOnReads``, it may change a line that a referral's letter quotes."""
