@@ -13,10 +13,12 @@ import skipping_time
 from p2pmed import MeshPolicy, open_node
 from p2pmed.errors import CredentialError
 from p2pmed.kinds import Concerns, EntryReach, Wire, transaction
+from p2pmed.ledger.state import BlockContext, Layer
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.referrals import ahead
 from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.medical.runtime.proofs.service import prove
+from p2pmed.mesh.copies import applied_before
 from p2pmed.mesh.posts import TOPICS
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.node.core.copies.copy_server import CopyServer
@@ -377,6 +379,23 @@ def test_a_prescription_of_an_expired_hospital_counts_once_that_is_renewed(monke
             assert not is_lapsed(mu.desk.state(), entry.id)
             [line] = (await mu.charts.show(patient)).medicines.lines
             assert line.text.startswith("Zinc")
+
+    skipping_time.run(story, 1)
+
+
+def test_an_expired_copy_that_comes_with_its_log_stops_waiting_for_the_renewal(monkeypatch):
+    """It is judged with its log, so resuming it as well would apply it twice."""
+
+    async def story(move_wall):
+        scene = prescribed_while_expired(monkeypatch, move_wall, is_village_away=True)
+        async with scene as (_, mu, _, entry):
+            view = Layer(mu.desk.state())
+            context = BlockContext(
+                network=mu.desk.network, ledger=mu.ledger, height=1, time_ms=0, provisional=False
+            )
+            assert is_lapsed(view, entry.id)
+            assert not applied_before(view, entry, context)
+            assert not is_lapsed(view, entry.id)
 
     skipping_time.run(story, 1)
 

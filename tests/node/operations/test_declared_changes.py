@@ -37,6 +37,11 @@ class Loans:
         """Lend a thing."""
         await self._lend_if_free(thing)
 
+    @act(does="Lend", turn=TurnMode.NONE)
+    async def never(self, thing: str) -> None:
+        """Lend a thing."""
+        await self._lend_if_free(thing)
+
     @act(does="Lend")
     async def beside(self, thing: str) -> None:
         """Lend a thing."""
@@ -66,7 +71,12 @@ async def service():
 
 @pytest.mark.parametrize(
     ("name", "usual", "times"),
-    [("alone", None, 1), ("beside", None, 2), ("beside", TurnMode.ALONE, 1)],
+    [
+        ("alone", None, 1),
+        ("beside", None, 2),
+        ("beside", TurnMode.ALONE, 1),
+        ("never", TurnMode.ALONE, 2),
+    ],
 )
 async def test_it_takes_a_turn_only_if_it_or_its_function_says_so(name, usual, times):
     async with local_network("clinic", functions=[replace(LOANS, turn=usual)]) as network:
@@ -78,6 +88,10 @@ async def test_it_takes_a_turn_only_if_it_or_its_function_says_so(name, usual, t
 def test_one_that_declares_a_turn_has_a_changes_roles():
     roles = {each.name: each.roles for each in LOANS.acts()}
     assert roles["alone"] == roles["receipted"] == ADMINISTRATOR
+
+
+def test_its_own_button_stays_beside_a_turn():
+    assert [each.does for each in LOANS.acts() if each.turn] == ["Save", "Lend"]
 
 
 async def test_a_reading_that_writes_is_logged(service, caplog):
