@@ -89,7 +89,7 @@ def _revoked(lookup: Lookup, patient: bytes, grant: bytes) -> int:
 
 
 def _asked_again(lookup: Lookup, names: Iterable[bytes]) -> None:
-    """Older rules cannot record that she was asked, so under them any new entry counts for that."""
+    """Older rules cannot record that she was asked, so under them anybody's new work counts."""
     if lookup.knows(ASKED):
         lookup.dealt_with(gaps_asked_about(lookup.unrecorded, names))
 

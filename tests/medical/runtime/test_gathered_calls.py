@@ -294,6 +294,13 @@ async def test_a_long_load_holds_nobody_up_and_a_short_one_takes_a_turn(node):
     await short
 
 
+async def test_a_call_that_is_given_a_files_path_takes_no_turn(node, tmp_path):
+    (scan := tmp_path / "scan.txt").write_text("A letter")
+    attaching = asyncio.create_task(node.attachments.attach_file(await registered(node), scan))
+    async with node.desk.turns.turn(), asyncio.timeout(30):
+        assert (await attaching).receipt.verdict.applied
+
+
 @pytest.fixture
 def followed(monkeypatch):
     """The entries that the views have looked at."""

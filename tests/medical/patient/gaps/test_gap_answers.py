@@ -10,8 +10,10 @@ from p2pmed.aio.clock import SystemClock
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.identity.keys import short_id
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.record.matching import SEALED_BYTES, MatchEntry
 from p2pmed.mesh.gap_answers import GapAnswer, LaterWork
 from p2pmed.mesh.seat_changes import MeshLeave
+from p2pmed.node.core.partial.answering import CountyLookup
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.restore_gap import write_gaps
 from p2pmed.testing.homes import local_network
@@ -172,6 +174,19 @@ async def test_of_answers_given_apart_the_more_cautious_counts(places):
     await desk.gaps.answer("nothing")
     await places.sync(desk, mu)
     assert await cautioned(mu, every) == every[:1]
+
+
+async def test_under_older_rules_work_ends_her_caution_and_an_index_does_not(places, monkeypatch):
+    monkeypatch.setattr(CountyLookup, "knows", lambda *_: False)
+    [lu] = await people(mu := await places.start("clinic", "shan/mu"), "Lu")
+    mu = await places.restore(mu)
+    now = SystemClock.wall_ms
+    monkeypatch.setattr(SystemClock, "wall_ms", lambda clock: now(clock) + 60_000)
+    index = MatchEntry(scope=bytes(16), epoch=0, sealed=bytes(SEALED_BYTES))
+    assert (await mu.submit(index, patient=lu)).verdict.applied
+    assert (await dated(mu, lu))[0]
+    await mu.visits.record(lu, reasons=["Cough"])
+    assert not (await dated(mu, lu))[0]
 
 
 async def test_the_question_waits_for_the_first_sync_with_a_county(places):
