@@ -162,7 +162,11 @@ def clinics(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Clinics]:
 def records(clinics: Clinics) -> list[str]:
     """Three found, a fourth joins, one falls around the seal, two remove one; what they wrote."""
     anna, bo, chen, _ = (clinics.homes[name] for name in NAMES)
-    clinics.until("all in sight", lambda: len(clinics.say("anna", "peers").get("peers", [])) == 3)
+    # A founder accepts only once it sees the other founders too, and not just the proposer.
+    clinics.until(
+        "all in sight",
+        lambda: all(len(clinics.say(name, "peers").get("peers", [])) == 3 for name in NAMES),
+    )
     keys = {row["name"]: row["device"] for row in clinics.say("anna", "peers")["peers"]}
     me = clinics.say("anna", "status")["device"]
     founding = start(
@@ -173,9 +177,10 @@ def records(clinics: Clinics) -> list[str]:
             "an offer", lambda name=name: bool(clinics.say(name, "mesh", "offers")["offers"])
         )  # type: ignore[misc]
     accepting = [start("mesh", "accept", me[:12], "--home", home) for home in (bo, chen)]
+    # These first: the founder would wait five minutes for one that has failed.
+    for done in map(end, accepting):
+        assert done.returncode == 0, done.stderr
     ledger = answer(end(founding))["ledger"]
-    for process in accepting:
-        assert end(process).returncode == 0
     records = [clinics.record("anna")]
 
     clinics.until("dao has heard of it", lambda: clinics.mesh("dao")["ledger"] == ledger)
