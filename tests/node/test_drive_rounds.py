@@ -19,12 +19,13 @@ from p2pmed.bench.load import records, registration
 from p2pmed.errors import DiskFull
 from p2pmed.functions.columns import answer_lines
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.lane import is_side_log
+from p2pmed.ledger.lane import copy_log_of, is_side_log
 from p2pmed.node.core.anchors import rounds
 from p2pmed.node.home.backup import copy_home, restore_home
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.stick import early, exchanging, notes, signed_file, space
 from p2pmed.node.stick.contents import inspect_file
+from p2pmed.node.stick.difference import Want, difference
 from p2pmed.storage.new_file import NewFile
 from p2pmed.sync.bundle import BundleReader, LaneFrame
 from p2pmed.system.files import temporary_name
@@ -227,6 +228,17 @@ async def test_villages_without_a_county_and_a_carrier_pass_records_on(county):
     assert has_all(office, mu)
     await drives.visit(drives.new(), carrier, mu, carrier, mu)
     assert has_all_facts(mu, office)
+
+
+async def test_a_village_sends_its_records_before_its_copy_log(county):
+    """A log's name is random, and must not decide what a small drive carries."""
+    mu = await county.open("clinic", "shan/mu")
+    await county.drives.visit(county.drives.new(), mu, county.office, mu)
+    main = (await work(mu, 20)).lane
+    assert mu.desk.logs.next_seq(copy_log_of(main))
+    want = Want({}, [copy_log_of(main).to_bytes(), main.to_bytes()])
+    found = await difference(mu, [want], room=4096, most=4096)
+    assert [*found.spans.of] == [main.to_bytes()]
 
 
 @pytest.mark.lengthy

@@ -113,8 +113,17 @@ def _lacking(
 
 
 def _in_order(series: Iterable[bytes], counties: Mapping[bytes, object]) -> list[bytes]:
-    """Blocks after the entries that they order, and a county's after those that it anchors."""
-    return sorted(series, key=lambda each: (is_ledger(each), each in counties))
+    """Blocks after the entries that they order, and a county's after those that it anchors.
+
+    Copy logs follow the other logs: they only name records that are stored elsewhere too.
+    """
+
+    def rank(each: bytes) -> tuple[bool, bool]:
+        if is_ledger(each):
+            return True, each in counties
+        return False, is_copy_log(LaneKey.from_bytes(each))
+
+    return sorted(series, key=rank)
 
 
 def _measure(node: Operator, series: bytes, start: int, end: int, page: int) -> tuple[int, int]:
