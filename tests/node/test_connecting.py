@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -47,14 +49,19 @@ async def test_connect_and_close(home: Path) -> None:
             await again.close()
 
 
-async def test_what_goes_wrong_is_raised_and_nothing_stays_open(home: Path) -> None:
-    """The wrong passphrase, and a caller who gives up."""
+async def test_what_goes_wrong_is_raised_and_nothing_stays_open(home: Path, caplog) -> None:
+    """The wrong passphrase, and a caller who gives up later each time, until it is too late."""
     with pytest.raises(p2pmed.Locked):
         await p2pmed.connect(home, passphrase="another")
-    opening = asyncio.create_task(p2pmed.connect(home, passphrase=PASSPHRASE, network=False))
-    await asyncio.sleep(0.01)
-    opening.cancel()
-    with pytest.raises(asyncio.CancelledError):
-        await opening
-    node = await p2pmed.connect(home, passphrase=PASSPHRASE, network=False)
-    await node.close()
+    for attempt in count():
+        opening = asyncio.create_task(p2pmed.connect(home, passphrase=PASSPHRASE, network=False))
+        for _ in range(2**attempt):  # turns of the loop: a fast machine opens within any sleep
+            await asyncio.sleep(0)
+        if not opening.cancel():
+            break
+        with pytest.raises(asyncio.CancelledError):
+            await opening
+    await opening.result().close()
+    assert attempt > 0
+    gc.collect()  # asyncio reports an exception that nobody read when its future is freed
+    assert "connecting.py" not in caplog.text

@@ -44,6 +44,7 @@ def _kept_open(
         try:
             node = await asyncio.shield(opened)
         except asyncio.CancelledError:
+            opened.cancel()  # nobody will read it, and asyncio would log an exception left in it
             keeping.cancel()
             await asyncio.wait({keeping})
             raise
