@@ -176,8 +176,9 @@ async def test_any_backup_goes_on_with_the_database(county, access, tmp_path, mo
             assert (await ask(seat, "vaccines.show", patient=patient.hex()))["record_incomplete"]
         await goes_on(seat)
         await write(seat, await register(seat), 1)
+        written = ids_of(seat)  # the seat goes on writing by itself, also once it is fed
         await fed(county, seat)
-        assert names < ids_of(seat) <= await county.ids()
+        assert names < written <= await county.ids()
         assert not (await seat.charts.show(patient)).awaited
     assert seat.inner.replica.home.founding.genesis.predecessor != before
     assert "database_failed" not in found(seat)
