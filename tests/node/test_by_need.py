@@ -13,12 +13,13 @@ import skipping_time
 from p2pmed import MeshPolicy, open_node
 from p2pmed.errors import CredentialError
 from p2pmed.kinds import Concerns, EntryReach, Wire, transaction
-from p2pmed.ledger.state import BlockContext, Layer
+from p2pmed.ledger.lane import copy_log_of
+from p2pmed.ledger.state import BlockContext, Layer, Verdict
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.referrals import ahead
 from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.medical.runtime.proofs.service import prove
-from p2pmed.mesh.copies import applied_before
+from p2pmed.mesh.copies import Taker, applied_before, forget_copy, note_unconnected
 from p2pmed.mesh.posts import TOPICS
 from p2pmed.mesh.renewals import is_lapsed
 from p2pmed.node.core.copies.copy_server import CopyServer
@@ -268,6 +269,10 @@ def test_a_local_entry_about_a_shared_patient_goes_only_where_it_is_cited():
             assert mu.find(note.id) is None
             await town.desk.cite([stranger], [note.id])
             await rest()
+            # As when the entry reaches the county after its citation.
+            list(town.inner.core.component(CopyServer)._recipients.consider(note.entry))
+            await register(town, "Next")
+            await rest()
             assert mu.find(note.id) is None
             await town.desk.cite([patient], [note.id])
             await rest()
@@ -383,8 +388,28 @@ def test_a_prescription_of_an_expired_hospital_counts_once_that_is_renewed(monke
     skipping_time.run(story, 1)
 
 
-def test_an_expired_copy_that_comes_with_its_log_stops_waiting_for_the_renewal(monkeypatch):
-    """It is judged with its log, so resuming it as well would apply it twice."""
+def come_with_log(village, entry, view, context):
+    assert not applied_before(view, entry, context)
+
+
+def take_again(village, entry, view, context):
+    forget_copy(view, entry.id)
+    note_unconnected(view, entry, context)
+    logs, applies = village.desk.logs, lambda *_, **__: Verdict(code="applied")
+    taker = Taker(
+        rules=village.inner.core.registry,
+        execute=applies,
+        find=logs.find,
+        is_ordered=lambda *_: True,
+    )
+    copy_log = copy_log_of(village.desk.own_log)
+    for take in logs.entries(copy_log, 1, logs.next_seq(copy_log)):
+        taker.take(take, view, context)
+
+
+@pytest.mark.parametrize("judge", [come_with_log, take_again])
+def test_an_expired_copy_that_is_judged_again_stops_waiting_for_the_renewal(monkeypatch, judge):
+    """Resuming it as well would apply it twice."""
 
     async def story(move_wall):
         scene = prescribed_while_expired(monkeypatch, move_wall, is_village_away=True)
@@ -394,7 +419,7 @@ def test_an_expired_copy_that_comes_with_its_log_stops_waiting_for_the_renewal(m
                 network=mu.desk.network, ledger=mu.ledger, height=1, time_ms=0, provisional=False
             )
             assert is_lapsed(view, entry.id)
-            assert not applied_before(view, entry, context)
+            judge(mu, entry, view, context)
             assert not is_lapsed(view, entry.id)
 
     skipping_time.run(story, 1)
