@@ -231,14 +231,15 @@ async def test_villages_without_a_county_and_a_carrier_pass_records_on(county):
 
 
 async def test_a_village_sends_its_records_before_its_copy_log(county):
-    """A log's name is random, and must not decide what a small drive carries."""
+    """A log's name is random, and must not decide what a small drive carries. Blocks come last."""
     mu = await county.open("clinic", "shan/mu")
     await county.drives.visit(county.drives.new(), mu, county.office, mu)
     main = (await work(mu, 20)).lane
     assert mu.desk.logs.next_seq(copy_log_of(main))
-    want = Want({}, [copy_log_of(main).to_bytes(), main.to_bytes()])
-    found = await difference(mu, [want], room=4096, most=4096)
-    assert [*found.spans.of] == [main.to_bytes()]
+    order = [main.to_bytes(), copy_log_of(main).to_bytes(), mu.ledger, county.office.ledger]
+    for room, expected in ((4096, order[:1]), (2**20, order)):
+        found = await difference(mu, [Want({}, order[::-1])], room, room)
+        assert [*found.spans.of] == expected
 
 
 @pytest.mark.lengthy
