@@ -341,7 +341,9 @@ class Facility:
         """Revoke each grant to a device of ``meet``, or else to this one."""
         keys = self._others.get(device, self.node).opener.secrets()
         for each in self.node.consent.readers(self.patient):
-            if each.grantee in keys:
+            # A grant ends those that came from it, and their ids decide which is listed first.
+            in_force = {reader.grant for reader in self.node.consent.readers(self.patient)}
+            if each.grantee in keys and each.grant in in_force:
                 await self.node.consent.withdraw(self.patient, each.grant, **named)
 
     async def renew_for(self, *devices):
