@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import asynccontextmanager
 
 import pytest
 import skipping_time
@@ -11,6 +12,7 @@ from p2pmed.node import county_questions
 from p2pmed.testing import local_network
 from tests.node.test_by_need import VILLAGE, referred, register, rest, two_villages
 from tests.node.test_neighbour_lists import neighbours, parcel
+from tests.node.test_sync_times import ask
 
 
 async def medicines(node, patient):
@@ -79,19 +81,37 @@ def test_a_cancellation_reaches_a_neighbour_that_is_known_only_from_the_countys_
     skipping_time.run(story, 1)
 
 
+@asynccontextmanager
+async def referred_onward():
+    """Tam refers its patient to Mu, and Mu to the hospital."""
+    async with local_network() as network, asyncio.timeout(7_200):
+        town = await network.open(network.home("hospital", place="shan/town"))
+        homes = (network.home("clinic", place=each) for each in ("shan/mu", "shan/tam"))
+        mu, tam = [await network.open(each, mesh=VILLAGE) for each in homes]
+        for node in (town, mu, tam):
+            await node.found_mesh()
+        await rest()
+        patient, prescription = await refer_with_warfarin(tam, mu)
+        await mu.referrals.send(patient, "shan/town", reason="A knee")
+        await rest()
+        yield tam, mu, town, patient, prescription
+
+
+def test_an_onward_letter_says_who_comes():
+    async def story(move_wall):
+        async with referred_onward() as (tam, _, town, patient, _):
+            assert [each.name for each in (await town.visits.today()).came] == ["Hla"]
+            await ask(tam, "patient.correct", patient=patient.hex(), family="Hlaing")
+            await rest()
+            assert [each.name for each in (await town.visits.today()).came] == ["Hlaing"]
+
+    skipping_time.run(story, 1)
+
+
 @pytest.mark.parametrize("change", ["cancelled", "stopped", "restricted", "filled"])
 def test_a_change_follows_an_onward_letter(change):
     async def story(move_wall):
-        async with local_network() as network, asyncio.timeout(7_200):
-            town = await network.open(network.home("hospital", place="shan/town"))
-            homes = (network.home("clinic", place=each) for each in ("shan/mu", "shan/tam"))
-            mu, tam = [await network.open(each, mesh=VILLAGE) for each in homes]
-            for node in (town, mu, tam):
-                await node.found_mesh()
-            await rest()
-            patient, prescription = await refer_with_warfarin(tam, mu)
-            await mu.referrals.send(patient, "shan/town", reason="A knee")
-            await rest()
+        async with referred_onward() as (tam, mu, town, patient, prescription):
             assert await medicines(town, patient) == ["Warfarin"]
             if change == "cancelled":
                 await tam.prescriptions.cancel(prescription, "typing-error")
@@ -105,5 +125,6 @@ def test_a_change_follows_an_onward_letter(change):
             for node in (mu, town):
                 assert await medicines(node, patient) == ["Warfarin"] * (change == "filled")
                 assert len((await node.inbox.of(patient)).items) == (change != "filled")
+                assert len((await node.visits.today()).results) == (change != "filled")
 
     skipping_time.run(story, 1)

@@ -38,7 +38,7 @@ from p2pmed.medical.record.access.addenda import (
     standing_versions,
 )
 from p2pmed.medical.record.access.ended_access import is_stopped
-from p2pmed.medical.record.access.lent_records import record_keys
+from p2pmed.medical.record.access.lent_records import version_key
 from p2pmed.medical.record.access.lookups import category_of
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, copies_under, copy_drafts
@@ -107,7 +107,7 @@ def _new_versions(
                 continue
             known.add(version)
             with suppress(*REQUEST_ERRORS, DecodeError):  # a colleague will send it
-                [key] = record_keys(node, entry.envelope.subject, [version])
+                key = version_key(node, entry.envelope.subject, version)
                 key = RecordKey(version, NO_KEY) if is_over else key
                 yield NewVersion(key, b"" if record == old else old)
 

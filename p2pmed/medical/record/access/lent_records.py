@@ -334,6 +334,17 @@ def record_keys(node: Records, patient: bytes, records: Iterable[bytes]) -> tupl
     return tuple(found)
 
 
+def version_key(node: Records, patient: bytes, record: bytes) -> RecordKey:
+    """As ``record_keys``, but a patient's details may also open by a key that was lent here.
+
+    A place that refers her onward has no other, and its receiver too must know who comes.
+    """
+    entry = node.find(record)
+    if entry and node.people.is_about(entry) and (key := node.opener.lent_records.key(entry)):
+        return RecordKey(record, key)
+    return record_keys(node, patient, [record])[0]
+
+
 def person_keys(node: Records, patient: bytes, *, room: int) -> tuple[RecordKey, ...]:
     """What opens who ``patient`` is, so that the receiver knows who comes.
 
@@ -344,5 +355,5 @@ def person_keys(node: Records, patient: bytes, *, room: int) -> tuple[RecordKey,
     if len(versions) > room:
         return ()
     with contextlib.suppress(Denied, NotFound):
-        return record_keys(node, patient, versions)
+        return tuple(version_key(node, patient, each) for each in versions)
     return ()
