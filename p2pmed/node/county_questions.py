@@ -39,7 +39,7 @@ from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.places import PlaceAsk, last_listed_ms
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import nodes_of
-from p2pmed.replica.county_sync.copies.need_mode import listings_thing
+from p2pmed.replica.county_sync.copies.need_mode import TAKES_LISTINGS, listings_thing
 from p2pmed.replica.county_sync.device_news import LINE_MS, DeviceGap, DeviceNews, LostPeriod
 from p2pmed.replica.county_sync.questions.answer_server import LOST, NAMED, CountyLookup, NamedGap
 from p2pmed.replica.county_sync.questions.kept_answers import Kept, Over, Rows, slot_of
@@ -282,10 +282,11 @@ class Asking:
         """Keep the county's answer about a patient, since entries written here rest on it."""
         self._node.inner.core.kept_answers.keep_for_good(patient)
 
-    def is_known_to_take_listings(self, place: str) -> bool:
-        """Before its first parcel: whether its logs and ledger show that, here or at the county."""
-        is_answered = self.result(listings_thing(), place.encode()) is not None
-        return is_answered or place in self._node.inner.core.by_need.taking_annexes()
+    def takes_listings(self, place: str) -> bool | None:
+        """What a place's logs and ledger show, here or at the county; ``None`` if nothing yet."""
+        here = self._node.inner.core.by_need.parcel_forms().get(place)
+        forms = {here, self.result(listings_thing(), place.encode())} - {None}
+        return TAKES_LISTINGS in forms if forms else None
 
     def verdicts_due(self) -> Thing | None:
         """The question about this place's anchored transactions, if it can be answered now."""
@@ -307,7 +308,7 @@ class Asking:
             await self._node.inner.ask(partial(AskQuestion, thing=listings_thing()))
 
     def _are_listings_due(self) -> bool:
-        """Daily, and at doubling pauses after the county has listed a village without naming it.
+        """Daily, and at doubling pauses after the county has listed a village that takes none.
 
         A new village is listed before its first entries show that it takes listings.
         """
@@ -318,7 +319,7 @@ class Asking:
         if age_ms < abs(kept.asked.time - last_listed_ms(desk.state())):
             return False
         villages = (e for e in desk.listed_places().values() if VILLAGE_ROLES.issuperset(e.roles))
-        return any(self.result(thing, each.place.encode()) is None for each in villages)
+        return any(self.result(thing, e.place.encode()) != TAKES_LISTINGS for e in villages)
 
     async def keep(self) -> None:
         """Background task: bring home the county's verdicts, and its word on the neighbours."""

@@ -25,6 +25,8 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.exchange.couriers.labels import LISTINGS, Label, Route
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.places import listed
+from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica.county_sync.copies.copy_messages import ExtractsFrom
 from p2pmed.replica.county_sync.copies.need_mode import listings_thing
 from p2pmed.replica.county_sync.scope import VILLAGE_ROLES
@@ -37,6 +39,7 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperatorPort, OperatorPort
 
 ANNEX: Final = "parcel annex"
+_TAKES_ANY: Final = ExtractsFrom(bytes(32), ANY_LISTS, 0)
 
 
 class Annex(Wire):
@@ -72,8 +75,8 @@ def reader_at(node: OperatorPort, place: str, route: Route, known: Known) -> Vis
 async def first_annex(node: FilesOperatorPort, place: str, route: Route, room: int) -> Annex:
     """That of a parcel with whole logs.
 
-    A neighbour that has sent none may sync by need, or may need the logs. So it gets listings too,
-    and takes whichever fits.
+    A neighbour that needed the logs, or that the county does not list, may sync by need by now. So
+    it gets listings too, and takes whichever fits.
     """
     note = _first_note(place) if room and _is_unknown_neighbour(node, place, route) else None
     reader = _reader_with(node, place, route, NOTHING, note)
@@ -90,7 +93,7 @@ def _is_unknown_neighbour(node: OperatorPort, place: str, route: Route) -> bool:
 
 
 def _first_note(place: str) -> Note:
-    return Note(0, (), place, extracts=(BY_NEED, ExtractsFrom(bytes(32), ANY_LISTS, 0)))
+    return Note(0, (), place, extracts=(BY_NEED, _TAKES_ANY))
 
 
 def _reader_with(
@@ -108,12 +111,32 @@ def _reader_with(
 
 def _note_of(node: OperatorPort, place: str, route: Route) -> Note | None:
     """What a place wants; ``None`` if it gets whole logs, as a member of this ledger does."""
-    theirs = route.last
-    if theirs is not None and (not theirs.hold or theirs.ledger == node.ledger):
+    theirs, note = route.last, route.note
+    if theirs is None:
+        # A village that cannot take listings says so with a parcel. Strangers cannot be recalled.
+        takes = node.desk.asking.takes_listings(place)
+        is_listed = _is_village_of_county(node, place) if takes is None else takes
+        return _first_note(place) if is_listed else None
+    if theirs.ledger == node.ledger:
         return None
-    if route.note is None and node.desk.asking.is_known_to_take_listings(place):
-        return _first_note(place)
-    return route.note
+    if note and _awaits_first_list(note) and _is_village_of_county(node, place):
+        return replace(note, extracts=(*note.extracts, _TAKES_ANY))
+    if not theirs.hold:
+        return None
+    return _first_note(place) if note is None and node.desk.asking.takes_listings(place) else note
+
+
+def _awaits_first_list(note: Note) -> bool:
+    """Whether its writer can sync by need, and has not begun to."""
+    return BY_NEED in note.extracts and all(e.incarnation != ANY_LISTS for e in note.extracts)
+
+
+def _is_village_of_county(node: OperatorPort, place: str) -> bool:
+    """Whether this device's county lists the place as a village, and it is in another ledger."""
+    desk, home = node.desk, node.desk.local_ledger
+    row = listed(node.state(), desk.logs).get(place)
+    seats = (desk.describe(each).place for each in (nodes_of(home.epoch) if home else ()))
+    return row is not None and VILLAGE_ROLES.issuperset(row.roles) and place not in seats
 
 
 async def ask_about_listings(node: OperatorPort, place: str, route: Route) -> None:
@@ -131,17 +154,17 @@ async def own_part_for(
     await node.inner.ask(partial(FromDrive, take=note))
     received_ms = desk.sync_times.received_ms
     files = await list_files(node, reader.part, asked)
-    listed = parts.PartList(node, [reader], Quota(room // 2))
-    raw = await listed.make()
-    want = due_to(node, reader, listed)
+    part_list = parts.PartList(node, [reader], Quota(room // 2))
+    raw = await part_list.make()
+    want = due_to(node, reader, part_list)
     found = await difference(node, [want], room - len(raw), room - len(raw))
     for county in desk.counties:
         found.spans.add(county, 0, 0)
-    own = replace(notes.own_note(node, ()), anchors_from=tuple(listed.anchors_from.values()))
+    own = replace(notes.own_note(node, ()), anchors_from=tuple(part_list.anchors_from.values()))
     ends = {each: want.up_to.get(each, 0) for each in want.series}
     short = (lane for lane, end in desk.logs.frontier() if ends.get(lane.to_bytes(), 0) < end)
     annex = Annex(own, raw, received_ms if found.fits else 0)
-    return OwnPartParcel(found.spans, annex, frozenset(short), listed.entries_listed, files)
+    return OwnPartParcel(found.spans, annex, frozenset(short), part_list.entries_listed, files)
 
 
 async def read_annex(node: OperatorPort, raw: bytes | None, sender: bytes) -> Annex | None:

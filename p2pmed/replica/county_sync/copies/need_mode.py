@@ -35,7 +35,7 @@ from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, Vill
 from p2pmed.replica.county_sync.copies.copy_messages import NEIGHBOURS_LIST
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.scope import Scope
-from p2pmed.replica.county_sync.whole_logs.filters import FilterClient
+from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, county_seats
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -54,6 +54,9 @@ its logs: after a restart of the county they do not come back together."""
 ANNEXES_SINCE: Final = 13
 """Every device of a ledger with this edition reads a parcel's annex."""
 LISTINGS_TOPIC: Final = "listings"
+TAKES_LISTINGS: Final = b""
+NEEDS_LOGS: Final = b"\x01"
+"""The results of that topic: what a parcel for a place has to have."""
 _CHANGED_OVER: Final = b"syncs by need"
 """Empty row of ``Space.LOCAL``: a county has listed for this device."""
 
@@ -145,19 +148,32 @@ class ByNeed:
 
     def look_up_listings(self, lookup: Lookup, arguments: Sequence[bytes]) -> None:
         """The county's answer to ``listings_thing``."""
-        for place in sorted(self.taking_annexes()):
-            lookup.result(place.encode(), b"")
+        for place, form in sorted(self.parcel_forms().items()):
+            lookup.result(place.encode(), form)
 
-    def taking_annexes(self) -> set[str]:
-        """The places whose logs and ledger here show that they take the listings of a parcel."""
-        home, found = self._shared_logs.home, set[str]()
+    def parcel_forms(self) -> dict[str, bytes]:
+        """By place, ``TAKES_LISTINGS`` or ``NEEDS_LOGS``, where its logs and ledgers here show it.
+
+        A new village shows neither while its county's first answer is on the road.
+        """
+        takers, able, unable, new = self.places(), set[str](), set[str](), set[str]()
         for ledger, _ in self._chains.heads():
             epoch, editions = self._chains.epoch(ledger), self._village_blocks.editions(ledger)
-            if epoch is not None and editions:
-                rules = registry_under(self._registry, editions[-1][1])
-                if rules is not None and rules.edition >= ANNEXES_SINCE:
-                    found.update(map(home, nodes_of(epoch)))
-        return found & self.places()
+            rules = registry_under(self._registry, editions[-1][1]) if editions else None
+            if epoch is None or rules is None:
+                continue
+            places = {*map(self._shared_logs.home, nodes_of(epoch))}
+            if is_new := rules.edition >= ANNEXES_SINCE:
+                new |= places
+            (able if is_new and not self._orders_countys_log(ledger) else unable).update(places)
+        forms = dict.fromkeys(unable - able, NEEDS_LOGS)  # a place may have had an earlier ledger
+        return forms | dict.fromkeys(new & takers, TAKES_LISTINGS)
+
+    def _orders_countys_log(self, ledger: bytes) -> bool:
+        """Whether a ledger has taken a county's whole log, as one does that holds everything."""
+        seats = county_seats(self._chains, self._watches)
+        logs = (log.key for seat in seats for log in self._logs.of_author(seat))
+        return any(self._village_blocks.ordered_next(ledger, each) > 1 for each in logs)
 
     def ceiling(self, lane: LaneKey) -> int:
         """The seq below which a log of another place is fetched while ``is_served``."""
