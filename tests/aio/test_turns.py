@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from p2pmed.aio import loop_yield
 from p2pmed.aio.loop_yield import next_tick, sleep_about, yield_to_loop
 
 
@@ -17,6 +18,14 @@ async def test_a_task_whose_timer_is_due_runs_before_the_next_step():
     asyncio.get_running_loop().call_later(0, due.set)
     await yield_to_loop()
     assert waiting.done()
+
+
+async def test_other_tasks_run_after_each_module_that_had_to_be_imported(monkeypatch):
+    steps = []
+    monkeypatch.setattr(loop_yield, "imported", steps.append)
+    monkeypatch.setattr(loop_yield, "yield_to_loop", AsyncMock(side_effect=lambda: steps.append(0)))
+    await loop_yield.import_in_turns(["first", "asyncio", "second"])
+    assert steps == ["first", 0, "second", 0]
 
 
 @pytest.mark.parametrize(("now", "slept"), [(10.25, 1.75), (11.75, 2.25), (12.0, 2.0)])
