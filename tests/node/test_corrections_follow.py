@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 import skipping_time
 
+from p2pmed.medical import ClinicVisit, VisitDiagnosis
 from p2pmed.node import county_questions
 from p2pmed.testing import local_network
 from tests.node.test_by_need import VILLAGE, referred, register, rest, two_villages
@@ -82,7 +83,7 @@ def test_a_cancellation_reaches_a_neighbour_that_is_known_only_from_the_countys_
 
 
 @asynccontextmanager
-async def referred_onward():
+async def referred_onward(refer=refer_with_warfarin):
     """Tam refers its patient to Mu, and Mu to the hospital."""
     async with local_network() as network, asyncio.timeout(7_200):
         town = await network.open(network.home("hospital", place="shan/town"))
@@ -91,7 +92,7 @@ async def referred_onward():
         for node in (town, mu, tam):
             await node.found_mesh()
         await rest()
-        patient, prescription = await refer_with_warfarin(tam, mu)
+        patient, prescription = await refer(tam, mu)
         await mu.referrals.send(patient, "shan/town", reason="A knee")
         await rest()
         yield tam, mu, town, patient, prescription
@@ -126,5 +127,33 @@ def test_a_change_follows_an_onward_letter(change):
                 assert await medicines(node, patient) == ["Warfarin"] * (change == "filled")
                 assert len((await node.inbox.of(patient)).items) == (change != "filled")
                 assert len((await node.visits.today()).results) == (change != "filled")
+
+    skipping_time.run(story, 1)
+
+
+def test_the_end_of_an_illness_or_of_a_reported_medicine_follows_an_onward_letter():
+    """Unlike a prescription, these came to the clinic in between with their keys."""
+
+    async def refer(sender, receiver):
+        patient = await register(sender, "Hla")
+        visit = ClinicVisit(diagnoses=(VisitDiagnosis("Asthma"),), takes=("Warfarin 5 mg",))
+        await sender.visits.save(patient, visit)
+        await sender.referrals.send(patient, receiver.desk.scope.own_place, reason="A knee")
+        await rest()
+        return patient, None
+
+    async def counts(node, patient):
+        chart = await node.charts.show(patient)
+        return len(chart.problems.lines), len(chart.medicines.lines)
+
+    async def story(move_wall):
+        async with referred_onward(refer) as (tam, mu, town, patient, _):
+            assert await counts(town, patient) == (1, 1)
+            await tam.episodes.cure(patient, "Asthma")
+            await rest()
+            assert [await counts(each, patient) for each in (mu, town)] == [(0, 1)] * 2
+            await tam.episodes.stop(patient, "Warfarin")
+            await rest()
+            assert [await counts(each, patient) for each in (mu, town)] == [(0, 0)] * 2
 
     skipping_time.run(story, 1)

@@ -74,7 +74,7 @@ async def due_addenda(
     quotes, records = quotes_in(sent.first), [*filter(node.find, sent.first)]
     withdrawn = [e for e in records if not standing_versions(node, all_versions(node.state(), e))]
     pairs, updates = [(each, each) for each in records], list[Draft]()
-    if quotes or withdrawn or _has_later_medicines(node, letter):
+    if quotes or withdrawn or _may_have_stops(node, letter):
         record = await _Record.read(node, letter)
         pairs += record.successors(records, withdrawn)
         updates += _updates(node, patient, record, quotes, key, sender, is_over=is_over)
@@ -84,7 +84,7 @@ async def due_addenda(
     return [*(addendum_draft(node, patient, key, Addendum(e, None, ())) for e in parts), *updates]
 
 
-def _has_later_medicines(node: ReferralsContext, letter: Entry) -> bool:
+def _may_have_stops(node: ReferralsContext, letter: Entry) -> bool:
     with partly():
         return any(may_be_stop(node, e, letter) for e in node.desk.about(letter.envelope.subject))
 
@@ -199,7 +199,7 @@ class _Record:
         return entry is not None and entry.kind in ("record.add", "record.amend")
 
     def _after_stops(self, records: Sequence[bytes]) -> list[bytes]:
-        """Of a medicine that was stopped since: what is taken of it now, or else its stop."""
+        """Of a medicine or illness that has ended since: what holds of it now, or else its end."""
         found = ((each, *self._stops.instead_of(each)) for each in records)
         return [*dict.fromkeys(e for one, stops, taken in found for e in taken or stops or [one])]
 

@@ -60,6 +60,8 @@ class CorrectionWatch:
         """By subject, or by ``VOID`` and ``ISSUED``: the keys in ``REFERRALS`` that it concerns."""
         self._received: set[bytes] = set()
         """The watched names under which other places tell of the entries that they have quoted."""
+        self._guests: set[bytes] = set()
+        """The watched patients who were referred here too, so that keys may come for them."""
         self._written: deque[Entry] = deque(maxlen=WRITTEN_MAX)
         self._arrived: list[Entry] = []
         """What the background task is to look at."""
@@ -107,8 +109,10 @@ class CorrectionWatch:
         return [each for each in entries if may_change(types, each) or self._is_watched(each)]
 
     def _is_watched(self, entry: Entry) -> bool:
-        """A new record of a referred patient may stop a medicine that went along."""
+        """A new record of a referred patient may end a medicine or illness that went along."""
         subject, desk = entry.envelope.subject, self._node.desk
+        if subject in self._guests and entry.kind in ("record.add", NOTE):
+            return True  # a stop opens here once both it and the note with its key have come
         if entry.kind != "record.add" or subject not in (self._watched or ()):
             return subject in self._received
         return desk.describe(entry.author).place == own_place(desk)
@@ -142,6 +146,7 @@ class CorrectionWatch:
             fates = lent.quote_fates(patient, key[16:])
             # What came here in a letter may have gone on in this one.
             received = [e for each in lent.of_person(patient) for e in lent.quote_names(*each)]
+            self._guests.update(registration for registration, _ in lent.of_person(patient))
         self._received.update(received)
         quoted = filter(None, (node.find(each.record) for each in fates))
         subjects = [each for entry in quoted for each in (entry.envelope.subject, VOID.encode())]

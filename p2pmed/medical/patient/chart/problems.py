@@ -83,7 +83,7 @@ def is_cure(members: Mapping[str, Any]) -> bool:
     return is_end and not any(name.startswith("onset") for name in members)
 
 
-def _illness_of(item: ChartItem, catalogue: Catalogue) -> tuple[object, ...]:
+def illness_identity(item: ChartItem, catalogue: Catalogue) -> tuple[object, ...]:
     """Its row and its site. Words that say more than a name of the row, or that wait to be coded,
     stand for themselves: the wound of a leg does not heal with that of an arm.
     """
@@ -96,7 +96,7 @@ def _illness_of(item: ChartItem, catalogue: Catalogue) -> tuple[object, ...]:
 def _is_cured_by(
     item: ChartItem, cure: ChartItem, among: Iterable[ChartItem], catalogue: Catalogue
 ) -> bool:
-    if _illness_of(item, catalogue) != _illness_of(cure, catalogue):
+    if illness_identity(item, catalogue) != illness_identity(cure, catalogue):
         return False
     ended = replace(cure, day=_day_of_cure(cure))
     return item.is_before(ended, if_unsure=could_mean(cure, item, among))

@@ -412,6 +412,27 @@ async def test_a_later_stop_of_a_medicine_follows(at, goes, then):
     assert "Zinc" not in await everything(hospital, patient, referral)
 
 
+@pytest.mark.parametrize("then", ["cured", "back again", "cure withdrawn", "another cured"])
+async def test_the_later_end_of_an_illness_follows(at, then):
+    mu, hospital, patient = at.mu, at.hospital, at.patient
+    await mu.visits.save(patient, ClinicVisit(diagnoses=(VisitDiagnosis("Asthma"),)))
+    referral = (await mu.referrals.send(patient, "shan/h", reason="Tired")).receipt.id
+    await mu.visits.save(patient, ClinicVisit(diagnoses=(VisitDiagnosis("Psoriasis"),)))
+    cure = await mu.episodes.cure(patient, "Psoriasis" if then == "another cured" else "Asthma")
+    if then == "cure withdrawn":
+        await mu.patients.retract(cure.receipt.id, reason="typing-error")
+    if then == "back again":
+        await mu.visits.save(patient, ClinicVisit(diagnoses=(VisitDiagnosis("Asthma"),)))
+    await at.sync()
+    current = {
+        each.text.split()[0] for each in (await hospital.charts.show(patient)).problems.lines
+    }
+    assert current == (set() if then == "cured" else {"Asthma"})
+    if then != "cure withdrawn":
+        assert bool(await changes(hospital, referral)) is (then != "another cured")
+    assert "Psoriasis" not in await everything(hospital, patient, referral)
+
+
 async def test_the_clinics_other_laptop_sends_its_correction(
     opened_at, meet, care_authority, tmp_path
 ):
