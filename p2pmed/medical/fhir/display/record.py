@@ -166,6 +166,11 @@ def resource_description(
     )
 
 
+def resource_title(members: Mapping[str, Any], led: Led) -> str:
+    """``what`` of the description of anything but a named party, without wording its values."""
+    return one_line(_about(members, led))
+
+
 def _has_steps(members: Mapping[str, Any]) -> bool:
     return any(json_objects(members.get(name))[1:] for name in ("dosageInstruction", "dosage"))
 

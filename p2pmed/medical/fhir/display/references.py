@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.display.record import (
     details,
     named,
     resource_description,
+    resource_title,
 )
 from p2pmed.medical.fhir.display.specimens import specimen_name
 from p2pmed.medical.fhir.observations import as_part
@@ -98,6 +99,10 @@ class References[RecordT: Referred]:
     def describe(self, source: RecordT, today: str = "") -> ResourceDescription:
         """What a record says, drugs and devices that it refers to by their names."""
         return resource_description(self._in_context(source), self._led(source), today=today)
+
+    def title(self, source: RecordT) -> str:
+        """What a finding or a medicine is called in ``describe``."""
+        return resource_title(self._in_context(source), self._led(source))
 
     def named(self, source: RecordT) -> dict[str, Any]:
         """Return a resource's fields, adding names to its drug, device and specimen references.

@@ -91,8 +91,10 @@ async def has_restricted(node: _KnowingContext, patient: bytes, opened: OpenedCh
 
 def _tells_secret(opened: OpenedChart, record: bytes) -> bool:
     """Only a medicine's words can, and wording a record is slow."""
-    members = opened.said.members[record]
-    return is_delicate(opened.said[record][0].what if is_medicine(members) else "", members)
+    members, references = opened.said.members[record], opened.said.references
+    return is_delicate(
+        references.title(references[record]) if is_medicine(members) else "", members
+    )
 
 
 async def _known(

@@ -31,10 +31,8 @@ def checked_lots(
     may be recalled under another name, unless that question ``is_answered``. Each text begins
     with the medicine's ``name``, if one is given.
     """
-    day = desk.days.this_day()
-    lots, found = loose.pick(
-        item, quantity, unit=unit, lot=lot, source=loose.store, day=day, days=0, returned=returned
-    )
+    choice = loose.choice(item, loose.store, desk.days.this_day(), returned)
+    lots, found = choice.pick(quantity, unit=unit, lot=lot, days=0)
     if any(each.level is FindingLevel.STOP for each in found):
         raise barred(about_medicine(name, quoted(found)))
     if (asked := quoted(found)) and not is_answered:

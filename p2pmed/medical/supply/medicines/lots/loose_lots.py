@@ -40,22 +40,13 @@ def chosen_lots(
         return (), [], ()
     if one.ordered.given_with is not None:
         return one.ordered.given_lots, [], ()
-    if one.row is None or not (
-        one.ordered.lot
-        or one.row.code in medicines.loose.lying(source, returned, item=one.row.code)
-    ):
+    if one.row is None:
         return (), [], (_why_no_lot(medicines, one, source),)
-    amounts = one.amounts
-    lots, found = medicines.loose.pick(
-        one.row.code,
-        amounts.quantity,
-        unit=one.row.unit,
-        lot=one.ordered.lot,
-        source=source,
-        day=(day - EPOCH).days,
-        days=amounts.days,
-        returned=returned,
-    )
+    choice = medicines.loose.choice(one.row.code, source, (day - EPOCH).days, returned)
+    amounts, lot = one.amounts, one.ordered.lot
+    if choice.is_empty and not lot:
+        return (), [], (_why_no_lot(medicines, one, source),)
+    lots, found = choice.pick(amounts.quantity, unit=one.row.unit, lot=lot, days=amounts.days)
     why = OTHER_STOCK_UNIT if lots else CAME_LATER if amounts.quantity else NO_COUNT
     return lots, found, () if lowers_stock(lots) else (why,)
 

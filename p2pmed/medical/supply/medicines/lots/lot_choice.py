@@ -35,6 +35,11 @@ class LotChoice:
         self._there = {each.lot: each for each in lots}
         self._is_past = day < desk.days.this_day()
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether the shelf has no lot of the item, not even one that has run out."""
+        return not self._there
+
     def pick(
         self, quantity: int, *, unit: str, lot: str, days: int
     ) -> tuple[Lots, list[SafetyFinding]]:

@@ -24,7 +24,6 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.access.colleague_notes import PlainNote, seal_notes
 from p2pmed.medical.record.facility_notes import NOTE
 from p2pmed.medical.supply.medicines import upkeep
-from p2pmed.medical.supply.medicines.checks import SafetyFinding
 from p2pmed.medical.supply.medicines.lots.booking_numbers import booking_of
 from p2pmed.medical.supply.medicines.lots.lot_choice import NEVER, LotChoice
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
@@ -160,24 +159,11 @@ class LooseGoods:
             if each.end == source and (not is_spent or (source, each.item, each.lot) in waiting):
                 yield each
 
-    def pick(
-        self,
-        item: str,
-        quantity: int,
-        *,
-        unit: str,
-        lot: str,
-        source: MovementEnd,
-        day: int,
-        days: int,
-        returned: Taken | None = None,
-    ) -> tuple[Lots, list[SafetyFinding]]:
-        """The lots to take from, and what speaks against them: see ``LotChoice``.
-
-        ``returned`` comes back to the shelf in the same step.
-        """
-        choice = LotChoice(self._node.desk, source, item, self._lots(source, returned, item), day)
-        return choice.pick(quantity, unit=unit, lot=lot, days=days)
+    def choice(
+        self, item: str, source: MovementEnd, day: int, returned: Taken | None = None
+    ) -> LotChoice:
+        """The lots to pick from; ``returned`` comes back to the shelf in the same step."""
+        return LotChoice(self._node.desk, source, item, self._lots(source, returned, item), day)
 
     def rows(
         self,
