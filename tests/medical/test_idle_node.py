@@ -161,10 +161,13 @@ async def test_erasures_are_looked_for_only_after_a_change(home, monkeypatch):
 
     async with p2pmed.open_node(home, passphrase=PASSPHRASE, network=False) as node:
         monkeypatch.setattr("p2pmed.medical.runtime.views.service.next_tick", tick)
+        monkeypatch.setattr("p2pmed.medical.runtime.views.service.FIRST_TURN", 0)
         monkeypatch.setattr(node.views, "finish_erasures", look)
         keeping = asyncio.create_task(node.views.keep())
-        await until(lambda: len(ticks) > 50, "many ticks")
-        assert len(looks) == len(set(looks)) < len(ticks)
+        await until(lambda: looks, "a look")
+        for _ in range(100):
+            await asyncio.sleep(0)
+        assert len(ticks) == len(looks) == len(set(looks)), "it sleeps until something changes"
         node.desk.changes.announce()
         changed = node.desk.changes.count
         await until(lambda: looks[-1] >= changed, "another look")

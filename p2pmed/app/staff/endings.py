@@ -51,10 +51,11 @@ class Endings:
     def note(self, *rights: bytes) -> None:
         """Mark tokens' digests or persons' keys as ended; in the log at the next ``settle``."""
         self._unwritten += mark_ended(self._node.sessions.folder, rights)
+        self._node.desk.changes.announce()
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """``settle`` every second of the block, and at its end."""
+        """``settle`` within a second of each ending in the block, and at its end."""
         with contextlib.suppress(P2pmedError):  # after a crash, or older rules that refused them
             if kept := _marks_at(self._node.sessions.folder):
                 logged = self._logged(former=False)
@@ -68,10 +69,14 @@ class Endings:
             await asyncio.gather(watching, return_exceptions=True)
 
     async def _watch(self) -> None:
+        changes = self._node.desk.changes
         while True:
             await next_tick(LOOK_S)
+            seen = changes.count
             if self._unwritten or self._has_former_logs():
                 await self.settle()
+            if not self._unwritten:
+                await changes.after(seen)
 
     async def settle(self) -> None:
         """Write the new marks and apply those that came back; the next call retries a failure."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
@@ -16,6 +17,18 @@ SILENT_MAX: Final = 128
 """Beyond so many the oldest are closed without that wait."""
 KEEP_ALIVE_S: Final = 30.0
 """Between an answer and the next request; aiohttp sees to that."""
+
+
+def _opening_event(server: web.Server) -> asyncio.Event:
+    """An event that each new connection sets; aiohttp has signals only for requests."""
+    opened, made = asyncio.Event(), server.connection_made
+
+    def connection_made(handler: web.RequestHandler, transport: asyncio.Transport) -> None:
+        made(handler, transport)
+        opened.set()
+
+    server.connection_made = connection_made  # type: ignore[method-assign]
+    return opened
 
 
 class Silent:
@@ -38,9 +51,13 @@ class Silent:
         app.middlewares.insert(0, heard)
 
     async def watch(self, server: web.Server) -> None:
-        """Runs until it is cancelled."""
+        """Runs until it is cancelled, and sleeps while nobody is connected."""
+        opened = _opening_event(server)
         silent: dict[object, tuple[int, int]] = {}  # bytes heard, and looks since
         while True:
+            if not server.connections:
+                opened.clear()
+                await opened.wait()
             await next_tick(LOOK_S)
             connections = server.connections
             self._asked = {each: self._asked[each] for each in connections if each in self._asked}

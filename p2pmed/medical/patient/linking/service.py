@@ -238,12 +238,14 @@ class Linking:
 
     async def keep(self) -> None:
         """Background task: link each visitor whose card has been checked meanwhile."""
-        changes, seen = self._node.desk.changes, -1
+        changes = self._node.desk.changes
         for turn in count():
-            if seen != (now := changes.count):
-                await self.join_visits(asks=turn % ASKS_EVERY == 0)
-                seen = -1 if self._openings or awaited(self._node) else now
+            seen = changes.count
+            await self.join_visits(asks=turn % ASKS_EVERY == 0)
+            is_idle = not (self._openings or awaited(self._node))
             await next_tick(LOOK_S)
+            if is_idle:
+                await changes.after(seen)
 
     async def join_visits(self, *, asks: bool) -> None:
         """Internal: one round of ``keep``; it ``asks`` the county about each waiting card."""

@@ -16,7 +16,6 @@ import sqlite3
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -59,7 +58,8 @@ KEY_BYTES: Final = 32
 LOOK_S: Final = 1.0
 FIRST_TURN: Final = 5
 STATE_TURNS: Final = 60
-"""Views of the state are refreshed at the fifth look, and then at every sixtieth."""
+"""Views of the state are refreshed after five looks, and then at the first change after the time
+of sixty."""
 SENDING_S: Final = 0.02
 """A page that has been made is sent within this time."""
 CLICKS_AWAITED: Final = 3
@@ -393,22 +393,24 @@ class Views:
         """Background task: finish pending erasures when somebody signs in, and keep the views
         nearly up to date.
         """
-        due, changes, seen = FIRST_TURN, self._node.desk.changes, -1
-        for turn in count(1):
-            grown = self._node.desk.logs.grown
+        desk, now = self._node.desk, asyncio.get_running_loop().time
+        due = first = now() + FIRST_TURN * LOOK_S
+        while True:
+            grown = desk.logs.grown
             await next_tick(LOOK_S)
-            is_busy = self._node.desk.logs.grown - grown > BUSY_ENTRIES
-            if self._node.sessions.unlocked and seen != (now := changes.count):
-                seen = -1 if await self.finish_erasures() else now
+            seen, is_busy = desk.changes.count, desk.logs.grown - grown > BUSY_ENTRIES
+            has_erasures = self._node.sessions.unlocked and await self.finish_erasures()
             try:
                 if not is_busy:
                     await self.keep_up()
-                if turn >= due + (STATE_TURNS if is_busy else 0):
-                    due = turn + STATE_TURNS
-                    async for view in self._node.desk.paced(self._of_state(), 1):
+                if now() >= due + (STATE_TURNS * LOOK_S if is_busy else 0):
+                    due = now() + STATE_TURNS * LOOK_S
+                    async for view in desk.paced(self._of_state(), 1):
                         await self.refresh(view)
             except Exception as error:  # whoever asks is told; erasures must go on
                 log.error("the views are not complete: %s", type(error).__name__)
+            if not (is_busy or has_erasures or due == first):
+                await desk.changes.after(seen)
 
     # --- the files ----------------------------------------------------------------------------
 
