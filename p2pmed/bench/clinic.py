@@ -50,9 +50,8 @@ async def _measured(package: Path, folder: Path, patients: int, size: SuiteSize)
     folder = folder / f"{patients} patients with {size.attendances} visits"
     if not await in_thread(lambda: _is_built(folder)):
         await run("clinic_home.py", folder, patients, size.attendances)
-    words = folder, size.idle_s, patients * size.attendances
-    rows = await run("clinic_work.py", "python", *words)
-    return rows | await run("clinic_work.py", "served", *words)
+    rows = await run("clinic_work.py", "python", folder)
+    return rows | await run("clinic_work.py", "served", folder)
 
 
 def _absolute(folder: str | Path) -> Path:

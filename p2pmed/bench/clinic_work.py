@@ -1,6 +1,6 @@
 """The calls that ``p2pmed bench clinic`` times, in a process of its own. It needs Linux.
 
-    python -P clinic_work.py python|served FOLDER REST_SECONDS VISITS
+    python -P clinic_work.py python|served FOLDER
 
 ``python`` calls a node in this process; ``served`` asks ``p2pmed run`` by pages, HTTP, FHIR and
 commands. Operations, pages and FHIR types are taken from their declarations. It prints, by row, the
@@ -53,8 +53,8 @@ REPEATS: Final = 2
 LONG_MS: Final = 300
 """A longer call is repeated only once."""
 QUIET_S, QUIET_MS, LOOKS_MAX = 0.02, 1, 3_000
-SCRUB_S: Final = 0.25
-"""For each stored visit: a node reads all its rows once after its start, which is no rest."""
+WAKES_MAX, WAKES_S, WAKES_LOOKS_MAX = 45, 5, 360
+"""A node that reads all its rows, as it does once after its start, wakes ten times a second."""
 
 
 def _family(pid: int) -> Iterator[int]:
@@ -88,6 +88,21 @@ class Stopwatch:
         for _ in range(LOOKS_MAX):
             if await self._ms(partial(asyncio.sleep, QUIET_S)) < QUIET_MS:
                 return
+
+    async def time_rest(self, name: str) -> None:
+        """Time a minute in which nobody asks, once the node has stopped reading its rows."""
+        for _ in range(WAKES_LOOKS_MAX):
+            before = self._wakes()
+            await asyncio.sleep(WAKES_S)
+            if self._wakes() - before < WAKES_MAX:
+                self.rows[name] = [await self._ms(partial(asyncio.sleep, 60))] * 2
+                return
+        self.rows[name] = "the node did not come to rest"
+
+    def _wakes(self) -> int:
+        """How often the main thread has gone to sleep, which does not depend on the processor."""
+        status = Path(f"/proc/{self._pid}/status").read_text()
+        return int(status.partition("\nvoluntary_ctxt_switches:")[2].split()[0])
 
     async def time(self, name: str, call: Call, *, repeats: int = REPEATS) -> None:
         """A call that is refused says so in its row, and the run goes on."""
@@ -195,7 +210,6 @@ async def served(folder: Path, told: dict[str, Any]) -> Stopwatch:
     settings.write_text(f'host = "127.0.0.1"\nport = 0\ndiscovery = false\nweb = {port}\n{kept}')
     program = sys.executable, "-u", "-m", "p2pmed", "run", "--home", str(home), "--idle", "0"
     node = await start_in_loop(program, stdin=DEVNULL, stderr=DEVNULL)
-    scrubbed_at = time.monotonic() + told["stored"] * SCRUB_S
     try:
         assert node.stdout
         while str(port).encode() not in (line := await node.stdout.readline()):
@@ -209,11 +223,7 @@ async def served(folder: Path, told: dict[str, Any]) -> Stopwatch:
             await _time_pages(watch, nurse, told)
         watch.rows["memory: after all pages"] = [watch.memory_mb()] * 2
         await _time_programs(watch, home, port, told)
-        await asyncio.sleep(scrubbed_at - time.monotonic())
-        await watch.settle()
-        rested = watch.used_ms()
-        await asyncio.sleep(told["rest_s"])
-        watch.rows["run: a minute at rest"] = [(watch.used_ms() - rested) * 60 / told["rest_s"]] * 2
+        await watch.time_rest("run: a minute at rest")
     finally:
         with suppress(ProcessLookupError):
             node.terminate()
@@ -290,6 +300,5 @@ if __name__ == "__main__":
         measured = asyncio.run(by_python(where, facts))
         (where / "clinic.json").write_text(json.dumps(facts))
     else:
-        facts |= {"rest_s": float(sys.argv[3]), "stored": int(sys.argv[4])}
         measured = asyncio.run(served(where, facts))
     print(json.dumps(measured.rows))
