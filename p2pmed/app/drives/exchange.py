@@ -36,6 +36,8 @@ if TYPE_CHECKING:
 SUFFIX: Final = ".bundle"
 QUIET_S: Final = 2.5
 """A county anchors, an issuer renews and a visit is linked within this time of the last change."""
+LOOK_S: Final = 0.25
+"""Between two looks for a change."""
 ANSWER_S: Final = 60.0
 
 
@@ -170,10 +172,12 @@ async def _answered(node: OperatorPort) -> None:
 
     with suppress(TimeoutError):
         async with asyncio.timeout(ANSWER_S):
-            before = None
-            while (now := progress()) != before or now[-1]:
+            step_s = min(LOOK_S, QUIET_S)
+            before, quiet_s = None, 0.0
+            while (now := progress()) != before or now[-1] or quiet_s < QUIET_S:
+                quiet_s = step_s + (quiet_s if now == before and not now[-1] else 0)
                 before = now
-                await asyncio.sleep(QUIET_S)
+                await asyncio.sleep(step_s)
 
 
 def _new_entries(rows: list[Mapping[str, Any]]) -> list[str]:
