@@ -25,6 +25,7 @@ from typing import Any, Final, Literal, Protocol, TypeAlias
 
 Severity: TypeAlias = Literal["", "check", "stop"]
 """How a sentence stands out: not at all, as something to look at, or as "do not use it"."""
+WITH_ID: Final = "with id"
 _BLANK: Final = re.compile(r"\{(?:0|[1-9][0-9]*)\}")
 _JSON: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 
@@ -159,6 +160,11 @@ def say_as(kind: str, *values: str, english: str = "{0}") -> str:
     made = Term(english, values)
     made.kind = kind
     return made
+
+
+def say_with_id(name: str, digits: str, english: str = "{0} {1}") -> str:
+    """A name, and the digits by which a command finds the thing. A page says only the name."""
+    return say_as(WITH_ID, name, digits, english=english)
 
 
 def say_amount(number: object, unit: str, gap: str = "\u00a0") -> str:

@@ -5,6 +5,7 @@ Rule: one thing or none. What names several is refused with how many; nothing is
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable
 from datetime import date, timedelta
 from string import hexdigits
@@ -20,9 +21,10 @@ from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
+from p2pmed.mesh.membership import unknown_device
 from p2pmed.sentences import say, sentence_of
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.typed_codes import read_hex
+from p2pmed.wire.typed_codes import read_hex, read_number
 
 __all__ = [
     "DIGITS_MIN",
@@ -42,14 +44,19 @@ DIGITS_MIN: Final = 4
 
 PLACE_NOT_HERE: Final = "place-not-here"
 """The code of a name that the county lists as a place, whose devices have not come here."""
+_SPELLED: Final = re.compile("[0-9a-f]{8}[a-z]")
 
 
 def find_one(found: Iterable[bytes], text: str, what: str, hint: str, field: str = "") -> bytes:
-    """The one of ``found`` whose hex digits begin with ``text``.
+    """The one of ``found`` whose hex digits begin with ``text``, which may have a check letter.
 
     Raises ``Invalid`` or ``NotFound``.
     """
-    wanted = read_hex(text)
+    wanted = read_number(text)
+    if wanted is None and _SPELLED.fullmatch(read_hex(text)):
+        wrong = say("{0}: one character of the number is wrong", what)
+        raise Invalid(wrong, hint=hint, field=field)
+    wanted = wanted or ""
     if len(wanted) < DIGITS_MIN or not set(wanted) <= set("0123456789abcdef"):
         raise Invalid(
             say("{0}: at least {1} digits of its number are needed", what, DIGITS_MIN),
@@ -175,7 +182,7 @@ def deciding_place(desk: Desk, entry: Entry) -> str:
     It is for a transaction that this ledger only relays, and that facility's ledger decides.
     """
     author = desk.describe(entry.author)
-    return author.place or author.name or entry.author.hex()[:8]
+    return author.place or author.name or unknown_device(entry.author)
 
 
 def own_place(desk: Desk) -> str:

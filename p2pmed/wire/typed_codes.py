@@ -8,6 +8,7 @@ and L. Pure.
 
 from __future__ import annotations
 
+import re
 from base64 import b32decode, b32encode
 from collections.abc import Iterator
 from itertools import product
@@ -18,6 +19,8 @@ from p2pmed.wire.keyboards import ascii_form
 GROUP: Final = 4
 ONES_MAX: Final = 8
 """Ones in a code of which every reading is tried."""
+CHECK_LETTERS: Final = "GHJKMNPQRSTUVWXYZ"
+"""Those that are no digits and look like none; as many as the remainder that they stand for."""
 
 _AS_DIGIT: Final = str.maketrans("OIL", "011")
 _ONE_FORM: Final = str.maketrans("OILB", "0118")
@@ -70,3 +73,22 @@ def read_digits(text: str) -> str:
 def read_hex(text: str) -> str:
     """The digits of a transaction, a patient or a key, in small letters."""
     return _signs(text).translate(_AS_DIGIT).lower()
+
+
+def spell_number(digits: str) -> str:
+    """Hex digits for paper and the telephone: ``3f2a 91c7 K``. The letter finds a slip."""
+    groups = (digits[at : at + GROUP] for at in range(0, len(digits), GROUP))
+    return " ".join((*groups, CHECK_LETTERS[int(digits, 16) % len(CHECK_LETTERS)]))
+
+
+def read_number(text: str) -> str | None:
+    """The digits of a number as it was typed, with or without the letter of ``spell_number``.
+
+    ``None`` if the letter belongs to another number.
+    """
+    found = re.fullmatch(rf"(.*)([{CHECK_LETTERS}])\W*", text.strip(), re.IGNORECASE | re.DOTALL)
+    if found is None:
+        return read_hex(text)
+    digits = read_hex(found[1])
+    is_whole = re.fullmatch("(?:[0-9a-f]{8})+", digits)
+    return digits if is_whole and spell_number(digits)[-1] == found[2].upper() else None

@@ -20,8 +20,8 @@ WORDS = {
 registre, دفتر) also name the stock book and a patient's record, so they cannot be told apart here.
 """
 INNER = re.compile(
-    # The number of a paper or a vial may be hex.
-    r"(?<![Nn]umber )(?<!number that begins with )\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{8,}\b"
+    # An error may repeat what was typed.
+    r"(?<!number that begins with )\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{6,}\b"
     r"|(?<![\w-])--[a-z]{2}"
     r"|\b(?:FHIR|JSON|[a-z]{3,}(?:[A-Z][a-z]{2,})+)\b"
     r"|(?i:(?<!\.)\b(?:mesh|meshes|keystore|epoch|anchor(?:ed|s)?|bundles?|credential|not whole"

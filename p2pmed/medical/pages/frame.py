@@ -31,6 +31,7 @@ from p2pmed.medical.pages.switches import Switches
 from p2pmed.medical.record.cards import CARD_PREFIX, EMERGENCY_PREFIX
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY
+from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.policy import ORDINARY, SENSITIVE
 from p2pmed.medical.supply.medicines.rulebook.in_force import law_at
 from p2pmed.mesh.membership import MEMBERS
@@ -130,6 +131,11 @@ class ClinicFrame(Frame):
 
     async def people(self, subjects: Iterable[bytes]) -> Mapping[bytes, Any]:
         return await self.site.node.visits._people(subjects)
+
+    def subject_of(self, digits: str) -> bytes:
+        first = bytes.fromhex(digits)
+        found = [first + rest for rest, _ in PATIENTS.scan(self.site.node.state(), first)]
+        return found[0] if len(found) == 1 else b""
 
     def options(self, act: DeclaredOperation, parameter: Parameter) -> Sequence[tuple[str, str]]:
         return pickers.options(self.site.node, act, parameter)

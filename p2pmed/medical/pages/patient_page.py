@@ -47,7 +47,9 @@ from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.drugs.answers import CheckedPack
+from p2pmed.mesh.membership import unknown_device
 from p2pmed.node.home.staff_files import DEFAULT_NAME
+from p2pmed.sentences import join_sentences
 from p2pmed.system.local_time import local_datetime
 from p2pmed.values import Value
 
@@ -311,13 +313,13 @@ def _readers(
 
 def _reading(node: Node, staff: Mapping[bytes, str], event: ReadEvent) -> tuple[int, str, str]:
     """When, who and why."""
-    device = node.desk.describe(event.author).name or event.author.hex()[:8]
+    device = node.desk.describe(event.author).name or unknown_device(event.author)
     carrier = node.audit.carrier(event)
     name = staff.get(event.actor) or (None if carrier == DEFAULT_NAME else carrier)
     told = node.reader.names.told(event.author, event.actor)
     name = name or (None if told == DEFAULT_NAME else told)
     purpose = event.purpose if carrier is None else ON_A_PHONE
-    return event.time_ms, f"{name}, {device}" if name else device, purpose
+    return event.time_ms, join_sentences(", ", filter(None, (name, device))), purpose
 
 
 def _change(node: Node, change: CardMade | RightChanged) -> tuple[int, str, str, str]:

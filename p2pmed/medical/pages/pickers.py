@@ -25,6 +25,7 @@ from p2pmed.medical.supply.stockbook.rules import ITEMS
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.admin.lookup import find_any_device
 from p2pmed.sentences import join_sentences, say, say_as
+from p2pmed.wire.typed_codes import spell_number
 
 Options = Callable[[Node], Iterator[tuple[str, str]]]
 """Each value as the act takes it, with its name for people."""
@@ -82,7 +83,8 @@ def _claims(node: Node) -> Iterator[tuple[str, str]]:
     for key, row in _newest(CLAIMS.scan(node.state()), lambda each: each.time)[:OPTIONS_MAX]:
         day, items = day_text(row.time // DAY_MS), ", ".join(e.item for e in row.body.lines)
         by = node.desk.describe(row.author).name
-        yield key.hex(), say("{0}, {1}: {2}, claim number {3}", day, by, items[:60], key.hex()[:8])
+        number = spell_number(key.hex()[:8])
+        yield key.hex(), say("{0}, {1}: {2}, claim number {3}", day, by, items[:60], number)
 
 
 def _policies(node: Node) -> Iterator[tuple[bytes, PolicyRow, str]]:
@@ -95,7 +97,7 @@ def _policies(node: Node) -> Iterator[tuple[bytes, PolicyRow, str]]:
 
 def _covers(node: Node) -> Iterator[tuple[str, str]]:
     return (
-        (key.hex(), say("{0}, policy number {1}", name, key.hex()[:8]))
+        (key.hex(), say("{0}, policy number {1}", name, spell_number(key.hex()[:8])))
         for key, _, name in _policies(node)
     )
 

@@ -11,6 +11,7 @@ from aiohttp import web
 from multidict import MultiDict
 
 from p2pmed.app.web.pages.operation_forms import value_of
+from p2pmed.app.web.pages.outcomes import ID
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.columns import verdict_lines
@@ -22,7 +23,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.stockbook import UnfitLot
 from p2pmed.node.functions import act_named
 from p2pmed.node.operations import Arguments, carry_out
-from p2pmed.sentences import say
+from p2pmed.sentences import say, values_of
 from p2pmed.values import Redacted, replace
 
 StoreroomForm: TypeAlias = Mapping[str, str]
@@ -93,9 +94,7 @@ class OperationButton:
             return ButtonResult(done=True)
         if not act.is_good(answer):
             return ButtonResult(lines=(say(answer["meaning"]),))
-        return ButtonResult(
-            done=True, lines=tuple(e for e in act.lines(answer) if e not in verdict_lines(answer))
-        )
+        return ButtonResult(done=True, lines=_for_people(act.lines(answer), answer))
 
 
 def add_storeroom_page(
@@ -137,18 +136,19 @@ def button_result(
     answer: Any, words: Callable[[Mapping[str, Any]], list[str]] | None = None
 ) -> ButtonResult:
     """An answer in lines; where the ledger refuses, why."""
-    if isinstance(answer, Written):
-        receipt, lines = answer.receipt, words(plain(answer)) if words else []
-    else:
-        receipt, lines = answer, []
-    usual = verdict_lines(plain(Written(receipt=receipt)))
-    good = receipt.verdict.applied
-    return ButtonResult(
-        done=good,
-        lines=tuple(each for each in lines if each not in usual)
-        if good
-        else (say(receipt.meaning),),
-    )
+    written = answer if isinstance(answer, Written) else Written(receipt=answer)
+    if not written.receipt.verdict.applied:
+        return ButtonResult(lines=(say(written.receipt.meaning),))
+    told = plain(written)
+    lines = words(told) if words and written is answer else []
+    return ButtonResult(done=True, lines=_for_people(lines, told))
+
+
+def _for_people(lines: Sequence[str], answer: Mapping[str, Any]) -> tuple[str, ...]:
+    """Without the receipt, and the line that gives an id for the next command: pages have lists."""
+    ids = [[e[:8]] for e in answer.values() if isinstance(e, str) and ID.fullmatch(e)]
+    usual = verdict_lines(answer)
+    return tuple(each for each in lines if each not in usual and values_of(each) not in ids)
 
 
 async def second_person(

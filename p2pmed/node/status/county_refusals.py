@@ -19,7 +19,7 @@ from p2pmed.mesh.membership import revocation_of
 from p2pmed.mesh.outcomes import entries_after_end
 from p2pmed.replica.county_sync.device_news import DeviceNews
 from p2pmed.replica.maintenance.findings import NodeFinding
-from p2pmed.sentences import join_sentences, say
+from p2pmed.sentences import join_sentences, say, say_with_id
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def county_refusals(node: NodePort) -> list[CountyRefusal]:
 
 
 def _described(node: NodePort, entry: Entry, code: str) -> CountyRefusal:
-    what = say("{0} {1}", node.desk.titled(entry.kind), entry.id.hex()[:8])
+    what = say_with_id(node.desk.titled(entry.kind), entry.id.hex()[:8])
     why = say(node.meaning(code))
     says = say("the county refused {0} of {1}: {2}", what, minute_text(entry.envelope.wall), why)
     return CountyRefusal(entry, why, says, remedy(node, entry, code))

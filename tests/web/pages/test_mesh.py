@@ -92,6 +92,6 @@ async def test_a_conflict_names_things_as_staff_know_them(clinic: Any) -> None:
     assert [*known_to_staff(node.desk, body).values()] == [
         f"visit recorded on {day_text(node.desk.days.this_day())}",
         "a visit that is not recorded on this computer",
-        "prescription number 4fa2c9d1",
-        "donation number 4fa2c9d1",
+        "prescription number 4fa2 c9d1 N",
+        "a donation that is not recorded on this computer",
     ]

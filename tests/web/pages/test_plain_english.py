@@ -7,14 +7,18 @@ from __future__ import annotations
 
 import ast
 import inspect
+import json
 import re
+from types import SimpleNamespace
 
+import aiohttp
 import pytest
 from technical_words import inner_in, inner_on
 from window import PASSPHRASE
 
 from p2pmed.app.web.pages.commands import linked
 from p2pmed.app.web.pages.languages import Language
+from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.app.web.pages.staff_wording import FOR_STAFF
 from p2pmed.app.web.pages.task_search import FOR_PROGRAMS, is_technical
 from p2pmed.errors import NotFound
@@ -23,7 +27,8 @@ from p2pmed.functions.typed_lookups import find_one
 from p2pmed.node.functions import functions
 from p2pmed.node.status import findings as admin_findings
 from p2pmed.replica.maintenance import findings as core_findings
-from p2pmed.sentences import from_parts, say
+from p2pmed.sentences import from_parts, say, say_as, say_with_id
+from tests.medical.care.vaccines.test_pages import BOTH, stocked
 from tests.web.pages.test_every_button import fill, stick  # noqa: F401
 from tests.web.pages.test_no_english import readings
 from tests.web.pages.test_nurses_words import PACKAGE, STRING
@@ -40,6 +45,8 @@ async def sign_in(clinic, role):
     "text",
     [
         "staff see 147292102c68",
+        "Vial number 4fa2c9d1",
+        "Records file number 3cdcc1",
         "which grant? see Details, or say --own",
         "valueQuantity is missing",
         "a FHIR Patient",
@@ -54,7 +61,7 @@ def test_the_judge_finds_what_staff_once_met(text):
 
 
 def test_the_judge_leaves_a_clinics_own_words_alone():
-    said = "Seal a bag. Lot 20270331, 120/80 mmHg, eGFR 45, HbA1c, 2 mL -- iPhone. Number 4fa2c9d1"
+    said = "Seal a bag. Lot 20270331, 120/80 mmHg, eGFR 45, HbA1c, 2 mL -- iPhone. 4fa2 c9d1 N"
     assert not inner_on("/today", f'<p data-id="147292102c68">{said}</p><code>--home</code>')
 
 
@@ -255,3 +262,57 @@ async def test_an_id_that_another_form_asks_for_is_a_folded_footnote(clinic):
 @pytest.mark.parametrize(("command", "path"), [("staff role", "/staff"), ("staff pin", "/me")])
 def test_a_command_that_a_page_does_is_a_link_to_it(command, path):
     assert f'href="{path}"' in linked(f"use `p2pmed {command}`", str)
+
+
+@BOTH
+async def test_a_vial_a_donation_and_a_hand_over_are_not_called_by_their_ids(clinic):
+    await stocked(clinic)
+    await clinic.post("/waste", act="seal", kind="sharps", number="0010", weight="2.1")
+    gift = {"act": "pledge", "giver": "Red Cross", "item": "penta", "quantity": "9"}
+    for at, form, said in (
+        ("/vaccines", {"act": "open", "item": "penta\npenta1"}, "Use until"),
+        ("/waste", {"act": "give", "to": "Truck 7"}, "1 bag"),
+        ("/gifts", gift, "recorded as offered"),
+        ("/acts/vaccines.vials", {}, "[1]"),
+        ("/acts/vaccines.open", {"item": "penta", "lot": "penta1"}, "on the vial: use until"),
+    ):
+        page = (await clinic.post(at, **form))[2]
+        assert said in page
+        assert not re.search(r"(?<![\w\"/=-])[0-9a-f]{8}(?![\w\"/-])", FOLDED.sub("", page)), at
+
+
+async def test_a_question_of_an_import_calls_the_patient_by_name(clinic):
+    known = {"resourceType": "Patient", "id": "1", "name": [{"text": "Wang Mei"}]}
+    known |= {"identifier": [{"system": "urn:mrn", "value": "77"}], "birthDate": "1990-03-01"}
+    other = known | {"id": "2", "name": [{"text": "Zaw Zaw"}]}
+    headers = {"Origin": clinic.origin}
+    for each in (known, other):
+        form = aiohttp.FormData()
+        form.add_field("paths", json.dumps(each).encode(), filename="patient.json")
+        async with clinic.client.post("/acts/import.fhir", data=form, headers=headers) as answer:
+            page = await answer.text()
+    assert "has a number of Wang Mei" in page
+    assert clinic.node.patients.known()[0].hex()[:8] not in page
+
+
+async def test_digits_stay_in_a_command_and_where_they_name_no_patient():
+    async def people(subjects):
+        return {each: SimpleNamespace(name="Wang Mei") for each in subjects}
+
+    known = {"4fa2c9d1": b"her"}
+    site = SimpleNamespace(frame=SimpleNamespace(subject_of=known.get, people=people))
+    asked = say("Patient: it would turn {0} into another person", "4fa2c9d1")
+    kept = ["`p2pmed link join 4fa2c9d1`", "4fa2c9d1.json", "lot 20270331"]
+    named = await with_patient_names(site, [asked, *kept])
+    assert named == ["Patient: it would turn Wang Mei into another person", *kept]
+    assert "Wang Mei en otra" in Language("es").told(named[0])
+
+
+@pytest.mark.parametrize("code", ["ar", "en", "zh"])
+def test_a_page_leaves_out_the_digits_that_only_a_command_needs(code):
+    language = Language(code)
+    line = say("{0} is now paid on the bill of {1}.", "ORS", say_with_id("Wang Mei", "4fa2c9d1"))
+    assert line.endswith("Wang Mei 4fa2c9d1.")
+    for shown in (language.said(line), language.error(line)):
+        assert ("Wang Mei" in shown, "4fa2" in shown) == (True, False)
+    assert "4fa2 c9d1 N" in language.told(say("patient {0}", say_as("number", "4fa2c9d1")))

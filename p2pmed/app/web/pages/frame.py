@@ -80,6 +80,10 @@ class Frame:
         """The ``name`` and ``birth_date`` of those that can be read here."""
         return {}
 
+    def subject_of(self, digits: str) -> bytes:
+        """The one subject whose number begins with these hex digits; else empty."""
+        return b""
+
     def options(self, act: DeclaredOperation, parameter: Parameter) -> Sequence[tuple[str, str]]:
         """Every value that a field can have, with its label; empty for a field that is typed."""
         return ()

@@ -24,8 +24,9 @@ from p2pmed.app.web.pages.staff_wording import FIELD_NAMES, FOR_STAFF, LABELS
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.kinds.registry import TRANSACTION
 from p2pmed.node.home.staff_files import DEFAULT_NAME
-from p2pmed.sentences import Sentence, Term, in_words, sentence_of, severity_of
+from p2pmed.sentences import WITH_ID, Sentence, Term, in_words, sentence_of, severity_of
 from p2pmed.system.local_time import local_datetime
+from p2pmed.wire.typed_codes import spell_number
 
 __all__ = ["CARE", "LANGUAGES", "Language", "chosen"]
 
@@ -143,6 +144,10 @@ class Language:
         """A type's title, a day as the clinic writes it, a name, or an amount."""
         if term.kind == TRANSACTION:
             return self.gettext(term.values[1])
+        if term.kind == WITH_ID:
+            return in_words(term.values[0], self)
+        if term.kind == "number":
+            return self.spelled(str(term))
         if term.kind == "staff":
             return self.kept(self.staff_name(str(term)))
         if self.is_translated and term.kind in ("code", "instead", "title"):
@@ -164,6 +169,11 @@ class Language:
     def kept(self, text: str) -> str:
         """A value, with a direction of its own."""
         return text if self.direction == "ltr" else f"\u2068{text}\u2069"
+
+    def spelled(self, digits: str) -> str:
+        """A number to read out or type. A sentence in Arabic would turn its groups round."""
+        code = spell_number(digits)
+        return code if self.direction == "ltr" else f"\u2066{code}\u2069"
 
     def ngettext(self, one: str, many: str, count: int) -> str:
         """A sentence with a number in it."""
@@ -300,7 +310,7 @@ class Language:
         yield "said", lambda line: _whole(linked(self.said(line), self.told))
         yield "warns", severity_of
         yield "begin", lambda text: text[:1].upper() + text[1:]
-        names = "amount at coded day digits moment number short staff_name"
+        names = "amount at coded day digits moment number short spelled staff_name"
         for name in names.split():
             yield name, getattr(self, name)
 

@@ -25,6 +25,7 @@ from p2pmed.app.web.pages.field_labels import (
     with_labels,
 )
 from p2pmed.app.web.pages.outcomes import outcome
+from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.app.web.pages.site import SIGNED_IN, Site
 from p2pmed.app.web.pages.task_search import is_patient, tasks
 from p2pmed.app.web.pages.uploads import Sent, sent
@@ -198,8 +199,9 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
         arguments = Arguments(values)  # its only paths are those of files that came along
         answer = await carry_out(function, act, site.node, arguments, lambda progress: None)
     except P2pmedError as error:
+        [fault] = await with_patient_names(site, [error.with_hint])
         return await _form(
-            site, request, function, act, given, error.with_hint, is_unclear=bool(error.patients)
+            site, request, function, act, given, fault, is_unclear=bool(error.patients)
         )
     told = await outcome(site, act, answer)
     told["lines"] += decoded

@@ -11,6 +11,7 @@ from typing import Any, Final
 from markupsafe import Markup
 
 from p2pmed.app.web.pages.answer_terms import with_terms
+from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.app.web.pages.references import References
 from p2pmed.app.web.pages.site import Site
 from p2pmed.app.web.pages.square_codes import drawn
@@ -38,6 +39,8 @@ async def outcome(site: Site, act: DeclaredOperation, answer: Mapping[str, Any])
     lines = [with_values(each, partial(_named, names)) for each in lines]
     references = _references({} if is_technical(act) else answer)
     lines = [references.marked(each) for each in lines]
+    if act.operation == "import.fhir":  # other forms for programs show ids on purpose
+        lines = await with_patient_names(site, lines)
     plain, warnings = _parted(lines) if good else (lines, [])
     return {
         "good": good,
@@ -83,8 +86,9 @@ def _references(answer: Any) -> References:
     """The answer's ids, those of its patients who have a name there, and its papers' numbers."""
     fields = [*_each(answer)]
     values = (e for _, _, each in fields for e in (each if isinstance(each, list) else [each]))
+    vials = (each for _, name, each in fields if name == "vial" and isinstance(each, str))
     return References(
-        {each for each in values if isinstance(each, str) and ID.fullmatch(each)},
+        {*vials, *(each for each in values if isinstance(each, str) and ID.fullmatch(each))},
         (str(each) for of, name, each in fields if name == "patient" and of.get("name")),
         (each for _, name, each in fields if name == "number" and len(str(each)) == DIGITS_MIN),
     )

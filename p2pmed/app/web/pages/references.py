@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.sentences import Row, Sentence, with_values
+from p2pmed.wire.typed_codes import spell_number
 
 DIGITS: Final = re.compile(r"(?<![A-Za-z0-9:/.=-])[0-9a-f]{8,}(?![A-Za-z0-9/-])")
 """What may be an id or its beginning, and is no part of a scanned code or of a file's name."""
@@ -41,8 +42,10 @@ class References:
         return DIGITS.sub(self._mark, text)
 
     def _mark(self, found: re.Match[str]) -> str:
-        if found[0] in self._kept or not self._id_of(found[0]):
+        if not self._id_of(found[0]):
             return found[0]
+        if found[0] in self._kept:
+            return spell_number(found[0])
         return self.notes.setdefault(found[0], f"[{len(self.notes) + 1}]")
 
     def _id_of(self, digits: str) -> str:

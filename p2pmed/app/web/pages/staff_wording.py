@@ -208,6 +208,21 @@ FOR_STAFF: Final[Mapping[str, str]] = {
         "one of the entries that you chose belongs to another patient"
     ),
     "{0}: no member here has this device": "the computer that you chose is not in this network",
+    "All {0} doses of vial {1} are recorded already.": (
+        "All {0} doses of this vial are recorded already."
+    ),
+    "vial: which one? The open vials are {0}": "vials of several lots are open: enter the lot",
+    "write on the vial: {0}, until {1}": "write on the vial: use until {1}",
+    "that matches {0}: {1}": "that matches {0}",
+    "that is part of the name of {0}: {1}": "that is part of the name of {0}",
+    "type the first digits of the right patient's number; {0}": (
+        "choose the right patient, or type more of the name"
+    ),
+    "those lines came with load {0}. To correct them, run `p2pmed tables undo {1}` on the "
+    "computer that loaded them; otherwise {2}": (
+        "those lines came with an earlier file. To correct them, undo its import on the computer "
+        "that imported it: `p2pmed tables undo {1}`; otherwise {2}"
+    ),
     "visit {0} is another patient's": "one of these visits belongs to another patient",
     "visit {0} was withdrawn": "one of these visits was withdrawn",
     "; meshes turned away since the start: {0}": "; computer groups refused since the start: {0}",
@@ -421,7 +436,7 @@ FOR_STAFF: Final[Mapping[str, str]] = {
     "{0} is complete: this dose is not needed.": (
         "{0} is complete (all doses were given): this dose is not needed."
     ),
-    "Vial {0} was to be used until {1}.": "Vial {0} should not be used after {1}.",
+    "Vial {0} was to be used until {1}.": "This vial should not be used after {1}.",
     "Lot {0} is set aside here: {1}.": "Lot {0} is quarantined here: {1}.",
     "A medicine clashes with an allergy or another medicine": (
         "A medicine conflicts with an allergy or another medicine"

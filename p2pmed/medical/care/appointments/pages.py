@@ -18,6 +18,7 @@ from p2pmed.errors import INPUT_ERRORS, Conflict, Invalid
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import picked_day
+from p2pmed.wire.typed_codes import spell_number
 
 MODULE: Final = 2
 """Pixels of a dot of the code."""
@@ -116,6 +117,6 @@ async def _book(page: FormPage) -> web.StreamResponse:
         "appointment.html",
         person=await page.site.person(page.request, strip=True),
         booked=booked,
-        number=booked.receipt.id.hex()[:8],
+        number=spell_number(booked.receipt.id.hex()[:8]),
         code=Markup(code),  # noqa: S704
     )

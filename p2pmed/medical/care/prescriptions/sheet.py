@@ -8,7 +8,6 @@ of this prescription, and of no other. It is as secret as the words beside it. P
 
 from __future__ import annotations
 
-import re
 from typing import Annotated, Final
 
 import msgspec
@@ -20,7 +19,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
-from p2pmed.wire.typed_codes import read_hex
+from p2pmed.wire.typed_codes import read_number, spell_number
 
 PREFIX: Final = "P2PRX:"
 CHARS_MAX: Final = 2_000
@@ -28,8 +27,6 @@ CHARS_MAX: Final = 2_000
 PAYLOAD_BYTES_MAX: Final = 1_150
 CODE_DOMAIN: Final = "prescription"
 DIGITS: Final = 8
-LETTERS: Final = "GHJKMNPQRSTUVWXYZ"
-"""Those that are no digits and look like none; as many as the remainder that they stand for."""
 
 
 class Sheet(Wire):
@@ -110,12 +107,7 @@ def parse_sheet(text: str, *, network: bytes) -> Scanned:
 
 def number_of(prescription: bytes) -> str:
     """Its number for the telephone: ``3f2a 91c7 K``; the letter finds a slip."""
-    digits = prescription.hex()[:DIGITS]
-    return f"{digits[:4]} {digits[4:]} {_letter(digits)}"
-
-
-def _letter(digits: str) -> str:
-    return LETTERS[int(digits, 16) % len(LETTERS)]
+    return spell_number(prescription.hex()[:DIGITS])
 
 
 def typed_number(text: str) -> str:
@@ -123,11 +115,7 @@ def typed_number(text: str) -> str:
 
     Raises ``Invalid`` if the letter belongs to another number.
     """
-    found = re.fullmatch(rf"(.*)([{LETTERS}])\W*", text.strip(), re.IGNORECASE | re.DOTALL)
-    if found is None:
-        return read_hex(text)
-    digits = read_hex(found[1])
-    if not re.fullmatch(f"[0-9a-f]{{{DIGITS}}}", digits) or _letter(digits) != found[2].upper():
+    if (digits := read_number(text)) is None:
         raise Invalid.of(
             "prescription",
             "one character of the number is wrong",

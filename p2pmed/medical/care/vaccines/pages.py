@@ -58,6 +58,7 @@ class Told(Redacted, kw_only=True):
     """What was done, as a code of the template."""
     gave: Vaccinated | None = None
     opened: OpenedVial | None = None
+    opened_at: str = ""
     evening: Evening | None = None
     reported: Reported | None = None
     paper: Issued | None = None
@@ -270,7 +271,9 @@ async def _open(node: Node, patient: bytes, typed: Form) -> Told:
     opened = await node.vaccines.open_vial(
         item, lot=lot.strip(), team=typed["team"], because=typed["because"]
     )
-    return Told(done="opened", opened=opened)
+    vials = (await node.vaccines.vials()).vials
+    at = next((each.opened for each in vials if each.vial == opened.vial), "")
+    return Told(done="opened", opened=opened, opened_at=at)
 
 
 async def _close(node: Node, patient: bytes, typed: Form) -> Told:

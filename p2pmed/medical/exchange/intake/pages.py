@@ -9,6 +9,7 @@ from typing import Any
 
 from aiohttp import web
 
+from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import OperationButton, add_storeroom_page
 
@@ -17,7 +18,9 @@ def add_incoming(site: Site) -> None:
     """The page and its forms."""
 
     async def shows(request: web.Request) -> dict[str, Any]:
-        return {"found": await site.node.intake.waiting(), "tied": await site.node.intake.ties()}
+        found = await site.node.intake.waiting()
+        reasons = await with_patient_names(site, [each.why for each in found.waiting])
+        return {"found": found, "reasons": reasons, "tied": await site.node.intake.ties()}
 
     buttons = [
         OperationButton("import.answer"),

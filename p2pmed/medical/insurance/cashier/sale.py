@@ -43,7 +43,7 @@ from p2pmed.medical.supply.drugs import UNITS, UnitState, unit_key
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.prices import TEST_LANGUAGES
-from p2pmed.sentences import join_sentences, say, say_check
+from p2pmed.sentences import join_sentences, say, say_check, say_with_id
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
@@ -250,7 +250,7 @@ class Sale:
         if not (hand_over.line.name and bill.patient_name):
             return say("a patient")
         self._named.add(bill.patient)
-        return f"{bill.patient_name} ({bill.patient.hex()[:8]})"
+        return say_with_id(bill.patient_name, bill.patient.hex()[:8], "{0} ({1})")
 
     async def _equal_goods(self) -> list[EqualGoods]:
         """What left today, is not paid, and equals a line."""

@@ -23,7 +23,7 @@ from p2pmed.medical.supply.stockbook import (
     history,
     number_of,
 )
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_with_id
 from p2pmed.values import Redacted
 
 Units: TypeAlias = tuple[str, int]
@@ -61,7 +61,7 @@ class HandedOutToday(Conflict):
                 "this the payment for them?",
                 equal[0].line,
             ),
-            hint=say("{0}: {1}", hint, ", ".join(ids)) if ids else hint,
+            hint=say_with_id(hint, ", ".join(ids), "{0}: {1}") if ids else hint,
             patients=[*dict.fromkeys(each.patient for each in equal if each.patient)],
         )
         self.equal = tuple(equal)

@@ -38,6 +38,7 @@ from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import patient_row
+from p2pmed.mesh.membership import unknown_device
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 
@@ -56,7 +57,7 @@ class Insuring:
 
     def insurer_name(self, product: CoverTerms) -> str:
         """What people call its insurer."""
-        return self._desk.describe(product.insurer).name or product.insurer.hex()[:8]
+        return self._desk.describe(product.insurer).name or unknown_device(product.insurer)
 
     def product(self, text: str) -> CoverTerms:
         """The newest version with this code, or the one with these digits."""

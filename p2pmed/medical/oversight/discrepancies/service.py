@@ -27,6 +27,7 @@ from p2pmed.mesh.discrepancies import (
 )
 from p2pmed.sentences import say, say_as
 from p2pmed.values import Value
+from p2pmed.wire.typed_codes import spell_number
 
 __all__ = ["Contradiction", "Discrepancies", "Fact", "Unresolved", "things_named"]
 
@@ -205,10 +206,20 @@ def known_to_staff(desk: Desk, body: Any) -> dict[str, str]:
     """What staff call those of ``things_named`` that have only an id there."""
     known = {_visit(each): _visit_day(desk, each) for each in getattr(body, "encounters", ())}
     if number := getattr(body, "prescription", b"").hex()[:8]:
-        known[say("prescription {0}", number)] = say("prescription number {0}", number)
-    if number := getattr(body, "pledge", b"").hex()[:8]:
-        known[say("gift {0}", number)] = say("donation number {0}", number)
+        known[say("prescription {0}", number)] = say(
+            "prescription number {0}", spell_number(number)
+        )
+    if pledge := getattr(body, "pledge", b""):
+        known[say("gift {0}", pledge.hex()[:8])] = _donation(desk, pledge)
     return known
+
+
+def _donation(desk: Desk, pledge: bytes) -> str:
+    entry = desk.find(pledge)
+    if entry is None or not (giver := getattr(desk.body(entry), "giver", "")):
+        return say("a donation that is not recorded on this computer")
+    day = say_as("day", minute_text(entry.envelope.wall)[:10])
+    return say("donation from {0}, offered on {1}", giver, day)
 
 
 def _visit(visit: bytes) -> str:

@@ -23,6 +23,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.functions.wide_parameters import OneOrMore
+from p2pmed.identity.keys import short_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.argument_types import CategoryName
@@ -171,7 +172,8 @@ class Closing:
         if category in SENSITIVE and not any(open_category_keys(self._node, patient, category)):
             own = {each.id for each in self._node.opener.grants(patient)}
             rows = tuple(row for row in rows if row.grant not in own)
-        return tuple(dict.fromkeys(row.name or row.grant.hex()[:12] for row in rows))
+        names = (e.name or say("unknown reader {0}", short_id(e.grant)[:9]) for e in rows)
+        return tuple(dict.fromkeys(names))
 
     def _referred_to(self, patient: bytes) -> tuple[str, ...]:
         rows = self._node.consent.overview(patient).readers

@@ -26,7 +26,7 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.policy import ORDINARY
 from p2pmed.mesh.membership import member
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import join_sentences, say, say_as, sentence_of
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
@@ -83,7 +83,8 @@ def is_settled(node: Records, waiting: Awaited) -> bool:
 def report_lost_cards(node: Records) -> None:
     """Tell the staff of visits that join no record, because the card had been reported lost."""
     lost = [each.visit.hex()[:8] for each in awaited(node) if is_genuine(node, each) is False]
-    says = say("a visitor showed a card that was reported lost: patient {0}", ", ".join(lost[:5]))
+    numbers = join_sentences(", ", [say_as("number", each) for each in lost[:5]])
+    says = say("a visitor showed a card that was reported lost: patient {0}", numbers)
     do = say(
         "her own clinic cannot see this visit: find out who she is, then use `p2pmed link join`"
     )

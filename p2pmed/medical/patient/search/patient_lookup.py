@@ -28,7 +28,7 @@ from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.request import changed_request, current_request
 from p2pmed.sentences import say, say_count
 from p2pmed.values import Redacted
-from p2pmed.wire.typed_codes import read_digits, read_hex
+from p2pmed.wire.typed_codes import read_digits, read_hex, read_number
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -73,7 +73,7 @@ def telling_whom() -> Iterator[list[dict[str, str]]]:
 
 async def named_patient(node: _NamingContext, text: str) -> bytes:
     """The pseudonym of the patient whom ``text`` names. Raises ``Invalid`` or ``NotFound``."""
-    digits = read_hex(text)
+    digits = read_number(text) or read_hex(text)
     is_number = len(digits) > WORD_CHARS_MAX or any(map(str.isdecimal, text))
     numbered = dict.fromkeys(
         [*_by_digits(node.desk, digits), *_by_card(node, text)] if is_number else ()

@@ -22,6 +22,7 @@ from p2pmed.medical.public_health.trials.answers import (
 from p2pmed.medical.public_health.trials.rules import TrialEntry, TrialSafety, What
 from p2pmed.medical.public_health.trials.site import SafetyGrade
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
+from p2pmed.mesh.membership import unknown_device
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
@@ -58,7 +59,7 @@ def trial(
 
     def name(device: bytes) -> str:
         known = desk.describe(device)
-        return f"{known.name} ({known.place})" if known.name else device.hex()[:8]
+        return f"{known.name} ({known.place})" if known.name else unknown_device(device)
 
     versions = (
         TrialVersion(

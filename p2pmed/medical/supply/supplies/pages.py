@@ -22,6 +22,7 @@ from p2pmed.medical.supply.stockbook import stock_items
 from p2pmed.medical.supply.supplies import formatters
 from p2pmed.medical.supply.supplies.answers import Followed
 from p2pmed.medical.supply.supplies.rules import Fact, Goods
+from p2pmed.sentences import say
 
 
 def add_gifts(site: Site) -> None:
@@ -36,7 +37,9 @@ def add_gifts(site: Site) -> None:
         }
 
     buttons = [
-        OperationButton("supplies.pledge", _pledge),
+        OperationButton(
+            "supplies.pledge", _pledge, success=say("The donation is recorded as offered.")
+        ),
         OperationButton("supplies.accept"),
         OperationButton("supplies.decline", _decline),
         OperationButton("supplies.receive"),

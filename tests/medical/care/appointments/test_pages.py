@@ -25,7 +25,7 @@ async def _booked(clinic: Any) -> str:
     status, _, page = await clinic.post(at, slot=first)
     assert (status, "This appointment time is not available" in page) == (400, True)
     assert re.findall(r'name="slot" value="([^"]+)"', page) == [second]
-    found = re.search(r'<p class="big">([0-9a-f]{8})</p>', slip)
+    found = re.search(r">([0-9a-f]{4} [0-9a-f]{4} [G-Z])</bdi></p>", slip)
     assert found is not None
     return found[1]
 
@@ -41,6 +41,17 @@ async def test_a_slip_from_the_village_to_the_desk(clinic: Any) -> None:
     assert "Patient was seen" in page.partition('id="here"')[2].partition("</ol>")[0]
     status, _, page = await clinic.post("/appointments", typed="1", which="0000", act="arrive")
     assert (status, "0 appointments have a number that begins" in page) == (400, True)
+
+
+async def test_a_number_without_its_letter_is_found_and_a_slip_is_not(clinic: Any) -> None:
+    """Slips of 0.9.0 have the eight digits alone."""
+    number = await _booked(clinic)
+    wrong = number[:-1] + ("H" if number.endswith("G") else "G")
+    status, _, page = await clinic.post("/appointments", typed="1", which=wrong, act="arrive")
+    assert (status, "one character of the number is wrong" in page) == (400, True)
+    old = number[:-1].replace(" ", "")
+    _, _, page = await clinic.post("/appointments", typed="1", which=old, act="arrive")
+    assert "The patient has arrived." in page
 
 
 async def test_what_the_ledger_refuses_is_said(clinic: Any) -> None:

@@ -126,7 +126,7 @@ async def test_two_villages_that_are_cut_off(opened_at: Any, meet: Any) -> None:
         [row] = node.contradictions.unresolved().discrepancies
         assert {row.first, row.second} == sides
         assert row.reason == "prescription_twice"
-        assert row.about == (f"prescription number {issued.receipt.id.hex()[:8]}",)
+        assert row.about == (f"prescription number {issued.number}",)
         seen = node.prescriptions.show(issued.code)
         assert seen.given == 74
         assert seen.why_not.startswith("74 of 60\u00a0tablets were given, at shan/")

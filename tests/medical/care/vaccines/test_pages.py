@@ -65,7 +65,7 @@ async def test_a_dose_is_one_press(clinic: Any) -> None:
     page = await child(clinic, 50, "Mei")
     assert "No vial is open." in await clinic.get(page)
     _, _, text = await clinic.post("/vaccines", act="open", item="penta\npenta1")
-    assert "Mark the vial with number" in text
+    assert re.search(r"Write on it:.*Opened \d.*Use until \d", text, re.DOTALL)
     text = await clinic.get(page)
     vial = re.search(r'name="vial" value="([^"]+)"', text)
     assert vial is not None
