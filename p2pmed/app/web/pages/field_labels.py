@@ -23,12 +23,17 @@ HERE: Final = {
     "card.reissue.pin": "PIN of the new card",
     "certificate.check.code": "scanned code",
     "equipment.release.recalled": "the recall was dealt with",
+    "feedback.account.drawn": "slips taken",
+    "feedback.account.void": "slips spoilt",
     "mesh.found.members": "devices",
+    "patient.answer.words": "answer",
     "patient.dispute.ward": "patient",
     "patient.passphrase.words": "passphrase",
     "patient.read_summary.code": "scanned code",
     "phone.lend.by": "carried by",
+    "reports.code.rows": "diagnoses",
     "stock.item.packs": "larger units",
+    "tables.undo.load": "imported file",
     "visits.call.until": "will come on",
 }
 """In one act only."""

@@ -86,12 +86,16 @@ def _references(answer: Any) -> References:
     """The answer's ids, those of its patients who have a name there, and its papers' numbers."""
     fields = [*_each(answer)]
     values = (e for _, _, each in fields for e in (each if isinstance(each, list) else [each]))
-    vials = (each for _, name, each in fields if name == "vial" and isinstance(each, str))
     return References(
-        {*vials, *(each for each in values if isinstance(each, str) and ID.fullmatch(each))},
+        {*_vials(answer), *(e for e in values if isinstance(e, str) and ID.fullmatch(e))},
         (str(each) for of, name, each in fields if name == "patient" and of.get("name")),
         (each for _, name, each in fields if name == "number" and len(str(each)) == DIGITS_MIN),
     )
+
+
+def _vials(answer: Any) -> Iterator[str]:
+    """Answers have only the first digits of a vial's id."""
+    return (each for _, name, each in _each(answer) if name == "vial" and isinstance(each, str))
 
 
 def _parted(lines: Iterable[str]) -> tuple[list[str], list[list[str]]]:

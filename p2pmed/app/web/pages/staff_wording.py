@@ -693,7 +693,7 @@ FOR_STAFF: Final[Mapping[str, str]] = {
         "the file has no column {0}: which value applies to all lines?"
     ),
     "which line names the columns? 0 is none": (
-        "which line has the column headings? Type 0 if there are none"
+        "which line has the column headings? Choose 0 if there are none"
     ),
     "CAREFUL: still the template's example: line {0}": (
         "CAREFUL: these lines still hold the template's example: {0}"

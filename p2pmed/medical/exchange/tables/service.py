@@ -181,7 +181,7 @@ class Tables:
 
     @act(ANYBODY, example="3f2a", words=answers.listed, does="Withdraw", turn=TurnMode.NONE)
     async def undo(
-        self, load: Annotated[str, Says(help="first digits: `tables list`")]
+        self, load: Annotated[str, Says(help="its reference number: `tables list`")]
     ) -> TableLoad:
         """Undo the import of a file."""
         found = self._find(load)

@@ -71,9 +71,14 @@ def telling_whom() -> Iterator[list[dict[str, str]]]:
         yield found
 
 
+def _digits_in(text: str) -> str:
+    """Without the check letter, where a page has shown her number with one."""
+    return read_number(text) or read_hex(text)
+
+
 async def named_patient(node: _NamingContext, text: str) -> bytes:
     """The pseudonym of the patient whom ``text`` names. Raises ``Invalid`` or ``NotFound``."""
-    digits = read_number(text) or read_hex(text)
+    digits = _digits_in(text)
     is_number = len(digits) > WORD_CHARS_MAX or any(map(str.isdecimal, text))
     numbered = dict.fromkeys(
         [*_by_digits(node.desk, digits), *_by_card(node, text)] if is_number else ()

@@ -168,7 +168,7 @@ class Feedback:
 
     @act(BILLING, does="Save")
     async def collect(
-        self, *, stop: Annotated[bool, Says(help="stop taking part")] = False
+        self, *, stop: Annotated[bool, Says(help="take part no longer")] = False
     ) -> SlipTaken:
         """Collect feedback slips about other facilities here; the answers are sent weekly."""
         if not stop or self._week() is not None:

@@ -46,7 +46,7 @@ MINUTES_A_DAY: Final = 24 * 60
 
 
 _transfer = find_by_digits(TRANSFERS, "transfer", "see `p2pmed reserves show`")
-Item = Annotated[str, Says(help="the vaccine's name or code, or the scanned code", limit=512)]
+Item = Annotated[str, Says(help="the item's name or code, or the scanned code", limit=512)]
 Amount = Annotated[str, Says(help="such as 20, or 2 boxes", limit=80)]
 Lot = Annotated[str, Says(help="as printed on the pack", limit=80)]
 Place = Annotated[str, Says(limit=256)]

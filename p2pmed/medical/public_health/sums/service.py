@@ -204,7 +204,7 @@ class Sums:
 
     @act(CARE | ADMINISTRATOR, reads_to="decide")
     async def join(
-        self, *, stop: Annotated[bool, Says(help="stop taking part")] = False
+        self, *, stop: Annotated[bool, Says(help="take part no longer")] = False
     ) -> Receipt:
         """Let this device take part in sums for its clinic."""
         desk = self._node.desk

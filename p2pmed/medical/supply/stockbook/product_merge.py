@@ -86,9 +86,7 @@ class Joins:
     @act(STOCK, example='gentamicin-box "Gentamicin 40 mg/ml" --pack 10', words=joined, does="Save")
     async def join(
         self,
-        item: Annotated[
-            str, Says(help="the vaccine's name or code, or the scanned code", limit=512)
-        ],
+        item: Annotated[str, Says(help="the item's name or code, or the scanned code", limit=512)],
         into: Annotated[
             str, Says(help="the medicine's name or code, as shown by `medicines list`", limit=200)
         ],

@@ -121,7 +121,7 @@ if TYPE_CHECKING:
 STEPS_TOLD: Final = 50
 NOON: Final = 12 * 60
 
-Item = Annotated[str, Says(help="the vaccine's name or code, or the scanned code", limit=512)]
+Item = Annotated[str, Says(help="the item's name or code, or the scanned code", limit=512)]
 Amount = Annotated[str, Says(help="such as 20, or 2 boxes", limit=80)]
 LotTyped = Annotated[str, Says(help="as printed on the pack", limit=80)]
 ExpiryTyped = Annotated[TextOrDate, Says(help="the expiry date, as printed on the pack", limit=40)]

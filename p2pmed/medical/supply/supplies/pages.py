@@ -74,7 +74,7 @@ async def _pledge(site: Site, typed: StoreroomForm) -> ButtonResult:
         goods=Goods(int(typed["goods"] or 0)),
         facts=tuple(each for each in Fact if typed[each.value]),
     )
-    return button_result(answer, formatters.pledged)
+    return button_result(answer)  # its findings stand beside the donation
 
 
 async def _decline(site: Site, typed: StoreroomForm) -> ButtonResult:

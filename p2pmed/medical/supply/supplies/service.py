@@ -81,7 +81,7 @@ def _request(desk: Desk, text: str) -> bytes:
 GiftId = Annotated[
     bytes, Says(help="the donation's reference number: `supplies gifts`", find=_gift)
 ]
-Item = Annotated[str, Says(help="the vaccine's name or code, or the scanned code", limit=512)]
+Item = Annotated[str, Says(help="the item's name or code, or the scanned code", limit=512)]
 Amount = Annotated[str, Says(help="such as 20, or 2 boxes", limit=80)]
 EndTyped = Annotated[str, Says(help="ward 2, team A, or another place", limit=256)]
 
