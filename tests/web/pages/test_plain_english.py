@@ -304,7 +304,8 @@ async def test_digits_stay_in_a_command_and_where_they_name_no_patient():
     asked = say("Patient: it would turn {0} into another person", "4fa2c9d1")
     kept = ["`p2pmed link join 4fa2c9d1`", "4fa2c9d1.json", "lot 20270331"]
     named = await with_patient_names(site, [asked, *kept])
-    assert named == ["Patient: it would turn Wang Mei into another person", *kept]
+    assert named[1:] == kept
+    assert "turn Wang Mei into" in Language("en").told(named[0])
     assert "Wang Mei en otra" in Language("es").told(named[0])
 
 

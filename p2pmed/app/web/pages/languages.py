@@ -146,7 +146,7 @@ class Language:
             return self.gettext(term.values[1])
         if term.kind == WITH_ID:
             return in_words(term.values[0], self)
-        if term.kind == "number":
+        if term.kind == "number" and re.fullmatch("[0-9a-f]+", term):
             return self.spelled(str(term))
         if term.kind == "staff":
             return self.kept(self.staff_name(str(term)))

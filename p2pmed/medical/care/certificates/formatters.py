@@ -9,8 +9,7 @@ from p2pmed.functions.columns import day, device_text
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.certificates.papers import Certificate, Paper
 from p2pmed.medical.earlier.stored_english import read_stored_sentence as read_english
-from p2pmed.sentences import say
-from p2pmed.wire.typed_codes import spell_number
+from p2pmed.sentences import say, say_as
 
 TITLES: Final = {
     Paper.SICK_NOTE.value: "Sick note",
@@ -52,7 +51,7 @@ def lines_of(certificate: Certificate) -> Iterator[str]:
 
 def issued(answer: Mapping[str, Any]) -> list[str]:
     """The paper, and its code."""
-    return [*_paper(answer), say("number {0}", spell_number(answer["number"])), answer["code"]]
+    return [*_paper(answer), say("number {0}", say_as("number", answer["number"])), answer["code"]]
 
 
 def _paper(answer: Mapping[str, Any]) -> list[str]:
