@@ -17,11 +17,11 @@ from p2pmed.errors import Invalid, InvalidTransaction, NotFound
 from p2pmed.functions.calendars import EPOCH, occurred_ms, typed_date
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.desk import Days, Desk
+from p2pmed.identity.keys import unknown_device
 from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.membership import unknown_device
 from p2pmed.sentences import say, sentence_of
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.typed_codes import read_hex, read_number

@@ -86,6 +86,11 @@ def short_id(key: bytes) -> str:
     return "-".join(text[start : start + 4] for start in range(0, 16, 4))
 
 
+def unknown_device(device: bytes) -> str:
+    """What people call a device whose name is not known here: by the start of its short id."""
+    return say("unknown computer {0}", short_id(device)[:9])
+
+
 def check_signing_key(key: bytes) -> None:
     """Raises ``CredentialError`` unless ``key`` is a sound Ed25519 public key.
 

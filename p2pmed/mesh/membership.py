@@ -29,7 +29,7 @@ from p2pmed.identity.credentials import (
     place_covers,
 )
 from p2pmed.identity.enrolment import VOTE_KEYS_MAX
-from p2pmed.identity.keys import short_id
+from p2pmed.identity.keys import unknown_device
 from p2pmed.identity.manifest import Manifest
 from p2pmed.identity.revocation import (
     EVERY_SERIAL,
@@ -50,7 +50,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.mesh.root_tables import is_retired, note_top
 from p2pmed.quorum.possession import ProvenKey, is_proven
-from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
@@ -254,11 +253,6 @@ def _as_moved(view: Readable, device: bytes, shown: Member) -> Member:
 def device_names(view: Readable, devices: Iterable[bytes]) -> str:
     """The devices' names."""
     return ", ".join(m.name if (m := member(view, e)) else unknown_device(e) for e in devices)
-
-
-def unknown_device(device: bytes) -> str:
-    """What people call a device that is no member here: by the code that its own screen shows."""
-    return say("unknown computer {0}", short_id(device)[:9])
 
 
 def incarnations(view: Readable, device: bytes) -> dict[bytes, Incarnation]:

@@ -22,6 +22,7 @@ from p2pmed.app.web.pages.drafts import OWN
 from p2pmed.app.web.pages.rights import place_named
 from p2pmed.app.web.pages.site import SIGNED_IN
 from p2pmed.errors import Denied, Invalid, NotFound, P2pmedError
+from p2pmed.identity.keys import unknown_device
 from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.insurance.scheme.answers import Covered
 from p2pmed.medical.insurance.scheme.pages import helpers as insurance_helpers
@@ -47,7 +48,6 @@ from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.supply.drugs.answers import CheckedPack
-from p2pmed.mesh.membership import unknown_device
 from p2pmed.node.home.staff_files import DEFAULT_NAME
 from p2pmed.sentences import join_sentences
 from p2pmed.system.local_time import local_datetime

@@ -14,6 +14,7 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.typed_lookups import day_text, find_one, find_row, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
+from p2pmed.identity.keys import unknown_device
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.scheme import rules, scheme_drafts, views
 from p2pmed.medical.insurance.scheme.answers import Enrolled, Insurance, Left
@@ -38,7 +39,6 @@ from p2pmed.medical.offices import must_have_succeeded
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.mesh.membership import unknown_device
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text, own_place
+from p2pmed.identity.keys import unknown_device
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.public_health.trials import packets
@@ -22,7 +23,6 @@ from p2pmed.medical.public_health.trials.answers import (
 from p2pmed.medical.public_health.trials.rules import TrialEntry, TrialSafety, What
 from p2pmed.medical.public_health.trials.site import SafetyGrade
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
-from p2pmed.mesh.membership import unknown_device
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
