@@ -119,11 +119,9 @@ def _place(lines: Lines | None) -> str:
 
 
 def _parameter(each: Parameter) -> dict[str, Any]:
-    one = each.name.removesuffix("s") if each.many else each.name
-    is_flag = each.named or each.says.option
     row = {
         "name": each.name,
-        "option": (each.says.option or one).replace("_", "-") if is_flag else "",
+        "option": each.option,
         "help": each.says.help,
         "metavar": each.says.metavar,
         "choices": each.choices,

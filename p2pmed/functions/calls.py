@@ -20,7 +20,14 @@ from functools import cached_property, wraps
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
-from p2pmed.errors import REQUEST_ERRORS, Invalid, InvalidArgument, NotFound, OutOfReach
+from p2pmed.errors import (
+    REQUEST_ERRORS,
+    Invalid,
+    InvalidArgument,
+    NotFound,
+    OutOfReach,
+    P2pmedError,
+)
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.notes import has_field, with_notes
 from p2pmed.functions.parameters import Says
@@ -44,6 +51,8 @@ from p2pmed.values import Redacted, replace
 if TYPE_CHECKING:
     from p2pmed.functions.function import DeclaredOperation, act
     from p2pmed.functions.parameters import Parameter
+
+_OPTION: Final = re.compile(r"\(--([a-z-]+)(?:, [^)]*)?\)")
 
 
 class OperationHost(Protocol):
@@ -177,6 +186,7 @@ class _CheckedMethod:
         except REQUEST_ERRORS as error:
             error.field = self._declared.argument_at_fault(error, given) or error.field
             error.field = _as_given(error.field, given)
+            _name_keywords(error, self._declared.parameters, own)
             raise
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
@@ -245,6 +255,24 @@ def _as_given(field: str, given: Mapping[str, Any]) -> str:
         return field
     names = (getattr(type(each), "FORM_NAMES", {}) for each in given.values())
     return next((each[field] for each in names if field in each), field)
+
+
+def _name_keywords(
+    error: P2pmedError, parameters: Sequence[Parameter], own: OperationCall | None
+) -> None:
+    """Tell a program the method's own keywords, where an error names a command's options."""
+    if own is None or way_in().name != PYTHON.name:
+        return
+    keywords = {each.option: each.argument for each in parameters if each.option}
+    if people := next((each for each in parameters if each.says.form == "people"), None):
+        keywords["person"] = people.argument
+        error.field = people.argument if error.field == people.name else error.field
+
+    def keyword(option: re.Match[str]) -> str:
+        return f"(`{keywords[option[1]]}=`)" if option[1] in keywords else option[0]
+
+    if (hint := _OPTION.sub(keyword, error.hint)) != error.hint:
+        error.reword_hint(hint)
 
 
 def _told_what_it_takes(report: Callable[..., object]) -> Callable[..., object]:

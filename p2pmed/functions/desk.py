@@ -254,6 +254,9 @@ class Desk(Protocol):
     def find_held_back(self, entry_id: bytes) -> Entry | None:
         """A transaction that ``state`` reflects, and that still waits on this device."""
 
+    def refuse_unknown(self, patient: bytes) -> None:
+        """Internal: raise ``NotFound`` if nobody has this pseudonym, as far as is known here."""
+
     def refuse_erased(self, patient: bytes) -> None:
         """Raises ``Denied`` if all of this patient was erased."""
 

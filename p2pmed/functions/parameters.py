@@ -105,6 +105,12 @@ class Parameter(Value, kw_only=True):
     many: bool
 
     @property
+    def option(self) -> str:
+        """What the command line calls it, without the dashes; empty if it is given by place."""
+        one = self.name.removesuffix("s") if self.many else self.name
+        return (self.says.option or one).replace("_", "-") if self.named or self.says.option else ""
+
+    @property
     def pin(self) -> str:
         """Of a card, what its PIN is called: ``card_pin``, or ``guardian_pin``."""
         return f"{self.name.removesuffix('_card')}_pin"

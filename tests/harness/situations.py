@@ -45,6 +45,8 @@ class Refusal:
 
     text: str
     code: str | None = None
+    advice: str | None = field(default=None, compare=False)
+    """What a program is told to pass: the error's field and hint."""
 
 
 @dataclass(frozen=True)
@@ -106,7 +108,7 @@ async def by_call(clinic, operation, values):
         if inspect.isawaitable(answer):
             answer = await answer
     except P2pmedError as error:
-        return Refusal(error.with_hint, error.code)
+        return Refusal(error.with_hint, error.code, f"{error.field} {error.hint}")
     receipt = getattr(answer, "receipt", answer)
     is_refused = isinstance(receipt, p2pmed.Receipt) and not receipt.verdict.applied
     return Refusal(receipt.meaning, receipt.verdict.code) if is_refused else None
@@ -286,6 +288,9 @@ async def must_hold(situation, way, clinic):
             assert found is not None, "it was carried out"
             assert refusal.text.casefold() in found.text.casefold(), found
             assert None in (found.code, refusal.code) or found.code == refusal.code, found
+            if situation.answer and found.advice is not None:
+                named = found.advice.replace("-", "_")
+                assert any(each.removesuffix("s") in named for each in situation.answer), found
         stored = await situation.stored(clinic.node, values)
         assert stored == leaves, f"it left {stored!r}, not {leaves!r}"
 

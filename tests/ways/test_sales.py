@@ -179,6 +179,13 @@ SITUATIONS = {
     "a service, and goods without a stock": selling(
         "Dressing:1:", "Soap:2:1.00", after=dressing_packs, leaves=(105, 0, 400)
     ),
+    "a slip in a stocked medicine's name": selling(
+        "Zincc 20 mg tablet:10:2.00",
+        refusal=Refusal(f"it could be {ZINC}", "which-item"),
+        leaves=(100, 0, 0),
+        answer={"already_left": True},
+        answer_leaves=(100, 0, 200),
+    ),
     "a count of the loose part": counting(
         "stock.count",
         COUNT,

@@ -11,6 +11,7 @@ from p2pmed.app.staff.security_log import FAILURES, SecurityEvent
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.mesh.colleagues import is_applicant, rightful
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.node.status.awaited_records import unrevoked_predecessor
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
 
@@ -109,7 +110,8 @@ def _twins(node: NodePort) -> Iterator[tuple[str, str, str]]:
     state = node.desk.so_far
     if (me := member(state, node.key)) and me.place and node.desk.is_invited(node.key):
         there = [key for key, e in MEMBERS.scan(state) if e.place == me.place and not e.revoked]
-        there = [each for each in there if not is_applicant(state, each)]
+        lost = unrevoked_predecessor(node)  # it has a finding of its own
+        there = [each for each in sorted({*there} - {lost}) if not is_applicant(state, each)]
         if len(there) > 1 and rightful(state, there, node.desk.is_invited) != there:
             says = say("{0} computers have joined under the name {1}", len(there), me.place)
             do = say(

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import Locked
 from p2pmed.identity.sealing import box_id
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.successors import SUCCEED, awaiting_successor, succession_refs
 from p2pmed.node.home.recovery_words import taken_over
 from p2pmed.node.joining.mesh_settlement import own_replacement
@@ -60,6 +60,15 @@ def replacement_findings(node: NodePort) -> Iterator[NodeFinding]:
         says = say("this laptop replaces a lost one, whose records have not arrived yet")
         do = say("connect to the county, or carry a drive there and back; meanwhile ask patients")
         yield NodeFinding("county", "records_awaited", "warn", says, do)
+    elif old := unrevoked_predecessor(node):
+        says = say("this laptop has the recovery words of another, which is not revoked yet")
+        do = say(
+            "if that one is lost, ask the county to run `p2pmed revoke {0} --reason "
+            "key_compromised`, and then `p2pmed replace {0} {1}`",
+            old.hex()[:8],
+            node.key.hex()[:8],
+        )
+        yield NodeFinding("county", "not_successor", "warn", says, do)
     elif old := _without_successor(node):
         says = say("this laptop reads a lost one's records, but cannot yet do all that it could")
         do = say(
@@ -68,6 +77,15 @@ def replacement_findings(node: NodePort) -> Iterator[NodeFinding]:
             node.key.hex()[:8],
         )
         yield NodeFinding("county", "not_successor", "warn", says, do)
+
+
+def unrevoked_predecessor(node: NodePort) -> bytes:
+    """A device of this place whose recovery words were entered here, and which still counts."""
+    boxes = taken_over(node.sessions.folder)
+    own = member(node.state(), node.key) if boxes else None
+    rows = MEMBERS.scan(node.state()) if own else ()
+    theirs = ((key, e) for key, e in rows if key != node.key and box_id(e.box_key) in boxes)
+    return next((key for key, e in theirs if own and e.place == own.place and not e.revoked), b"")
 
 
 def _without_successor(node: NodePort) -> bytes:

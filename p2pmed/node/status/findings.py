@@ -14,7 +14,7 @@ from p2pmed.node.home.last_backup import with_machine
 from p2pmed.node.hosting import bundled
 from p2pmed.node.joining.mesh_settlement import is_refused, own_replacement, own_village
 from p2pmed.node.joining.obstacles import has_quorum, names_of
-from p2pmed.node.status.awaited_records import replacement_findings
+from p2pmed.node.status.awaited_records import replacement_findings, unrevoked_predecessor
 from p2pmed.node.status.county_line import line_findings
 from p2pmed.node.status.county_refusals import late_findings, refusal_findings
 from p2pmed.node.status.gap_questions import gap_findings
@@ -180,7 +180,10 @@ def _waits(node: NodePort) -> Iterator[NodeFinding]:
         do = say("switch that on; or if it is a mistake, leave it and lose nothing: `{0}`", command)
         yield NodeFinding("mesh", "mesh_waits", "warn", says, do)
         return
-    for says, do in waits_told(mesh_status(node), node.desk.titled):
+    status, lost = mesh_status(node), unrevoked_predecessor(node)
+    if lost and {each["device"] for each in status["seats"]} <= {lost.hex(), node.key.hex()}:
+        return  # a lost laptop cannot be switched on, and ``not_successor`` names the steps
+    for says, do in waits_told(status, node.desk.titled):
         yield NodeFinding("mesh", "mesh_waits", "warn", says, do)
 
 

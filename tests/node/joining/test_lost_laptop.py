@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import re
 import shutil
 from contextlib import AsyncExitStack
 from functools import partial
@@ -86,6 +87,30 @@ async def test_mistyped_words_leave_no_folder(invitation, tmp_path):
         async with join("east", invitation, recovery_words="7G2K-M9QD"):
             pass
     assert not (tmp_path / "east").exists()
+
+
+async def test_the_status_names_the_steps_that_the_readme_leaves_out(invitation):
+    def advice():
+        return [each.do for each in spare.findings.now() if each.check != "backup"]
+
+    async with join("county"):
+        async with join("east", invitation) as clinic:
+            words = clinic.recovery_words
+            await clinic.patients.register(family="Wang")
+            await clinic.sync.anchored()
+        shutil.rmtree("east")
+        async with join("east", invitation, recovery_words=words) as spare:
+            assert spare.recovery_words
+            await until(lambda: spare.sync.now().received_ms, "the county has answered")
+            await until(lambda: "p2pmed replace" in str(advice()), "it knows the lost one")
+            saved = (await spare.patients.register(family="Luo"))[1]
+            assert not re.search("switch them on|facility join", str(advice()))
+            commands = re.findall(r"`p2pmed ((?:revoke|replace) [^`]*)`", str(advice()))
+            assert [each.split()[0] for each in commands] == ["revoke", "replace"]
+            for each in commands:
+                assert await at_county(*each.split()) == 0
+            await saved.anchored(timeout=60)
+            await until(lambda: "p2pmed re" not in str(advice()), "no step is left")
 
 
 async def test_of_two_devices_with_one_name_the_lost_one_is_listed_first(invitation, capfd):

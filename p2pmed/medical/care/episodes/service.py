@@ -131,7 +131,7 @@ class Episodes:
         written, ends = await self._stopping(patient, opened, found, moment, why.strip())
         judged = await node.medicines.screen(patient, to, extra=list(ends))
         if not judged.passes(because, seconded=bool(second)):
-            raise judged.refusal(because)
+            raise judged.refusal(because, seconded=bool(second))
         note = answered(judged, because.strip())
         note += node.medicines.seconded(second, judged) if judged.grave else ""
         product = node.medicines.resolver().product(to)

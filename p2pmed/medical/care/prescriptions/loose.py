@@ -101,6 +101,7 @@ async def from_shelf(
         unit=row.unit,
         lot=lot,
         is_answered=is_answered,
+        answer="because",
     )
     free = donated_units(node.desk, store, row.code, lots)
     goods = replace(goods, lots=tuple(filter(None, dict(lots))), donated=free)
@@ -171,7 +172,9 @@ def _unbooked(
     if lot and (why := unfit(node.desk, goods.code or goods.name, lot)):
         raise barred(say("Lot {0}. {1}", lot, why))
     if asked_about and is_out_of_stock(node.desk, loose, asked_about.code):
-        raise MoreThanBooked(say("The stock book has none of this medicine."), hint=GIVE_LESS)
+        raise MoreThanBooked(
+            say("The stock book has none of this medicine."), hint=GIVE_LESS, field="short"
+        )
     return FromShelf(
         goods=replace(goods, lots=(lot,) if lot else ()),
         rows=rows if loose.is_kept else (),

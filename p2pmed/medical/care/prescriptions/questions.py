@@ -22,6 +22,7 @@ from p2pmed.medical.supply.medicines.checks import ASK, Checked, SafetyFinding
 from p2pmed.medical.supply.medicines.gate import (
     CONSIDERED,
     REASON,
+    REASON_AND_SECOND,
     Against,
     CheckedMedicine,
     quoted,
@@ -115,11 +116,14 @@ def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[
     )
     if found and not because.strip():
         hint = "prescribe something else, or give a reason for prescribing this (--because)"
-        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=grave)
+        if grave and not second:
+            hint = REASON_AND_SECOND
+        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=grave, field="because")
     if grave and not second:
         raise Against(
             say("DO NOT PRESCRIBE WITHOUT A SECOND PRESCRIBER: {0}", told),
             grave=True,
+            field="second",
             hint=(
                 "prescribe something else, or ask a second prescriber to sign too (--person, in "
                 "a terminal of this computer)"
@@ -162,7 +166,7 @@ def ask_about_findings(new: Sequence[SafetyFinding], because: str) -> bool:
         raise Against(say("DO NOT GIVE IT: {0}", told), hint=hint, grave=True)
     if new and not because.strip():
         hint = "give another medicine, or say why it is right (--because)"
-        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=False)
+        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=False, field="because")
     return bool(new)
 
 

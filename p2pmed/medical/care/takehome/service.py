@@ -73,7 +73,7 @@ class TakeHome:
         """Make a PDF with the next dates, medicines and summary, which opens only with its code."""
         node = self._node
         if not node.patients.is_known(patient):
-            raise NotFound("no such patient is registered here")
+            raise NotFound("no such patient is registered here", code="unknown-patient")
         if file is not None:
             refuse_existing(Path(file), force=False)
         await node.people.must_live(patient)

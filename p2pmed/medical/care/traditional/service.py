@@ -308,11 +308,12 @@ def _must_pass(judged: Sequence[CheckedMedicine], because: str, *, seconded: boo
     """Raises ``Against`` with the findings of all ingredients, since one reason answers all."""
     stopped = [each for each in judged if not each.passes(because, seconded=seconded)]
     if stopped:
-        gravest = max(stopped, key=lambda each: each.grave).refusal(because)
+        gravest = max(stopped, key=lambda each: each.grave).refusal(because, seconded=seconded)
         told = join_sentences(
             " ", (say("{0}: {1}", e.text, quoted(e.whole.found)) for e in stopped)
         )
-        raise Against(say("CHECK FIRST: {0}", told), hint=gravest.hint, grave=gravest.grave)
+        said = say("CHECK FIRST: {0}", told)
+        raise Against(said, hint=gravest.hint, grave=gravest.grave, field=gravest.field)
 
 
 def _told(name: str, judged: Sequence[CheckedMedicine]) -> FormulaCheck:

@@ -136,6 +136,8 @@ class Recorded(Written, Redacted, kw_only=True):
     """What a person must still do, such as sign a prescription."""
     usually: int = 0
     """As ``again``, for the visit's lasting illnesses or pregnancy."""
+    held_needs: tuple[str, ...] = ()
+    """What the held orders still need: ``because``, and for a stop ``second`` (``--person``)."""
 
 
 class VisitEntry(Redacted, kw_only=True):

@@ -86,6 +86,24 @@ def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:
     return (row["patient"][:8], row["name"], row["birth_date"], why, marks, call)
 
 
+def _how_to_give(needs: Sequence[str]) -> list[str]:
+    """The visit is saved, so its own command would record it twice."""
+    if "second" in needs:
+        return [
+            say(
+                "if the medicine is right, it needs a reason and a second prescriber: "
+                "`p2pmed medicines give --because --person`"
+            )
+            if "because" in needs
+            else say(
+                "a reason alone is not enough; a second prescriber must sign too: "
+                "`p2pmed medicines give --because --person`"
+            )
+        ]
+    reason = say("if the medicine is right, give a reason: `p2pmed medicines give --because`")
+    return [reason] if needs else []
+
+
 def recorded(answer: Mapping[str, Any]) -> list[str]:
     """What was saved, what to look at again, and who must be seen first."""
     lines = [say_check("LOOK AT ONCE: {0}", each) for each in answer["allergies"]]
@@ -93,10 +111,7 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
         say_check("NOT GIVEN: {0}: {1}", drug, " ".join(found))
         for drug, found in answer["held_because"].items()
     ]
-    if answer["held_because"]:
-        lines.append(
-            say("if the medicine is right, give a reason: `p2pmed medicines give --because`")
-        )
+    lines += _how_to_give(answer["held_needs"])
     lines.append(say("saved: visit {0}", answer["visit"][:16]))
     lines += [say("  {0} {1}", say(each["label"]), each["text"]) for each in answer["measured"]]
     for each in answer["counts_as"]:

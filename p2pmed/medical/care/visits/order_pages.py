@@ -230,7 +230,7 @@ async def _hand_out(
             **said,
         )
         if giving.stopped:
-            raise giving.stopped[0].refusal(said["because"])
+            raise giving.stopped[0].refusal(said["because"], seconded=bool(said["second"]))
         await written.write()
     return giving.given
 
@@ -251,6 +251,6 @@ async def prescribe_orders(site: Site, request: web.Request, typed: Typed) -> No
         because, second = said["because"], said["second"]
         for one in (one for each in found.orders for one in each):
             if not one.passes(because, seconded=bool(second)):
-                raise one.refusal(because)
+                raise one.refusal(because, seconded=bool(second))
         for order in to_sign:
             await order.issue(patient, because, second, extended=False)

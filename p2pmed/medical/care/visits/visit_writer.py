@@ -165,7 +165,8 @@ async def save(
     written.offer_apart(now.about.visit)
     add_encounter(node, written, draft, FINISHED)
     answer = await answer_of(node, draft, written, await written.write(), measured, handed)
-    return replace(answer, to_do=(*to_do, *answer.to_do))
+    needs = overrides.missing_for(handed.giving.stopped)
+    return replace(answer, to_do=(*to_do, *answer.to_do), held_needs=needs)
 
 
 def keep_negative_tests(

@@ -590,7 +590,7 @@ class Intake:
         if bool(patient) + new + discard > 1:
             raise Invalid("choose one of the answers")
         if patient and not self._node.patients.is_known(patient):
-            raise NotFound("no such patient is known here")
+            raise NotFound("no such patient is known here", code="unknown-patient")
         if (sealed := self._store.held(message)) is None:  # an earlier answer has settled it
             return Answered(taken=0, waiting=self.count())
         taken, found = 0, self._store.opened(sealed)

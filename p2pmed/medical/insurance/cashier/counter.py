@@ -6,10 +6,11 @@ receipt can put them back when it is cancelled, and no other member can tell wha
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
-from difflib import get_close_matches
+from difflib import SequenceMatcher, get_close_matches
 from fractions import Fraction
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
@@ -83,6 +84,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
 
 _ALL: Final = Fraction(1)
+SLIP_RATIO: Final = 0.85
+"""One letter too many or too few in a word of four."""
 
 
 class SoldItem(Redacted):
@@ -125,7 +128,7 @@ class SoldGoods:
         self, node: CashierContext, *, is_answered: bool, buyer: bytes = b"", asks: bool = False
     ) -> None:
         """One that ``asks`` raises ``MoreThanBooked`` before it takes more than the book has."""
-        self._asks = asks
+        self._asks, self._is_on_bill = asks, bool(buyer)
         self._node, self._desk, self._loose = node, node.desk, node.medicines.loose
         self._key, self._is_answered = node.desk.entropy.token(KEY_BYTES), is_answered
         self._buyer = buyer if buyer and node.patients.is_known(buyer) else b""
@@ -294,19 +297,31 @@ class SoldGoods:
     def _must_not_be_stocked(self, name: str) -> None:
         """Ask which product a name is, if one on the shelf may be meant: it may be recalled."""
         lying = self._loose.lying(self._loose.store)
-        if names := [each.name for each in self._alike(name) if each.code in lying]:
+        names = [each.name for each in self._alike(name) if each.code in lying]
+        if names := names or self._misspelt(name, lying):
             said = say("{0}: it could be {1}", name, ", ".join(names[:NAMES_MAX]))
             hint = say(
                 "pick the item from the list; for a service, choose to take only the "
                 "payment (--already-left)"
             )
-            raise Invalid(said, hint=hint)
+            if self._is_on_bill:
+                hint = say("pick the item from the list; for a service, enter a price (--price)")
+            field = "sold" if self._is_on_bill else "lines"
+            raise Invalid(said, hint=hint, code="which-item", field=field)
+
+    def _misspelt(self, name: str, codes: Iterable[str]) -> list[str]:
+        """The goods of which a name is a slip of spelling. A known substance is no slip."""
+        if self._known.finder.describe(name).substances:
+            return []
+        return [e.name for e in map(self._item, codes) if e and _is_slip_of(name, e.name)]
 
     def _alike(self, name: str) -> list[Medicine]:
         """The listed medicines that a name may mean. A test of a substance has no strength."""
         known, label = self._known, self._known.finder.describe(name)
         substances = label.substances if label.form or label.has_strength else frozenset()
         substances = substances or _substance_called(known, name)
+        if label.has_strength and not substances:
+            substances = _substance_called(known, re.split(r"\d", name)[0])
         same = (e for e in known.rows.values() if substances and {*e.ingredients} == substances)
         begun = (e for e in fitting(known.rows.values(), name) if _begins(e, name))
         proposed = known.proposed(name, label, "", is_stock=True)
@@ -383,6 +398,14 @@ def _substance_called(known: KnownProducts, name: str) -> frozenset[str]:
     codes = {e.casefold(): code for code, row in known.tables.items() for e in (code, *row.names)}
     words = "".join(each for each in name.casefold() if not each.isdecimal()).strip()
     return frozenset(codes[each] for each in get_close_matches(words, codes, n=1, cutoff=0.88))
+
+
+def _is_slip_of(typed: str, name: str) -> bool:
+    """Only the words that differ are compared: most names end alike. Sizes must be equal."""
+    one, other = (re.findall(r"[^\W\d]+", each.casefold()) for each in (typed, name))
+    own = "".join(e for e in one if e not in other), "".join(e for e in other if e not in one)
+    has_size = re.findall(r"\d+", typed) == re.findall(r"\d+", name)
+    return has_size and SequenceMatcher(None, *own).ratio() >= SLIP_RATIO
 
 
 def _begins(row: Medicine, name: str) -> bool:

@@ -230,7 +230,7 @@ def _sale_form(site: Site, request: web.Request, lines: int) -> dict[str, Any]:
     return {
         "items": node.cashier.items(),
         "offered": choices_at(node.state(), place, site.language(request)),
-        "currency": node.cashier.last_currency() or list_currency(node.state(), place),
+        "currency": node.cashier.usual_currency(),
         "lines": range(lines),
         "drawn": drawn,
         "unit_for": partial(_unit_of, site),

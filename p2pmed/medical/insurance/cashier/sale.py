@@ -12,6 +12,7 @@ from itertools import chain, repeat
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import INPUT_ERRORS, Invalid, NotFound, P2pmedError
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place, validated_body
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.insurance.cashier.counter import SoldGoods, SoldItem, scan_in
@@ -42,12 +43,22 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.supply.drugs import UNITS, UnitState, unit_key
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.medicines.rules import Medicine
-from p2pmed.medical.supply.prices import TEST_LANGUAGES
+from p2pmed.medical.supply.prices import TEST_LANGUAGES, list_currency
 from p2pmed.sentences import join_sentences, say, say_check, say_with_id
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
+
+
+def usual_currency(desk: Desk, book: ReceiptBook) -> str:
+    """That of the price list, or else of today's last receipt or of the country; maybe empty."""
+    rows = book.between(desk.days.begins_ms(desk.days.this_day()), 2**62)
+    known = (
+        list_currency(desk.state(), own_place(desk)),
+        *(each.currency for each in book.opened(rows[-1:])),
+    )
+    return next(filter(None, known), "") or country_of(desk).currency
 
 
 class SaleQuote(Redacted, kw_only=True):
@@ -98,7 +109,7 @@ class Sale:
         rows = list(medicines_at(self._desk.state(), own_place(self._desk)).values())
         found = [self._prices_of(each[0], rows) for each in typed]
         named = {currency} if currency else {each for _, prices in found for each in prices}
-        named = named or {country_of(self._desk).currency} - {""}
+        named = named or {usual_currency(self._desk, self._book)} - {""}
         if len(named) != 1:
             raise Invalid.of("currency", "it is missing", hint="such as CNY (--currency)")
         currency = named.pop()

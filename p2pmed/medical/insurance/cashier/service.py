@@ -82,7 +82,7 @@ from p2pmed.medical.insurance.cashier.rules import (
     PaidLine,
     ReceiptContent,
 )
-from p2pmed.medical.insurance.cashier.sale import Sale, SaleQuote
+from p2pmed.medical.insurance.cashier.sale import Sale, SaleQuote, usual_currency
 from p2pmed.medical.insurance.cashier.sale_keys import SaleKeys
 from p2pmed.medical.insurance.cashier.settlements import OpenHandOver
 from p2pmed.medical.insurance.cashier.typed_lines import must_be_new, with_prices
@@ -143,7 +143,9 @@ def look_up_receipt(lookup: Lookup, arguments: Sequence[bytes]) -> None:
         lookup.concerns(row.place)
 
 
-def _no_visit() -> NotFound:
+def _no_visit(*, is_named: bool = True) -> NotFound:
+    if not is_named:
+        return NotFound(say("this patient has no visit at this facility"))
     return NotFound(say("this visit is not this patient's at this facility, or it was withdrawn"))
 
 
@@ -238,7 +240,8 @@ class Cashier:
         await self._desk.views.refresh(PRICES_SET)
         bill = found.named(patient, opened, visit) if visit else found.last(patient, opened)
         if bill is None:
-            raise _no_visit()
+            self._desk.refuse_unknown(patient)
+            raise _no_visit(is_named=bool(visit))
         self._audit(bill.receipts)
         return bill
 
@@ -664,10 +667,9 @@ class Cashier:
         answer = await self._issue([receipt], over=over)
         return replace(answer, goods=tuple(goods.notes), to_do=tuple(sale.to_do))
 
-    def last_currency(self) -> str:
-        """Internal: that of this facility's last receipt of today; empty if there is none."""
-        rows = self._receipts.between(self._desk.days.begins_ms(self._desk.days.this_day()), 2**62)
-        return next((each.currency for each in self._receipts.opened(rows[-1:])), "")
+    def usual_currency(self) -> str:
+        """Internal: that of a sale which names none, and has no list price."""
+        return usual_currency(self._desk, self._receipts)
 
     async def quote(
         self, lines: Sequence[str], lots: Sequence[str], currency: str, *, already_left: bool

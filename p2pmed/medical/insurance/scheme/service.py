@@ -573,7 +573,8 @@ class Scheme:
                 say(
                     "a price in the claim is higher than your own price: confirm it, "
                     "or leave that item out"
-                )
+                ),
+                field="sure",
             )
         body = scheme_drafts.claim(
             *(self._desk, self.book, made.family, made.keys, made.case, made.verdict),

@@ -78,7 +78,7 @@ class Requests:
         state, network = self._node.state(), self._node.network
         row = patient_row(state, patient)
         if row is None:
-            raise NotFound("no such patient is known here")
+            raise NotFound("no such patient is known here", code="unknown-patient")
         content = _Content(tuple(dict.fromkeys(categories)), words)
         codec.convert(codec.plain(content), _Content)
         registrar = member(state, row.author)

@@ -368,6 +368,7 @@ class Consent:
         state = self._node.state()
         found = next((g for g in grants(state, patient) if g.id == grant), None)
         if found is None or found.row.revoked or patient_row(state, patient) is None:
+            self._node.desk.refuse_unknown(patient)
             raise NotFound("that access does not exist, or has ended", hint="see `patient readers`")
         self._must_not_be_put_out(patient, found)
         wraps: tuple[WrappedKeys, ...]

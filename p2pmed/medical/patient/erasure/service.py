@@ -293,6 +293,7 @@ class Erasure:
             raise InvalidTransaction(
                 "the patient must confirm this, or two staff members must",
                 hint="scan the patient's card, or give the key files of two staff members",
+                field="by",
             )
         quoting = await quoting_reports(self._node, patient, self._versions(patient, chosen))
         named = tuple(sorted(self._versions(patient, (*chosen, *quoting.records))))

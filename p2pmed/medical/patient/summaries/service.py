@@ -102,7 +102,7 @@ class Summaries:
         node, withheld = self._node, tuple[str, ...]()
         every = await node.timelines.of(patient, person=True, bundles=True)
         if not every and not node.patients.is_known(patient):
-            raise NotFound("no such patient is registered here")
+            raise NotFound("no such patient is registered here", code="unknown-patient")
         chosen = for_paper(every, with_closed=with_closed)
         items = chosen.items
         if len(items) < len(every):

@@ -174,7 +174,7 @@ class TrialSite:
         """Commit a visit's case form; a second one corrects the first, which stays."""
         seat, one = self.may_fill(patient, visit)
         if one.visit(visit, What.FORM) and not reason.strip():
-            raise Conflict("this visit has a form: say why it is corrected")
+            raise Conflict("this visit has a form: say why it is corrected", field="reason")
         if not reason.strip():
             hint = "if the visit took place before that, say so as the reason"
             if one.standing.what == What.WITHDRAWAL:

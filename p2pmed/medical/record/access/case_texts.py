@@ -245,7 +245,7 @@ class Islands:
         with ``is_alone`` it is in any case.
         """
         if not patient_keys(self._node.state(), patient):
-            raise NotFound("no such patient is known here")
+            raise NotFound("no such patient is known here", code="unknown-patient")
         opener, own = self._node.opener, lookups.own_key(self._node)
         shared = (each for each in opener.grants(patient) if each.row.grantee == box_id(own))
         is_shared = not secret or any(secret in opener.categories_of(patient, e) for e in shared)

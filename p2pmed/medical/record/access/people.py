@@ -113,7 +113,7 @@ class People:
         """
         standing = [each.id for each, _ in self.versions(patient) if not each.retracted]
         if not standing:
-            raise NotFound("no such patient is registered here")
+            raise NotFound("no such patient is registered here", code="unknown-patient")
         return standing[-1]
 
     def is_about(self, entry: Entry | None) -> bool:

@@ -729,7 +729,7 @@ class Drugs:
         # Where nobody can second it, a reason suffices, and the warning stays on the day's list.
         seconded = bool(second) or not self._can_be_seconded()
         if not (asked.happened or judged.passes(asked.because, seconded=seconded)):
-            raise judged.refusal(asked.because)
+            raise judged.refusal(asked.because, seconded=seconded)
         agrees = self._node.medicines.seconded(second, judged) if judged.grave and second else ""
         return judged, answered + agrees
 

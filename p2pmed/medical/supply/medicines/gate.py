@@ -23,11 +23,15 @@ from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
 from p2pmed.medical.supply.medicines.orders import MedicineOrder
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import FindingLevel
-from p2pmed.sentences import Sentence, error_text, join_sentences, say_check, say_stop
+from p2pmed.sentences import Sentence, error_text, join_sentences, say, say_check, say_stop
 from p2pmed.values import Redacted
 
 CONSIDERED: Final = "Something else in the record was considered."
 REASON: Final = " Reason: "
+REASON_AND_SECOND: Final = say(
+    "prescribe something else, or give a reason (--because) and ask a second prescriber to sign "
+    "too (--person)"
+)
 
 
 class Against(Conflict):
@@ -35,8 +39,8 @@ class Against(Conflict):
 
     code = "against"
 
-    def __init__(self, message: str, *, hint: str, grave: bool) -> None:
-        super().__init__(message, hint=hint)
+    def __init__(self, message: str, *, hint: str, grave: bool, field: str = "") -> None:
+        super().__init__(message, hint=hint, field=field)
         self.grave = grave
         """Whether a reason alone is not enough."""
         found = message.values if isinstance(message, Sentence) else (message,)
@@ -165,18 +169,28 @@ class CheckedMedicine(Redacted, kw_only=True):
 
     def passes(self, because: str, *, seconded: bool) -> bool:
         """Whether all that was found is answered."""
-        return not self.against or (bool(because.strip()) and (seconded or not self.grave))
+        return not self.needs(because, seconded=seconded)
 
-    def refusal(self, because: str = "") -> Against:
+    def needs(self, because: str, *, seconded: bool) -> tuple[str, ...]:
+        """The arguments that must still be given: ``because``, ``second``, both or none."""
+        missing = {"because": not because.strip(), "second": self.grave and not seconded}
+        return tuple(filter(missing.get, missing)) if self.against else ()
+
+    def refusal(self, because: str = "", *, seconded: bool = False) -> Against:
         """The error for a medicine that does not pass."""
         told = quoted(self.whole.found)
         if not because.strip():
             hint = "give another medicine, or say why it is right (--because)"
-            return Against(say_check("CHECK FIRST: {0}", told), hint=hint, grave=self.grave)
+            if self.grave and not seconded:
+                hint = (
+                    "give another medicine, or give a reason (--because) and ask a second "
+                    "prescriber to sign too (--person)"
+                )
+            said = say_check("CHECK FIRST: {0}", told)
+            return Against(said, hint=hint, grave=self.grave, field="because")
         hint = "give another medicine, or ask a second prescriber to sign too (--person)"
-        return Against(
-            say_stop("DO NOT GIVE IT WITHOUT A SECOND PRESCRIBER: {0}", told), hint=hint, grave=True
-        )
+        said = say_stop("DO NOT GIVE IT WITHOUT A SECOND PRESCRIBER: {0}", told)
+        return Against(said, hint=hint, grave=True, field="second")
 
 
 class Giving(Redacted, kw_only=True):

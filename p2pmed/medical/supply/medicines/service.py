@@ -475,7 +475,7 @@ class Medicines:
             more |= {"opened": opened, "origin_of": following_its_day(self._node, opened, moment)}
         giving = await self.hand_out(written, patient, [order], at=moment, because=because, **more)
         if giving.stopped:
-            raise giving.stopped[0].refusal(because)
+            raise giving.stopped[0].refusal(because, seconded=bool(more.get("second")))
         if not giving.given:
             raise Invalid.of("medicine", "which one?", hint="see `p2pmed medicines list`")
         return (await written.write())[len(stops)], giving.given[0]

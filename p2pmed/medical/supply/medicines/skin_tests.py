@@ -30,7 +30,7 @@ from p2pmed.medical.supply.medicines.carriers import (
 )
 from p2pmed.medical.supply.medicines.chart_loader import open_for_checks
 from p2pmed.medical.supply.medicines.dosing.dosage import SKIN_TEST
-from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines.gate import REASON_AND_SECOND, Against
 from p2pmed.medical.supply.medicines.order_figures import POSITIVE
 from p2pmed.medical.supply.medicines.order_values import MedicationOrder
 from p2pmed.medical.supply.medicines.ordered_product import ProductOrder
@@ -128,8 +128,8 @@ async def stop_if_newly_positive(
     Raises ``Against`` once the allergy is stored.
     """
     if await record_if_positive(node, patient, order):
-        hint = "prescribe something else, or give a reason for prescribing this (--because)"
-        raise Against(say("CHECK FIRST: {0}", POSITIVE), hint=hint, grave=True)
+        said = say("CHECK FIRST: {0}", POSITIVE)
+        raise Against(said, hint=REASON_AND_SECOND, grave=True, field="because")
 
 
 def unconfirmed(allergy: bytes) -> bytes:

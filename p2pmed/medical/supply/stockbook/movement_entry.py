@@ -52,6 +52,9 @@ class Asked(Redacted, kw_only=True):
     """It has gone already: also what nobody should use is written down."""
 
 
+ALREADY_MOVED = say("if the goods were already moved there, confirm that to record it (--happened)")
+
+
 class UnfitLot(Conflict):
     """Goods that are expired, held or recalled would be used, and nobody said that they were."""
 
@@ -76,11 +79,13 @@ def ask_if_too_many(desk: Desk, asked: Asked) -> None:
         return
     lots = by_expiry(desk, goods, shelf, is_for_use=True)
     there = sum(lots.values()) if lots else amount_on(desk, shelf, goods.code, fit_lot(desk, asked))
-    ask_about_amount(goods.item, asked.quantity, there)
+    ask_about_amount(goods.item, asked.quantity, there, ALREADY_MOVED, "happened")
 
 
-def ask_about_amount(item: StockItem | None, quantity: int, there: int, hint: str = "") -> None:
-    """Raise ``MoreThanBooked`` if a quantity is more than is ``there``."""
+def ask_about_amount(
+    item: StockItem | None, quantity: int, there: int, hint: str, field: str = "short"
+) -> None:
+    """Raise ``MoreThanBooked`` for more than is ``there``; the argument ``field`` allows it."""
     if quantity > max(there, 0):
         amounts = (stock_quantity_text(item, each) for each in (quantity, there))
         raise MoreThanBooked(
@@ -88,6 +93,7 @@ def ask_about_amount(item: StockItem | None, quantity: int, there: int, hint: st
                 "That comes to {0}, but the stock book has only {1}. Is the number right?", *amounts
             ),
             hint=hint,
+            field=field,
         )
 
 
@@ -291,7 +297,7 @@ def fit_lot(desk: Desk, asked: Asked) -> str:
     """The lot that is meant. Raises ``UnfitLot`` if it is yet to go where nobody should use it."""
     lot, is_past = _lot(desk, asked), asked.day not in (None, desk.days.this_day())
     if not (asked.happened or is_past) and (why := _unfit(desk, asked, lot)):
-        raise UnfitLot(why, hint="if the goods were already moved there, confirm that to record it")
+        raise UnfitLot(why, hint=ALREADY_MOVED, field="happened")
     return lot
 
 

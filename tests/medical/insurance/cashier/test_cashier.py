@@ -105,8 +105,7 @@ async def test_a_sale_stands_beside_the_list_price(opened: Any, meet: Any) -> No
         await cashier.sell(lines=(f"{GTIN}:1:2.51", "x-ray:1:1"))
     with pytest.raises(Invalid, match="Honey has no price yet"):
         await cashier.sell(lines=("x-ray", "Honey"))
-    with pytest.raises(Invalid, match="currency"):
-        await cashier.sell(lines=("Honey:1:3",))
+    assert (await cashier.quote(("Honey:1:3",), (), "", already_left=False)).currency == "CNY"
     await village.meet()
     assert [len(node.cashier.day().receipts) for node in village.nodes] == [0, 1, 0]
     sold = (await cashier.sell(lines=("HIV test:1:3", "Efavirenz:1:2", "x-ray:1"))).issued

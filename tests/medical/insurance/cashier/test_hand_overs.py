@@ -93,6 +93,24 @@ async def test_a_sale_lowers_the_shelf_once_and_takes_no_barred_lot(shop):
     assert shelf(shop) == {"P1": 100, "P2": 40, "M1": 9}
 
 
+async def test_a_sale_has_the_price_lists_currency(shop):
+    assert (await shop.cashier.sell(lines="Dressing:1:15.00")).issued.currency == "CNY"
+
+
+async def test_a_near_miss_of_stocked_goods_is_asked_about(shop):
+    for code, name in (("syringe", "Syringe 5 ml"), ("gloves", "Gloves small")):
+        await shop.stock.item(code, name)
+        await shop.stock.receive(code, "9", lot=code.upper())
+    for name in ("Paracetamoll 500 mg tablet", "Paracetamoll 500mg tab", "Glovs small"):
+        with pytest.raises(Invalid, match="it could be") as asked:
+            await shop.cashier.sell(lines=f"{name}:1:1.00")
+        assert (asked.value.code, asked.value.field) == ("which-item", "lines")
+        assert "`already_left=`" in asked.value.hint
+    for name in ("Syringe 10 ml", "Gloves large", "Unheardof 500 mg tablet", "Ear syringing"):
+        await shop.cashier.sell(lines=f"{name}:1:1.00")
+    assert shelf(shop) == {"P1": 100, "SYRINGE": 9, "GLOVES": 9}
+
+
 async def test_a_pack_is_sold_once_and_billed_without_a_visit(shop):
     await shop.products.publish(f"gtin,name,unit,units\n{GTIN},Zinc 20 mg,tablet,20\n")
     await shop.prices.set(GTIN, "4.00", currency="CNY")

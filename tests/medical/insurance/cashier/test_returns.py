@@ -293,7 +293,7 @@ async def test_a_part_of_a_line_with_two_lots_needs_its_lot(shop, next_day):
             Invalid, match=r"which lot is being returned\? The buyer has: A1, B1"
         ) as asked:
             await shop.cashier.take_back(sale.id, lines="1:30:", lots=lots, restock=True)
-        assert (asked.value.field, "--lot" in asked.value.hint) == ("lots", True)
+        assert (asked.value.field, "--lot" in asked.value.command_hint) == ("lots", True)
     with pytest.raises(Conflict, match="only 25 of lot B1"):
         await shop.cashier.take_back(sale.id, lines="1:30:", lots="B1", restock=True)
     assert (takings(shop), lying(shop)) == ({"cash": 600}, {"B1": 85, "S1": 50})

@@ -77,4 +77,4 @@ async def test_a_day_to_come_is_refused_at_every_door(opened_at: Any) -> None:
     for door in doors:
         with pytest.raises(InvalidTransaction, match="in the future") as caught:
             await door
-        assert "--clock-behind" in caught.value.hint
+        assert "--clock-behind" in caught.value.command_hint

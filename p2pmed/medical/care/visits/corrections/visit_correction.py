@@ -598,7 +598,7 @@ class VisitCorrection:
         if held := self._unforeseen(handed):
             if not held[0].against:
                 raise Conflict(say("CHECK FIRST: {0}", join_sentences("; ", held[0].to_check)))
-            raise held[0].refusal(answers.because)
+            raise held[0].refusal(answers.because, seconded=bool(answers.second))
         return handed, {record for record, _ in same.values()}
 
     def _products(self, reason: str) -> Sequence[ProductOrder]:

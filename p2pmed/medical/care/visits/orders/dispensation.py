@@ -56,6 +56,11 @@ class Overrides(Redacted):
         """Whether the user's override lets a medicine be given despite its safety warnings."""
         return self.happened or one.passes(self.because, seconded=bool(self.second))
 
+    def missing_for(self, held: Sequence[CheckedMedicine]) -> tuple[str, ...]:
+        """The arguments that would let all these medicines be given."""
+        needs = (one.needs(self.because, seconded=bool(self.second)) for one in held)
+        return tuple(sorted({each for some in needs for each in some}))
+
     def lets_wait(self, ordered: ProductOrder) -> bool:
         """Whether an order waits for its signature; a positive skin test stops it at once."""
         return ordered.elsewhere and (

@@ -33,6 +33,8 @@ class OrderSigning:
         """List the orders that wait for a signature: one patient's, or the whole clinic's."""
         node = self._node
         node.desk.require("visits.read")
+        if patient:
+            node.desk.refuse_unknown(patient)
         patients = [patient] if patient else await unsigned_orders.patients_waiting(node)
         return [
             OrderToSign(patient=who, order=each.as_read(node))

@@ -22,14 +22,15 @@ def checked_lots(
     unit: str,
     lot: str = "",
     is_answered: bool = False,
+    answer: str = "other_medicine",
     returned: Taken | None = None,
     name: str = "",
 ) -> tuple[Lots, list[str]]:
     """Pick lots from the store, and warn of those beside them that must stay there.
 
     Raises ``Against`` if the goods would be recalled, set aside or expired. It does so too if they
-    may be recalled under another name, unless that question ``is_answered``. Each text begins
-    with the medicine's ``name``, if one is given.
+    may be recalled under another name, unless that question ``is_answered`` by the caller's
+    argument ``answer``. Each text begins with the medicine's ``name``, if one is given.
     """
     choice = loose.choice(item, loose.store, desk.days.this_day(), returned)
     lots, found = choice.pick(quantity, unit=unit, lot=lot, days=0)
@@ -37,7 +38,7 @@ def checked_lots(
         raise barred(about_medicine(name, quoted(found)))
     if (asked := quoted(found)) and not is_answered:
         asked = say("CHECK FIRST: {0}", about_medicine(name, asked))
-        raise Against(asked, hint="take another one", grave=False)
+        raise Against(asked, hint="take another one", grave=False, field=answer)
     return lots, [
         careful(about_medicine(name, e.text)) for e in found if e.level is FindingLevel.NOTE
     ]
