@@ -133,10 +133,14 @@ class DeviceStaff:
         for follow in self.at_change:
             follow(name)
 
-    async def judge_secret(self, secret: str, *names: str, is_pin: bool = False) -> None:
-        """Raise ``Invalid`` for a new passphrase or PIN that breaks the rule for chosen secrets."""
+    async def judge_secret(
+        self, secret: str, *names: str, is_pin: bool = False, field: str = "words"
+    ) -> None:
+        """Raise ``Invalid`` for a weak new passphrase or PIN; ``field`` is its argument."""
         known = (*names, self._node.desk.describe(self._node.key).name or "")
-        await asyncio.to_thread(chosen_secrets.check, secret, is_pin=is_pin, names=known)
+        await asyncio.to_thread(
+            chosen_secrets.check, secret, is_pin=is_pin, names=known, field=field
+        )
 
     async def open_typed(
         self, words: str, name: str, *, signs_in: bool = True

@@ -211,7 +211,7 @@ async def use_envelope(
     """
     sessions = node.sessions
     coming = _check_code(sessions, name, code)
-    await staff_of(sessions).judge_secret(passphrase, name)
+    await staff_of(sessions).judge_secret(passphrase, name, field="passphrase")
     try:
         async with staff_of(sessions).guesses.passphrase(
             ENVELOPE

@@ -117,7 +117,7 @@ class Phones:
         """
         if not (pin.isdecimal() and len(pin) >= PIN_DIGITS_MIN):
             raise Invalid.of("pin", "four digits or more are needed", hint="six digits are safer")
-        await self._node.sessions._device_staff.judge_secret(pin, is_pin=True)
+        await self._node.sessions._device_staff.judge_secret(pin, is_pin=True, field="pin")
         node, entropy = self._node, self._node.desk.entropy
         carrier = carrier_of(node, by)
         chosen = list(dict.fromkeys(patients or [who for who, _ in await self.round()]))

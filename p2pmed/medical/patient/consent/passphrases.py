@@ -40,7 +40,7 @@ class Passphrases:
         locks.pop(category, None)
         secret = b""
         if passphrase:
-            await self._node.sessions._device_staff.judge_secret(passphrase)
+            await self._node.sessions._device_staff.judge_secret(passphrase, field="passphrase")
             entropy = self._node.desk.entropy
             lock = await asyncio.to_thread(Lock.new, passphrase, entropy, cost=cost)
             secret = await asyncio.to_thread(lock.secret, passphrase)

@@ -258,6 +258,9 @@ async def test_the_envelope_lets_an_administrator_take_a_laptop_over(laptops, ou
         with pytest.raises(Denied):
             await use_envelope(west, paper, WORDS, name)
     code = east.service("staff").code("Hla", west.key).code
+    with pytest.raises(Invalid) as weak:
+        await use_envelope(west, paper, "clinic2027", "Hla", code=code)
+    assert (weak.value.code, weak.value.field) == ("weak-secret", "passphrase")
     await use_envelope(west, paper, WORDS, "Hla", code=code)
     await work_as(west.sessions, WORDS, name="Hla")
     assert roles_at(west) == {"Hla": ALL}
