@@ -146,8 +146,9 @@ async def test_a_file_that_is_loaded_again_adds_only_the_lines_that_were_left_ou
 async def test_a_table_without_units_is_asked_whether_it_counts_packs(node, answer, tablets):
     note = f"Désignation,Conditionnement,Quantité,Batch\n{ZINC},B/100,5,A\n"
     assert await asked(node, "stock.delivery", note) == ["/counts"]
-    with pytest.raises(Invalid, match="has no unit"):
+    with pytest.raises(Invalid, match="has no unit") as refused:
         await node.stock.delivery(f"name,Pack size,quantity\n{ZINC},100,5\n")
+    assert refused.value.field == "choose"
     await node.tables.load("stock.delivery", note, choose=(f"/counts={answer}",))
     assert lying(node) == {(ZINC, "A"): tablets}
 

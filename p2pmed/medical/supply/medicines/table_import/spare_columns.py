@@ -11,8 +11,8 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from p2pmed.errors import Invalid
 from p2pmed.functions.importing.cells import line_named
+from p2pmed.functions.importing.choices import open_question
 from p2pmed.functions.importing.column_mapping import WORDS_MAX, MappedSheet, Row
 from p2pmed.functions.importing.fields import SKIP, folded_name
 from p2pmed.functions.table_files import BY_LOAD
@@ -154,7 +154,7 @@ def refuse_unread_packs(table: MappedSheet) -> None:
                 line_named(row.number),
                 columns,
             )
-            raise Invalid(said, hint=BY_LOAD, code="open-question")
+            raise open_question(said, BY_LOAD)
 
 
 def _is_bare_number(table: MappedSheet, row: Row) -> bool:
