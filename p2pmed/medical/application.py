@@ -57,7 +57,7 @@ FILES: Final = (
         service="p2pmed.medical.exchange.fhir_files.exchange:Imports",
         attribute="imports",
         context="records",
-        needs=("closing", "intake", "medicines"),
+        needs=("closing", "intake", "medicines", "timelines"),
         local=(
             "p2pmed.medical.patient.importing.journal",
             "p2pmed.medical.exchange.resources.feed",

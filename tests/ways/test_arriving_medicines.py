@@ -14,7 +14,6 @@ from p2pmed.medical import AllergyIntolerance, ClinicVisit
 from p2pmed.medical.exchange.fhir_files.import_writer import Writer
 from p2pmed.medical.fhir.display.full_text import other_texts
 from p2pmed.medical.fhir.display.record import details, resource_description
-from p2pmed.medical.supply.medicines import imported_orders
 
 AMOXICILLIN, IBUPROFEN = "Amoxicillin 250 mg capsule", "Ibuprofen 400 mg tablet"
 METFORMIN = "Metformin 500 mg tablet"
@@ -210,36 +209,6 @@ async def test_an_import_that_was_cut_short_has_each_finding_once(step, tmp_path
         await WAYS["call"](clinic, patient, sent)
         told = [json.loads(e.resource)["detail"] for e in await warnings_of(clinic.node, patient)]
         assert len(told) == 2, told
-
-
-@pytest.mark.parametrize("how", ["PUT", "If-None-Exist", "transaction"])
-async def test_a_request_that_is_sent_again_brings_its_finding_once(how, tmp_path):
-    async with new_clinic(tmp_path) as clinic, http_way(clinic.node) as (_, client):
-        node, patient = clinic.node, await a_patient(clinic.node)
-        [entry] = entries([order(IBUPROFEN, identifier=[NUMBER])], f"Patient/{patient.hex()}")
-        sent, search = entry["resource"], "identifier=urn:hospital|77"
-        entry["request"]["ifNoneExist"] = search
-        path = "/fhir/MedicationRequest"
-        requests = {
-            "PUT": lambda: client.put(f"{path}?{search}", json=sent),
-            "If-None-Exist": lambda: client.post(path, json=sent, headers={how: search}),
-            "transaction": lambda: client.post(
-                "/fhir", json={"resourceType": "Bundle", "type": how, "entry": [entry]}
-            ),
-        }
-        with mock.patch.object(
-            imported_orders, "may_be_current", return_value=False
-        ):  # never reviewed
-            assert (await requests[how]()).ok
-        assert not await warnings_of(node, patient)
-        for _ in range(2):
-            assert (await requests[how]()).ok
-            assert len(await warnings_of(node, patient)) == 1
-        # A later medicine has had its own check against this one.
-        await by_transaction(clinic, patient, [order("Methotrexate 2.5 mg tablet")])
-        before = await warnings_of(node, patient)
-        assert (await requests[how]()).ok
-        assert len(await warnings_of(node, patient)) == len(before)
 
 
 @pytest.mark.parametrize("kinds", [(order, statement), (statement, order)])

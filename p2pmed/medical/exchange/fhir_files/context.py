@@ -21,6 +21,7 @@ class ImportsContext(Records, Protocol):
     imports: Imports
     intake: Intake
     medicines: Medicines
+    timelines: Timelines
 
 
 class ExportsContext(Records, Protocol):

@@ -50,11 +50,13 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.closing.service import Closing
+    from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
     class _ImportingContext(Records, Protocol):
         closing: Closing
         medicines: Medicines
+        timelines: Timelines
 
 
 REPORT_S: Final = 0.1

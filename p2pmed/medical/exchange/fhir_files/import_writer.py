@@ -1,8 +1,12 @@
 """The writing half of an import: a planned document into the ledger, in signed batches.
 
-Order of writing: what is withdrawn, the patients' registrations, the other resources, and when all
-of these are durable, the skeleton and the file record in one commit with the note that the document
-is complete. Sealing runs in a thread while the submission before it is written; at most
+The order is such that a kill may come after any write. All categories are decided first, and a
+stored entry is restricted before the record that restricts it. Then come what is withdrawn, the
+registrations with their secret details, the other resources, and last each patient's current
+medicines together. Their findings need the stored chart, so a row says that they are owed
+(``follow_ups.py``). When all is durable, the skeleton and the file record go in one commit with the
+note that the document is complete.
+Sealing runs in a thread while the submission before it is written; at most
 ``IN_FLIGHT`` submissions wait for the disk.
 """
 
@@ -10,18 +14,21 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import batched, chain
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Denied, NotFound
 from p2pmed.ledger.drafts import Draft, LocalRows
+from p2pmed.medical.exchange.fhir_files.left_follow_ups import finish_follow_ups
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
+from p2pmed.medical.patient.importing.follow_ups import following_up
 from p2pmed.medical.patient.importing.journal import ImportJournal, Row
 from p2pmed.medical.patient.importing.known_resources import IMPORTED
 from p2pmed.medical.patient.importing.persons import Persons
@@ -39,17 +46,20 @@ from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordDraft
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
+from p2pmed.medical.supply.medicines.imported_orders import may_be_current
 from p2pmed.values import Mutable
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.closing.service import Closing
+    from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
     class _WritingContext(Records, Protocol):
         closing: Closing
         medicines: Medicines
+        timelines: Timelines
 
 
 BATCH_MAX: Final = 240
@@ -60,10 +70,16 @@ PARTS_INLINE_MAX: Final = 64
 """A record of more parts is written part by part, before its submission."""
 PATIENT_DRAFTS: Final = 6
 """What a registration counts for in a batch: it is several transactions."""
+TOGETHER_MAX: Final = 200
+"""Current medicines of one patient that are written in one submission, however full it is."""
+PART_BYTES: Final = 56 * 1024
+"""Sealed, a resource is hardly ever longer; so much of it surely fits a part of 64 KiB."""
 IN_FLIGHT: Final = 2
 SEALING_BYTES: Final = 2_048
 """What sealing any record costs, as bytes of a long one."""
 
+Notes = dict[bytes, list[bytes]]
+"""By patient, the details that name a secret."""
 Sealing = tuple[Resource, Callable[[Resource], RecordDraft]]
 
 
@@ -121,45 +137,74 @@ class Writer:
 
     async def _write(self, plan: Plan, file: FoundFile) -> None:
         await yield_to_loop()  # planning ended with passes over the whole document
-        unfinished = self._unfinished(plan)
         plan.ids.update((i, step.record) for i, step in enumerate(plan.steps) if step.record)
         await self._must_have_role(plan)
-        notes = await self._split_secrets(plan, unfinished)
+        self._counts.warned += await finish_follow_ups(self._node, plan.rings)
+        notes = await self._split_secrets(plan)
         await self._decide(plan)
-        resources, left = plan.resources, plan.places
+        left = plan.places
         self._counts.resources += len(left)
-        self._counts.known += len(resources) - len(left)
-        await self._retract(plan)
-        await self._tell_deaths(plan)
-        for places in _batches(left, resources):
+        self._counts.known += len(plan.resources) - len(left)
+        with following_up(self._node.desk, await self._followed(plan), is_file=True):
+            await self._retract(plan)
+            await self._tell_deaths(plan)
+            await self._write_resources(plan, notes)
+            await self._close_pregnancies(plan, left)
+            await self._review_medicines(plan, left)
+            await self._node.hooks.follow_readings(record for _, record in _gone(plan))
+        await self._finish(plan, file)  # last: a document that is noted as complete is skipped
+
+    async def _followed(self, plan: Plan) -> dict[bytes, list[bytes]]:
+        """The patients for whom writing is not all, each with the records that give way."""
+        found, now_ms = dict[bytes, list[bytes]](), self._node.desk.now_ms()
+        async for at in self._node.desk.paced(plan.places):
+            resource = plan.resources[at]
+            if resource.category in SENSITIVE or may_be_current(resource, now_ms):
+                found[plan.subjects[at]] = []
+        for patient, record in _gone(plan):
+            found.setdefault(patient, []).append(record)
+        found.pop(self._journal.directory() or b"", None)
+        return found
+
+    async def _write_resources(self, plan: Plan, notes: Notes) -> None:
+        resources = plan.resources
+        for places in _batches(await self._groups(plan), resources):
             seal = [i for i in places if i not in plan.new and not self._goes_back(plan, i)]
             jobs = [self._job(plan, resources[i], plan.subjects[i]) for i in seal]
             size = sum(len(job[0].raw) + SEALING_BYTES for job in jobs)
             sealed = await self._node.desk.by_size(size, _seal_all, jobs)
-            await self._submit_resources(plan, places, dict(zip(seal, sealed, strict=True)))
+            await self._submit_resources(plan, places, dict(zip(seal, sealed, strict=True)), notes)
         await self._settle()
         for index, step in enumerate(plan.steps):
             if step.like >= 0:
                 plan.ids[index] = plan.ids[step.like]
-        self._counts.closed += await self._node.patients._secret_details.write_all(notes)
-        await self._review_medicines(plan, unfinished)
-        await self._close_pregnancies(plan, unfinished)
-        await self._follow_readings(plan)
-        await self._finish(plan, file)  # last: a document that is noted as complete is skipped
+
+    async def _groups(self, plan: Plan) -> list[Sequence[int]]:
+        """The places in the order of writing; no kill comes between those of one group.
+
+        A patient's current medicines are last, with the sender's warnings: they are judged once,
+        against each other and against all else that the file says.
+        """
+        first, last = list[Sequence[int]](), dict[bytes, list[int]]()
+        now_ms = self._node.desk.now_ms()
+        async for at in self._node.desk.paced(plan.places):
+            resource = plan.resources[at]
+            is_judged = resource.type == "DetectedIssue" or may_be_current(resource, now_ms)
+            if is_judged and len(resource.raw) < PART_BYTES:
+                last.setdefault(plan.subjects[at], []).append(at)
+            else:
+                first.append((at,))
+        together = (batched(each, TOGETHER_MAX, strict=False) for each in last.values())
+        return [*first, *chain.from_iterable(together)]
 
     async def _close_pregnancies(self, plan: Plan, new: Sequence[int]) -> None:
+        """``_decide`` has restricted what it could; this counts what stays open."""
         secrets: dict[bytes, list[Resource]] = {}
         for index in (each for each in new if plan.resources[each].category in SENSITIVE):
             secrets.setdefault(plan.subjects[index], []).append(plan.resources[index])
         for patient, written in secrets.items():
             stay = await self._node.closing.close_pregnancies(patient, written, only_recent=True)
             self._counts.still_pregnant += len(stay)
-
-    def _unfinished(self, plan: Plan) -> Sequence[int]:
-        """The new resources, and those of a failed import: they may lack notes and findings."""
-        if not self._journal.is_begun(plan.key):
-            return plan.places
-        return [index for index in plan.document.order if plan.steps[index].like < 0]
 
     async def _review_medicines(self, plan: Plan, new: Sequence[int]) -> None:
         """Let the safety checks see each patient's new medicines, once her record is whole."""
@@ -174,17 +219,19 @@ class Writer:
             warned = await self._node.medicines.review_arrived(patient, resources, records)
             self._counts.warned += warned
 
-    async def _follow_readings(self, plan: Plan) -> None:
-        replaced = (each.supersedes for each in plan.steps if each.supersedes)
-        await self._node.hooks.follow_readings([*replaced, *(e for _, e in plan.withdrawn)])
+    async def _split_secrets(self, plan: Plan) -> Notes:
+        """Take what names a secret out of the new Patients, into notes.
 
-    async def _split_secrets(self, plan: Plan, new: Sequence[int]) -> dict[bytes, list[bytes]]:
-        """Take what names a secret out of the new Patients; returns it as notes, by patient."""
-        split, notes = self._node.patients._secret_details.split, dict[bytes, list[bytes]]()
-        people = [i for i in new if i in plan.people and plan.subjects[i] not in plan.frameless]
+        A known patient's are written now, before her details lose it; a new one's are returned.
+        """
+        details, notes = self._node.patients._secret_details, Notes()
+        people = [i for i in plan.places if i in plan.people]
         async for at in self._node.desk.paced(people, 16):
-            plan.resources[at], some = await split(plan.resources[at], plan.subjects[at])
-            notes.setdefault(plan.subjects[at], []).extend(some)
+            if (patient := plan.subjects[at]) not in plan.frameless:
+                plan.resources[at], some = await details.split(plan.resources[at], patient)
+                notes.setdefault(patient, []).extend(some)
+        for patient in notes.keys() - {plan.subjects[index] for index in plan.new}:
+            self._counts.closed += bool(await details.write_notes(patient, notes.pop(patient)))
         return notes
 
     async def _decide(self, plan: Plan) -> None:
@@ -192,30 +239,29 @@ class Writer:
         new = {plan.subjects[index] for index in plan.new}
         entries, found = plan.document.bundle.entries, dict[bytes, list[Arriving]]()
         async for at in self._node.desk.paced(plan.places):
-            if plan.subjects[at] in new:  # the file is all the context that there is
-                plan.resources[at] = as_chosen(plan.resources[at], plan.resources[at].category)
-            else:
-                arriving = Arriving(
-                    place=at,
-                    resource=plan.resources[at],
-                    url=entries[at].full_url or "",
-                    supersedes=plan.steps[at].supersedes,
-                )
-                found.setdefault(plan.subjects[at], []).append(arriving)
+            patient, resource = plan.subjects[at], plan.resources[at]
+            arriving = Arriving(
+                place=at,
+                # Of a new patient, the file is all the context that there is.
+                resource=as_chosen(resource, resource.category) if patient in new else resource,
+                url=entries[at].full_url or "",
+                supersedes=plan.steps[at].supersedes,
+            )
+            found.setdefault(patient, []).append(arriving)
         async for patient, some in self._node.desk.paced(found.items(), 16):
-            filed = await self._node.closing.with_record(patient, some)
-            with suppress(Denied, NotFound):  # without keys, its results go back under a referral's
-                plan.rings[patient] = self._node.opener.ring(patient)  # they may just have changed
+            if patient in new:
+                filed = await self._node.closing.with_pregnancy_ends(patient, some, is_new=True)
+            else:
+                filed = await self._node.closing.with_record(patient, some)
+                with suppress(Denied, NotFound):  # without keys, its results go back by referral
+                    plan.rings[patient] = self._node.opener.ring(patient)  # they may have changed
             for each, resource in zip(some, filed, strict=True):
                 plan.resources[each.place] = resource
 
     async def _must_have_role(self, plan: Plan) -> None:
         """Raise ``Denied`` if the file ends or changes an order that its importer may not."""
-        changed = [
-            (plan.subjects[i], e.supersedes) for i, e in enumerate(plan.steps) if e.supersedes
-        ]
         records: dict[bytes, list[bytes]] = {}
-        for patient, record in (*plan.withdrawn, *changed):
+        for patient, record in _gone(plan):
             records.setdefault(patient, []).append(record)
         async for patient in self._node.desk.paced(list(records), 16):
             await self._node.patients._must_have_role(patient, records[patient])
@@ -265,7 +311,7 @@ class Writer:
         return resource, record_sealer(self._node, subject, plan.rings[subject])
 
     async def _submit_resources(
-        self, plan: Plan, places: Sequence[int], sealed: dict[int, RecordDraft]
+        self, plan: Plan, places: Sequence[int], sealed: dict[int, RecordDraft], notes: Notes
     ) -> None:
         drafts: list[Draft] = []
         ends: dict[int, int] = {}
@@ -290,6 +336,11 @@ class Writer:
                     sealed[index], subject, refs, before=before, supersedes=supersedes
                 )
             ends[index] = len(drafts) - 1
+            if index in plan.new and notes.get(subject):
+                self._counts.closed += 1
+                drafts += self._node.patients._secret_details.first_notes(
+                    subject, notes[subject], plan.rings[subject], before=len(drafts)
+                )
 
         def local(ids: Sequence[bytes]) -> list[Row]:
             done = {index: ids[end] for index, end in ends.items()}
@@ -377,19 +428,24 @@ class Writer:
         self._counts.bytes_stored += sum(len(receipt.entry.raw) for receipt in receipts)
 
 
-def _batches(places: Sequence[int], resources: Sequence[Resource]) -> Iterator[list[int]]:
+def _gone(plan: Plan) -> list[tuple[bytes, bytes]]:
+    """Patient and id of the records that a document withdraws or replaces."""
+    replaced = ((plan.subjects[i], e.supersedes) for i, e in enumerate(plan.steps) if e.supersedes)
+    return [*plan.withdrawn, *replaced]
+
+
+def _batches(groups: Iterable[Sequence[int]], resources: Sequence[Resource]) -> Iterator[list[int]]:
     """Places of resources that are sealed and submitted together."""
     batch: list[int] = []
     drafts = size = 0
-    for place in places:
-        length = len(resources[place].raw)
-        # Sealed, it is hardly ever longer; what 64 KiB parts it could take is counted.
-        needs = 2 + length // (56 * 1024)
+    for group in groups:
+        length = sum(len(resources[place].raw) for place in group)
+        needs = 1 + len(group) + length // PART_BYTES
         if batch and (drafts + needs > BATCH_MAX or size + length > BATCH_BYTES_MAX):
             yield batch
             batch, drafts, size = [], 0, 0
-        batch.append(place)
-        least = PATIENT_DRAFTS if resources[place].type == "Patient" else 1
+        batch += group
+        least = PATIENT_DRAFTS if resources[group[0]].type == "Patient" else 1
         drafts += needs if needs > 2 else least
         size += length
     if batch:

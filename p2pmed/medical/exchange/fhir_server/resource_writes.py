@@ -17,7 +17,6 @@ from urllib.parse import urlencode
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import InvalidTransaction, Locked
 from p2pmed.functions.local import put_rows
-from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
 from p2pmed.medical.exchange.fhir_server.requests import version_of
@@ -55,6 +54,7 @@ from p2pmed.medical.patient.importing.filed_records import (
     numbered_person,
     subject_numbers,
 )
+from p2pmed.medical.patient.importing.follow_ups import following_up
 from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
 from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.medical.patient.importing.subjects import check_record
@@ -66,7 +66,7 @@ from p2pmed.medical.record.access.record_category import as_chosen, decide
 from p2pmed.medical.record.access.returned_records import CORRECTED, returned_entry
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
-from p2pmed.medical.supply.medicines.imported_orders import REVIEWED, TAKEN_DAYS
+from p2pmed.medical.supply.medicines.imported_orders import REVIEWED
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say
@@ -105,7 +105,6 @@ class Writing:
         resource = await self.checked(kind, raw, base)
         async with self.one_by_one:
             if unless and (row := await self.only(kind, unless, base)):
-                await self.review_repeated([row])
                 return await self._store.read(kind, row.id), False
             return await self._written(resource, is_change=False, once=bool(unless))
 
@@ -122,8 +121,6 @@ class Writing:
                 await self.way_back.tell_death(row.patient, resource.raw)
             elif not once and await self.is_newer(row, resource):
                 receipt = await self._went_back(row.patient, await self.named(resource), row)
-            else:
-                await self.review_repeated([row])
             return await self._now(kind, row.id, receipt, resource), False
         if kind == PATIENT:
             patient, receipt = await self._node.patients.register(resource.raw, another_person=True)
@@ -198,9 +195,10 @@ class Writing:
         await check_record(node, patient, resource, {}, amends=row is not None)
         [resource] = await decide(node, patient, [resource])
         earlier = Earlier(first=bytes.fromhex(row.id), newest=row.record) if row else None
-        receipt = await self.way_back.write(resource, said, earlier)
-        await node.closing.close_pregnancies(patient, [resource])
-        return await self._reviewed(receipt, patient, resource)
+        with following_up(node.desk, {patient: ()}):
+            receipt = await self.way_back.write(resource, said, earlier)
+            await node.closing.close_pregnancies(patient, [resource])
+            return await self._reviewed(receipt, patient, resource)
 
     def withheld(self, error: RestError, kind: str, name: str) -> Given:
         """A resource without content, for an id that this device gave to a referred patient's
@@ -311,8 +309,9 @@ class Writing:
         if self.way_back.is_referred(patient):
             receipt = await self._went_back(patient, resource, None)
         else:
-            receipt = await node.patients.add(resource.raw, patient=patient)
-            await self._reviewed(receipt, patient, resource)
+            with following_up(node.desk, {patient: ()} if resource.type in REVIEWED else {}):
+                receipt = await node.patients.add(resource.raw, patient=patient)
+                await self._reviewed(receipt, patient, resource)
         if numbers := await in_thread_if_large(len(resource.raw), subject_numbers, resource.raw):
             filed = FiledRecord(
                 first=receipt.id, type=resource.type, person=numbered_person(numbers)
@@ -435,7 +434,6 @@ class Writing:
         if self._store.is_derived(row):
             return await self.task_changed(row, resource)
         if (said := await self.changed(row, resource)) is None:
-            await self.review_repeated([row])
             return None
         said = await self.named(said)
         if kind == PATIENT:
@@ -449,23 +447,15 @@ class Writing:
             return (await self._node.submit_drafts(drafts))[-1]
         if self.way_back.is_referred(row.patient):
             return await self._went_back(row.patient, said, row)
-        receipt = await self._node.patients.amend(row.record, said.raw, reason=CHANGED)
-        return await self._reviewed(receipt, row.patient, said)
+        with following_up(self._node.desk, {row.patient: [row.record]}):
+            receipt = await self._node.patients.amend(row.record, said.raw, reason=CHANGED)
+            return await self._reviewed(receipt, row.patient, said)
 
     async def _reviewed(self, receipt: Receipt, patient: bytes, resource: Resource) -> Receipt:
         """``receipt``, after the gate has seen what the resource says was given."""
         if receipt.verdict.applied:
             await self._node.medicines.review_stored(patient, [resource], {receipt.id})
         return receipt
-
-    async def review_repeated(self, rows: Iterable[Row]) -> None:
-        """Review medicines that are sent again: the first request may have failed before that."""
-        since = self._node.desk.now_ms() - TAKEN_DAYS * DAY_MS
-        records: dict[bytes, set[bytes]] = {}
-        for row in (each for each in rows if each.type in REVIEWED and each.updated_ms >= since):
-            records.setdefault(row.patient, set()).add(row.record)
-        for patient, some in records.items():
-            await self._node.medicines.review_again(patient, some)
 
     async def patched(self, row: Row, raw: bytes) -> bytes:
         """What holds, with a patch applied. Raises ``InvalidTransaction``."""

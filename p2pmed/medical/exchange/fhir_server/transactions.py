@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -34,6 +35,7 @@ from p2pmed.medical.fhir.rest.reference_names import THINGS
 from p2pmed.medical.fhir.rest.served_resources import CHOSEN, instant, led_to, references
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_withdrawn
+from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.filed_records import (
     FiledRecord,
     filed_rows,
@@ -41,6 +43,7 @@ from p2pmed.medical.patient.importing.filed_records import (
     sent_person,
     subject_numbers,
 )
+from p2pmed.medical.patient.importing.follow_ups import following_up
 from p2pmed.medical.patient.importing.subjects import check_days, check_entries
 from p2pmed.medical.patient.importing.way_back import Said, lacks_keys, lasting_id, self_contained
 from p2pmed.medical.record.access.record_category import decide_each, record_sealer
@@ -111,37 +114,13 @@ class Transactions:
         """
         refuse_doubles(changes)
         written = [change for change in in_order(changes) if change.method not in ("GET", "HEAD")]
-        async with self._writing.one_by_one:
-            steps = {}
-            for change in written:
-                await yield_to_loop()  # a long life must not hold the loop
-                steps[change.number] = await self._step(change, base)
-            asked, sent = steps, await self._linked(steps, base, is_final=False)
-            steps = await self._recognised(sent)
-            _refuse_twice(steps)
-            steps = await self._named(await self._linked(steps, base))
-            plan = Plan(steps=steps, links=_links(steps))
-            await self._subjects(plan)
-            await self._decide(plan)
-            await self._lead_back(plan)
-            await self._let_go(plan)
-            notes = await self._draft(plan)
-            await self._note_numbers(plan, asked)
-            is_noted = plan.said or plan.rows or plan.filed
-            local = partial(self._remembered, plan) if is_noted else None
-            receipts = (
-                await self._node.submit_drafts(plan.drafts, local=local) if plan.drafts else []
-            )
-            await self._writing.must_hold(*receipts)
-            await self._node.patients._secret_details.write_all(notes)
-            await self._answer_tasks(plan, receipts)
-            for number, step in sent.items():
-                if step.resource and step.change.type == PATIENT and not steps[number].resource:
-                    await self._writing.way_back.tell_death(
-                        steps[number].subject, step.resource.raw
-                    )
-        warned = await self._review(plan.steps.values(), {each.id for each in receipts})
-        await self._writing.review_repeated(_repeated(plan.steps.values()))
+        with ExitStack() as reviewing:
+            async with self._writing.one_by_one:
+                plan, sent = await self._planned(written, base)
+                reviewing.enter_context(following_up(self._node.desk, self._gone(plan)))
+                receipts = await self._write(plan, sent)
+            warned = await self._review(plan.steps.values(), {each.id for each in receipts})
+        steps = plan.steps
         tagged = (e for e in steps.values() if e.resource and CHOSEN.encode() in e.resource.raw)
         if patients := {step.subject for step in tagged}:  # the answer finds their ids there
             await self._node.resources.whole(patients)
@@ -156,6 +135,45 @@ class Transactions:
             elif step.resource and step.resource.raw in warned:
                 told[number]["outcome"] = still_pregnant_outcome()
         return told
+
+    async def _planned(self, written: Iterable[Change], base: str) -> tuple[Plan, dict[int, Step]]:
+        """The submission, and the steps as they were sent."""
+        steps = {}
+        for change in written:
+            await yield_to_loop()  # a long life must not hold the loop
+            steps[change.number] = await self._step(change, base)
+        asked, sent = steps, await self._linked(steps, base, is_final=False)
+        steps = await self._recognised(sent)
+        _refuse_twice(steps)
+        steps = await self._named(await self._linked(steps, base))
+        plan = Plan(steps=steps, links=_links(steps))
+        await self._subjects(plan)
+        await self._decide(plan)
+        await self._lead_back(plan)
+        await self._let_go(plan)
+        await self._draft(plan)
+        await self._note_numbers(plan, asked)
+        return plan, sent
+
+    def _gone(self, plan: Plan) -> dict[bytes, list[bytes]]:
+        """The patients about whom something is written, each with the records that give way."""
+        gone: dict[bytes, list[bytes]] = {}
+        for step in (plan.steps[number] for number in plan.ends):
+            gone.setdefault(step.subject, []).extend([step.row.record] if step.row else ())
+        gone.pop(directory_of(self._node) or b"", None)
+        return gone
+
+    async def _write(self, plan: Plan, sent: Mapping[int, Step]) -> list[Receipt]:
+        is_noted = plan.said or plan.rows or plan.filed
+        local = partial(self._remembered, plan) if is_noted else None
+        receipts = await self._node.submit_drafts(plan.drafts, local=local) if plan.drafts else []
+        await self._writing.must_hold(*receipts)
+        await self._answer_tasks(plan, receipts)
+        for number, step in sent.items():
+            now = plan.steps[number]
+            if step.resource and step.change.type == PATIENT and not now.resource:
+                await self._writing.way_back.tell_death(now.subject, step.resource.raw)
+        return receipts
 
     async def _review(self, steps: Iterable[Step], records: set[bytes]) -> set[bytes]:
         """Let the gate see what was written as given.
@@ -417,8 +435,17 @@ class Transactions:
         written = {number: step for number, step in plan.steps.items() if step.resource}
         pairs = [(step.subject, step.resource) for step in written.values() if step.resource]
         decided = await decide_each(self._node, pairs, _links(written).find)
+        found: dict[bytes, list[Arriving]] = {}
         for (number, step), resource in zip(written.items(), decided, strict=True):
-            plan.steps[number] = replace(step, resource=resource)
+            old = step.row.record if step.row else b""
+            each = Arriving(place=number, resource=resource, supersedes=old)
+            found.setdefault(step.subject, []).append(each)
+        async for patient, some in self._node.desk.paced(found.items(), 16):
+            filed = await self._node.closing.with_pregnancy_ends(
+                patient, some, is_new=patient in plan.rings, only_recent=False
+            )
+            for each, resource in zip(some, filed, strict=True):
+                plan.steps[each.place] = replace(plan.steps[each.place], resource=resource)
 
     async def _subjects(self, plan: Plan) -> None:
         """Whose record each resource goes to; keys of patients who are new.
@@ -478,12 +505,9 @@ class Transactions:
 
     # --- writing ------------------------------------------------------------------------------
 
-    async def _draft(self, plan: Plan) -> dict[bytes, list[bytes]]:
-        """What is to be submitted: what is deleted, new patients, the rest, and the frames.
-
-        Returns the notes, by new patient, for her details that name a secret.
-        """
-        patients, notes = self._node.patients, dict[bytes, list[bytes]]()
+    async def _draft(self, plan: Plan) -> None:
+        """What is to be submitted: what is deleted, new patients, the rest, and the frames."""
+        patients = self._node.patients
         people = [n for n, step in plan.steps.items() if step.subject in plan.rings]
         people = [n for n in people if plan.steps[n].change.type == PATIENT]
         for number, step in plan.steps.items():
@@ -494,14 +518,15 @@ class Transactions:
             step = plan.steps[number]
             assert step.resource is not None  # a new patient
             before, ring = len(plan.drafts), plan.rings[step.subject]
-            person, notes[step.subject] = await patients._secret_details.split(
-                step.resource, step.subject
-            )
+            person, notes = await patients._secret_details.split(step.resource, step.subject)
             ahead = await patients._sealed_person(person, step.subject, ring)
             plan.drafts += patients._registration(
                 person, step.subject, ring=ring, before=before, ahead=ahead
             )
             plan.ends[number] = len(plan.drafts) - 1
+            plan.drafts += patients._secret_details.first_notes(
+                step.subject, notes, ring, before=len(plan.drafts)
+            )
         new = {n: s for n, s in plan.steps.items() if s.resource and not s.row and n not in people}
         new = {n: s for n, s in new.items() if not await self._went_back(plan, n)}
         for step in new.values():
@@ -527,7 +552,6 @@ class Transactions:
                 )
                 plan.ends[number] = len(plan.drafts) - 1
         plan.drafts += self._frames(plan)
-        return notes
 
     async def _went_back(self, plan: Plan, number: int) -> bool:
         """Draft a new resource as a referral's result, if its own key is missing here."""
@@ -632,8 +656,3 @@ def _links(steps: Mapping[int, Step]) -> Links:
             for step in steps.values()
         ]
     )
-
-
-def _repeated(steps: Iterable[Step]) -> list[Row]:
-    """What was sent again, and is stored already."""
-    return [e.row for e in steps if e.row and not e.resource and e.change.method != "DELETE"]

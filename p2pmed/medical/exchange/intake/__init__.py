@@ -32,9 +32,14 @@ FUNCTION: Final = Function(
     woken_by=(
         "p2pmed.medical.exchange.intake.rows:SOURCES",
         "p2pmed.medical.exchange.intake.rows:QUEUE",
+        "p2pmed.medical.patient.importing.follow_ups:FOLLOW_UPS",
         "p2pmed.medical.record.referrals:REFERRALS",
     ),
-    local=("p2pmed.medical.exchange.intake.rows", "p2pmed.medical.exchange.intake.store"),
+    local=(
+        "p2pmed.medical.exchange.intake.rows",
+        "p2pmed.medical.exchange.intake.store",
+        "p2pmed.medical.patient.importing.follow_ups",
+    ),
     erase="p2pmed.medical.exchange.intake.store:erase",
     pages=("p2pmed.medical.exchange.intake.pages:add_incoming",),
 )

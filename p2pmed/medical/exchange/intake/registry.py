@@ -105,10 +105,10 @@ class OwnPatients:
         resource, notes = await node.patients._secret_details.split(resource, patient)
         leads = [*names, *(name(e) for e in numbers_of(person) for name in (by_number, by_value))]
         rows = [*journal.added(journal.leads(leads, patient)).items(), self._stamp(patient, stamp)]
-        await node.submit_drafts(
-            node.patients._registration(resource, patient), local=lambda _: rows
-        )
-        await node.patients._secret_details.write_notes(patient, notes)
+        ring = node.patients._new_ring(patient)
+        drafts = node.patients._registration(resource, patient, ring=ring)
+        noted = node.patients._secret_details.first_notes(patient, notes, ring, before=len(drafts))
+        await node.submit_drafts([*drafts, *noted], local=lambda _: rows)
         self._details[patient] = person
         return patient
 

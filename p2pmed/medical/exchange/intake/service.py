@@ -39,6 +39,7 @@ from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.import_writer import Counts
+from p2pmed.medical.exchange.fhir_files.left_follow_ups import finish_follow_ups
 from p2pmed.medical.exchange.hl7.message import Unwanted, by_person, codec_of
 from p2pmed.medical.exchange.intake import answers as words
 from p2pmed.medical.exchange.intake.answers import (
@@ -315,13 +316,15 @@ class Intake:
             await self._outlast(
                 "folders", partial(self._folders.look, self._store.sources().values())
             )
+            if self._node.sessions.unlocked:
+                await self._outlast("follow-ups", partial(finish_follow_ups, self._node))
             if turn % REFERRED_TURNS == 0 and self._node.sessions.unlocked:
                 await self._outlast("referrals", self._follow)
             self._report()
             self._arrived.set()  # somebody may have unlocked the node
             await asyncio.sleep(LOOK_S)
 
-    async def _outlast(self, task: str, step: Callable[[], Awaitable[None]]) -> None:
+    async def _outlast(self, task: str, step: Callable[[], Awaitable[object]]) -> None:
         """Run one step of a task. If it fails, that is a finding until a later step works."""
         try:
             await step()

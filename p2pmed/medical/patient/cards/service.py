@@ -420,18 +420,25 @@ class Cards:
         fresh = Custody.alone(patient, self._node.keys.box_public, network, entropy)
         hands = self.custodians.choose(third)
         custody = Custody.made(patient, fresh.secrets, hands, network, entropy)
-        ahead = await patients._sealed_person(resource, patient)
+        ring = patients._new_ring(patient)
+        ahead = await patients._sealed_person(resource, patient, ring)
         drafts = patients._registration(
-            resource, patient, catchment=catchment, readers=readers, custody=custody, ahead=ahead
+            resource,
+            patient,
+            catchment=catchment,
+            readers=readers,
+            ring=ring,
+            custody=custody,
+            ahead=ahead,
         )
         registered = len(drafts) - 1
+        drafts += patients._secret_details.first_notes(patient, notes, ring, before=len(drafts))
         blanks = [(self._blank(patient, 0), CardKind.PATIENT, pin)]
         if spare is not None:
             blanks.append((spare, CardKind.FAMILY, ""))
         for blank, kind, words in blanks:
             drafts.append(await self._issue(blank, kind, words, custody, registered, cost))
         receipts = await self._node.submit_drafts(drafts)
-        await patients._secret_details.write_notes(patient, notes)
         return Enrolment(
             patient=patient,
             receipt=receipts[registered],
@@ -572,7 +579,8 @@ class Cards:
         """The draft of a card; ``entry`` made its generation, or its place in the submission."""
         network, patient = self._node.network, blank.patient
         if pin:
-            await self._node.sessions._device_staff.judge_secret(pin := pin.strip(), is_pin=True)
+            pin = pin.strip()
+            await self._node.sessions._device_staff.judge_secret(pin, is_pin=True, field="pin")
         price = cost if pin else None
         secret = await asyncio.to_thread(card_secret_key, blank, pin, price)
         key = sealing.box_public(secret)

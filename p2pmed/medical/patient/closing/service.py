@@ -7,10 +7,10 @@ prescription, a booking or a pack has no versions: ``unlinkable_entries.py``.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.threads import in_thread_if_large
@@ -40,7 +40,7 @@ from p2pmed.medical.fhir.secrecy import (
     secret_of,
     with_restriction_choices,
 )
-from p2pmed.medical.patient.chart import LONGEST_DAYS, ORDERS, TOLD_IN, with_restriction
+from p2pmed.medical.patient.chart import ORDERS, TOLD_IN, with_restriction
 from p2pmed.medical.patient.chart.inheritance import restricted_visits
 from p2pmed.medical.patient.closing import formatters
 from p2pmed.medical.patient.closing.answers import (
@@ -57,17 +57,22 @@ from p2pmed.medical.patient.closing.copies import (
     VISITS,
     Source,
     diagnosed_on,
-    end_days,
     pregnancy_ended_by,
     prescribed_before,
     resembles,
     sent_to,
-    without_pregnancy,
 )
 from p2pmed.medical.patient.closing.earlier.reasons import exposed_reasons
 from p2pmed.medical.patient.closing.earlier.returned_results import exposed_results
 from p2pmed.medical.patient.closing.findings import SOURCES, Arriving, derived_from
 from p2pmed.medical.patient.closing.letters import letters_with
+from p2pmed.medical.patient.closing.pregnancy_ends import (
+    ends_among,
+    is_pregnancy_end,
+    new_versions,
+    standing_members,
+    with_ends,
+)
 from p2pmed.medical.patient.closing.saved_visits import SplitEntry, telling_entries
 from p2pmed.medical.patient.closing.unlinkable_entries import NamelessEntries
 from p2pmed.medical.patient.timelines import heirs_of, inherited_among, order_history
@@ -327,7 +332,7 @@ class Closing:
         for end in closed:
             if end.superseded or end.retracted or not (end.resource and end.kind in TOLD_IN):
                 continue
-            if not await self._is_end(end.resource, only_recent=True):
+            if not await is_pregnancy_end(self._node, end.resource, only_recent=True):
                 continue
             to = secret[end.id]
             for item, steps in await self._of_pregnancy([*items, *closed], end.resource, to):
@@ -482,8 +487,29 @@ class Closing:
         """Assign each imported resource its final access category, given the patient's record.
 
         Stored findings whose closed source is in the file are closed now, as far as this device
-        may. The record is read only if one of the two can happen.
+        may, and so are the stored entries of a pregnancy whose closed end is in it.
         """
+        filed = await self._with_sources(patient, arriving)
+        arriving = [replace(e, resource=now) for e, now in zip(arriving, filed, strict=True)]
+        replaced = {each.supersedes for each in arriving}
+        await self._close_ended(patient, filed, only_recent=True, beside=replaced)
+        return await self.with_pregnancy_ends(patient, arriving)
+
+    async def with_pregnancy_ends(
+        self,
+        patient: bytes,
+        arriving: Sequence[Arriving],
+        *,
+        is_new: bool = False,
+        only_recent: bool = True,
+    ) -> list[Resource]:
+        """Restrict the decided resources that speak for a pregnancy with a restricted end."""
+        return await with_ends(
+            self._node, patient, arriving, is_new=is_new, only_recent=only_recent
+        )
+
+    async def _with_sources(self, patient: bytes, arriving: Sequence[Arriving]) -> list[Resource]:
+        """The record is read only if a finding or a closed source arrives."""
         node = self._node
         resources = await decide(node, patient, [each.resource for each in arriving])
         arriving = [replace(e, resource=now) for e, now in zip(arriving, resources, strict=True)]
@@ -788,21 +814,32 @@ class Closing:
 
         Returns the entries that stay open, such as those of other places.
         """
+        left = await self._close_ended(patient, written, only_recent=only_recent)
+        if (told := current_request().still_read) is not None:
+            told += left
+        return left
+
+    async def _close_ended(
+        self,
+        patient: bytes,
+        resources: Iterable[Resource],
+        *,
+        only_recent: bool,
+        beside: Container[bytes] = (),
+    ) -> tuple[StillRead, ...]:
+        """``beside`` are records that are about to be replaced: a version more would be a rival."""
         node, left = self._node, dict[bytes, StillRead]()
-        for end in (e for e in written if e.category in SENSITIVE and e.type in TOLD_IN):
-            if not await self._is_end(end.raw, only_recent=only_recent):
-                continue
+        for end, category in await ends_among(node, resources, only_recent=only_recent):
             with reads_to("select"):
                 items = await node.timelines.of(patient, person=True)
-            for item, steps in await self._of_pregnancy(items, end.raw, end.category):
+            staying = [each for each in items if each.id not in beside]
+            for item, steps in await self._of_pregnancy(staying, end, category):
                 note_saved_so_far(
                     say("the new entries"),
                     say("make the earlier entries of this illness confidential too"),
                 )
                 if remedy := await self._refile_copy(patient, item, steps):
                     left[item.id] = self._still_read(item, remedy)
-        if (told := current_request().still_read) is not None:
-            told += left.values()
         return tuple(left.values())
 
     @contextmanager
@@ -812,29 +849,16 @@ class Closing:
         with changed_request(still_read=told):
             yield told
 
-    async def _is_end(self, raw: bytes, *, only_recent: bool) -> bool:
-        since = today(self._node).toordinal() - LONGEST_DAYS if only_recent else 0
-        return await self._node.desk.by_size(len(raw), _end_day, raw) > since
-
     async def _of_pregnancy(
         self, items: list[TimelineItem], end: bytes, to: Category
     ) -> list[tuple[TimelineItem, Steps]]:
-        told: dict[bytes, Any] = {}
-        async for item in self._node.desk.paced(items, 50):
-            if item.resource and item.kind in TOLD_IN and not (item.superseded or item.retracted):
-                told[item.id] = await parse_record(item.resource)
-        ended, found = pregnancy_ended_by(await parse_record(end), told), []
-        for item in items:
-            if item.resource and item.id in ended and not self.is_closed(item.id, item.patient):
-                rest = without_pregnancy(told[item.id])
-                left = (
-                    b""
-                    if rest is None
-                    else await in_thread_if_large(len(item.resource), encode_json, rest)
-                )
-                stays: Steps = [(left, Category.GENERAL)] if left else []
-                found.append((item, [(item.resource, to), *stays]))
-        return found
+        told = await standing_members(self._node, items)
+        ended = pregnancy_ended_by(await parse_record(end), told)
+        return [
+            (item, await new_versions(item.resource, told[item.id], to))
+            for item in items
+            if item.resource and item.id in ended and not self.is_closed(item.id, item.patient)
+        ]
 
     async def _refile_copy(self, patient: bytes, item: TimelineItem, steps: Steps) -> Remedy | None:
         """``None`` if it was done."""
@@ -969,7 +993,3 @@ def _steps(
     if (rest := source.taken_out_of(members)) is not None:
         return [(raw, to), (encode_json(rest), Category.GENERAL)]  # the first hides those before it
     return [(raw, to)] if source.is_repeated_by(members, raw) else []
-
-
-def _end_day(raw: bytes) -> int:
-    return max(end_days(parse_json(raw, "record")), default=0)

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import Conflict
 from p2pmed.functions.purposes import reads_to
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.resources import Resource
+from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.patient.registration.given_records import read_record
 from p2pmed.medical.record.access.open_details import note_text, open_secrets, without_secrets
 from p2pmed.medical.record.access.record_batch import RecordBatch, must_be_short
+from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
+from p2pmed.medical.record.drafts import record_drafts
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.patient.registration.context import RegistrationContext
+    from p2pmed.medical.record.keys.keyring import KeyRing
     from p2pmed.medical.record.typed.resources import Demographics
 
 
@@ -35,7 +39,7 @@ class SecretDetails:
     async def split(
         self, who: Resource, patient: bytes, leave_open: Collection[str] = ()
     ) -> tuple[Resource, list[bytes]]:
-        """A Patient without the details that name a secret, and notes for ``write_notes``."""
+        """A Patient without the details that name a secret, and notes that have those."""
         day = today(self._node).isoformat()
         raw, notes = await in_thread_if_large(
             len(who.raw), without_secrets, who.raw, patient, day, leave_open
@@ -44,8 +48,18 @@ class SecretDetails:
             must_be_short(note)
         return await read_record(raw) if notes else who, notes
 
+    def first_notes(
+        self, patient: bytes, notes: Sequence[bytes], ring: KeyRing, *, before: int
+    ) -> list[Draft]:
+        """The drafts of a new patient's notes, to follow her registration in its submission."""
+        drafts = list[Draft]()
+        for note in map(read_resource, notes):
+            sealed = record_sealer(self._node, patient, ring)(as_chosen(note, note.category))
+            drafts += record_drafts(sealed, patient, (), before=before + len(drafts))
+        return drafts
+
     async def write_notes(self, patient: bytes, notes: Sequence[bytes]) -> Receipt | None:
-        """Add the notes of ``split``, all or none. Raises ``Denied`` without their keys.
+        """Add a known patient's notes, all or none. Raises ``Denied`` without their keys.
 
         Another system sends the same details again and again, so a note is written only once.
         """
@@ -58,10 +72,6 @@ class SecretDetails:
         for note in (each for each in notes if note_text(each) not in known):
             written.add(note)
         return (await written.write())[-1] if written else None
-
-    async def write_all(self, notes: Mapping[bytes, Sequence[bytes]]) -> int:
-        """``write_notes`` for several patients; returns how many got one."""
-        return sum([bool(await self.write_notes(*each)) for each in notes.items()])
 
     async def correct(
         self, patient: bytes, raw: bytes, *, reason: str = "corrected"

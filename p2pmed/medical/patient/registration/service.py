@@ -31,6 +31,7 @@ from p2pmed.medical.fhir.display.stored_summary import describe_person, is_direc
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, without_files
 from p2pmed.medical.patient.importing.added_bundle import add_bundle
+from p2pmed.medical.patient.importing.follow_ups import following_up, if_restricted
 from p2pmed.medical.patient.importing.subjects import Sure, check_record
 from p2pmed.medical.patient.registration import formatters
 from p2pmed.medical.patient.registration.answers import (
@@ -164,13 +165,14 @@ class Registration:
         pseudonym = getattr(who, "patient", None) or self.new_pseudonym()
         alike = await self._namesakes(resource.raw, another_person=another_person)
         resource, notes = await self._secret_details.split(resource, pseudonym, leave_open)
-        ahead = await self._sealed_person(resource, pseudonym)
+        ring = self._new_ring(pseudonym)
+        ahead = await self._sealed_person(resource, pseudonym, ring)
         drafts = self._registration(
-            resource, pseudonym, catchment=catchment, readers=readers, ahead=ahead
+            resource, pseudonym, catchment=catchment, readers=readers, ring=ring, ahead=ahead
         )
-        receipts = await self._node.submit_drafts(drafts)
-        await self._secret_details.write_notes(pseudonym, notes)
-        registered = NewPatient((pseudonym, receipts[-1]))
+        noted = self._secret_details.first_notes(pseudonym, notes, ring, before=len(drafts))
+        receipts = await self._node.submit_drafts([*drafts, *noted])
+        registered = NewPatient((pseudonym, receipts[len(drafts) - 1]))
         registered.alike = alike
         return registered
 
@@ -249,7 +251,8 @@ class Registration:
                 holding=holding,
             )
 
-        return [*drafts, Draft(body=body, subject=pseudonym)]
+        # Only a finished body has its fields checked if other drafts follow it.
+        return [*drafts, Draft(body=body if drafts else body(()), subject=pseudonym)]
 
     @counts_as("write", turn=TurnMode.NONE)
     async def add(
@@ -294,8 +297,9 @@ class Registration:
                 raise
             receipt = await self._node.hooks.return_result(referral, resource.raw, **sure)
         else:
-            receipt = (await submit_if_noted(self._node, drafts, rows))[-1]
-            await self._node.hooks.close_pregnancies(subject, [resource])
+            with following_up(self._node.desk, if_restricted(subject, resource)):
+                receipt = (await submit_if_noted(self._node, drafts, rows))[-1]
+                await self._node.hooks.close_pregnancies(subject, [resource])
         await note_answers(self._node, subject, [(resource, receipt.id)])
         return receipt
 
@@ -429,9 +433,10 @@ class Registration:
         drafts = amendment(
             self._node, target, resource, patient, reason=reason, answers=answers, sealed=sealed
         )
-        receipt = (await self._node.submit_drafts(drafts))[-1]
-        await self._node.hooks.close_pregnancies(patient, [resource])
-        await self._node.hooks.follow_readings([target])
+        with following_up(self._node.desk, if_restricted(patient, resource, target)):
+            receipt = (await self._node.submit_drafts(drafts))[-1]
+            await self._node.hooks.close_pregnancies(patient, [resource])
+            await self._node.hooks.follow_readings([target])
         return receipt
 
     @counts_as("take_back")

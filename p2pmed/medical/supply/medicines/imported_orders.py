@@ -68,18 +68,13 @@ def may_be_current(resource: Resource, now_ms: int) -> bool:
 async def review_arrived(
     node: MedicinesContext, patient: bytes, resources: Iterable[Resource], records: Container[bytes]
 ) -> int:
-    """As ``review_records``, for ``resources`` that were stored as ``records``."""
-    now_ms = node.desk.now_ms()
-    if any(may_be_current(each, now_ms) for each in resources):
-        return await review_records(node, patient, records)
-    return 0
+    """Write a warning for each finding that has none yet, about the medicines among ``resources``.
 
-
-async def review_records(node: MedicinesContext, patient: bytes, records: Container[bytes]) -> int:
-    """Write a warning for each finding about the medicines in ``records`` that has none yet.
-
-    Returns how many medicines got one.
+    They were stored as ``records``. Returns how many medicines got one.
     """
+    now_ms = node.desk.now_ms()
+    if not any(may_be_current(each, now_ms) for each in resources):
+        return 0
     # The sender asked for no reading, and is not refused what is stored already.
     with suppress(Denied, NotFound), node.sessions.unattended(), node.reader.nameless(), partly():
         opened = await node.charts._open(patient)

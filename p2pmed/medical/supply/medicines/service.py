@@ -93,7 +93,7 @@ from p2pmed.medical.supply.medicines.dosing.bottles import in_whole_bottles
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit
 from p2pmed.medical.supply.medicines.formulary_changes import list_with, write_lists
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine, Giving, check_of, for_others
-from p2pmed.medical.supply.medicines.imported_orders import review_arrived, review_records
+from p2pmed.medical.supply.medicines.imported_orders import review_arrived
 from p2pmed.medical.supply.medicines.incoming_orders import products_in
 from p2pmed.medical.supply.medicines.infusions import (
     running_with,
@@ -786,23 +786,19 @@ class Medicines:
 
     async def review_stored(
         self, patient: bytes, resources: Sequence[Resource], records: Container[bytes]
-    ) -> None:
+    ) -> int:
         """Put on the day's list what speaks against the medicines and vaccines that a program has
         just stored in ``records``, and note that they have lowered no stock.
         """
         if any(each.type in fhir.GIVEN for each in resources):
             await self.loose.note_undeducted()
-        await self.review_arrived(patient, resources, records)
+        return await self.review_arrived(patient, resources, records)
 
     async def review_arrived(
         self, patient: bytes, resources: Sequence[Resource], records: Container[bytes]
     ) -> int:
         """Put warnings about another system's current medicines on the day's list; count those."""
         return await review_arrived(self._node, patient, resources, records)
-
-    async def review_again(self, patient: bytes, records: Container[bytes]) -> None:
-        """Add the findings that stored medicines lack, because their first review was cut short."""
-        await review_records(self._node, patient, records)
 
     async def report(self, patient: bytes, judged: CheckedMedicine, because: str) -> None:
         """Put medicines that were given despite unreviewed warnings on the day's list.

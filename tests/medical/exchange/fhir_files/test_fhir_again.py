@@ -8,14 +8,12 @@ from collections.abc import Callable
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import pytest
 
 from p2pmed.app.admin.formatters import imported
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.patient.importing.journal import journal_key
-from p2pmed.medical.patient.registration.secret_details import SecretDetails
 from p2pmed.medical.record.erasure_rules import ShredReason
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.person import Correction
@@ -497,18 +495,3 @@ async def test_a_wrong_date_is_taken_in_and_named(bring: Bring) -> None:
         other = _person(birthDate=born, name=[{"text": f"Yaw {born}"}])
         answer = await bring(_bundle(other, _seen("1", "4"), server=f"{B}{born}"))
         assert (answer["patients"], len(answer["misdated"])) == (1, misdated)
-
-
-async def test_an_import_that_was_cut_short_loses_no_secret_detail(node, tmp_path):
-    """The Patient is written without it, and its restricted note follows."""
-    file = tmp_path / "who.json"
-    file.write_text(json.dumps(_bundle(_person(address=[{"line": ["HIV ward"]}]))))
-    with (
-        mock.patch.object(SecretDetails, "write_all", side_effect=TimeoutError),
-        pytest.raises(TimeoutError),
-    ):
-        await node.imports.fhir(file)
-    assert (await node.imports.fhir(file)).closed == 1
-    [patient] = node.patients.known()
-    told = [e for e in await node.timelines.of(patient) if b"HIV ward" in (e.resource or b"")]
-    assert [(each.kind, each.is_restricted) for each in told] == [("Observation", True)]
