@@ -31,10 +31,10 @@ from p2pmed.medical.record.cards import CardIssue, card_secret_key, open_master,
 from p2pmed.medical.record.custody import CardRelease, CardRequest, PatientRekey
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.emergency import EmergencyKey
-from p2pmed.medical.record.facilities import DOMAIN as FACILITY_DOMAIN
 from p2pmed.medical.record.facilities import FacilityKey
 from p2pmed.medical.record.keys.key_custody import join_master, open_share, open_vault
 from p2pmed.medical.record.keys.keyring import KeyRing
+from p2pmed.medical.record.keys.wraps import FACILITY_DOMAIN
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import (
     Part,

@@ -47,8 +47,6 @@ PERSON_TOKENS: Final = 16
 RECORD_TOKENS: Final = 4
 RECORDS_MAX: Final = 60
 """Records that one transaction indexes; its ``refs`` have room for them."""
-INDEX_PURPOSE: Final = "index"
-"""What wrapped index keys are bound to."""
 EPOCH_MAX: Final = 2**31
 
 

@@ -44,7 +44,6 @@ EMERGENCY_MS_MAX: Final = 4 * 3_600_000
 REVIEW_MS: Final = 72 * 3_600_000  # within which somebody who was not involved looks at it
 EMERGENCY_SCOPE: Final = "emergency"  # both signers are qualified for it, if there is a register
 OPEN_PURPOSE: Final = "emergency.open"
-SHARE_DOMAIN: Final = "emergency"  # what the shares of an emergency key are wrapped for
 THRESHOLD: Final = 2
 SHARE_BYTES: Final = WRAP_BYTES + 32
 EPOCHS_MAX: Final = 10_000

@@ -15,7 +15,6 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.identity import sealing
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.concerns import INVOLVED, Concerns
 from p2pmed.kinds.declarations import Family
@@ -41,10 +40,7 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
 from p2pmed.wire.hashing import digest
 
 MEMBERS_MAX: Final = 32
-SECRETS_KEPT_MAX: Final = 64
-"""Epochs whose keys a device that joins is given: who left sixty-four times ago is history."""
 FACILITY_EPOCHS_MAX: Final = 10_000
-DOMAIN: Final = "facility"
 WRAPS: Final = "facility.wraps"
 
 
@@ -241,26 +237,6 @@ def policy_of(view: Readable, place: str) -> Policy:
     """What a registration at ``place`` wraps to whom: its own policy, or the default."""
     row = POLICIES.get(view, _name(place)) if place else None
     return read_policy(row.rows if row is not None else ())
-
-
-def wrap_facility_secrets(
-    secrets: Sequence[bytes],
-    device_key: bytes,
-    *,
-    network: bytes,
-    place: str,
-    epoch: int,
-    wrapper: sealing.Wrapper = sealing.HPKE,
-) -> WrappedKeys:
-    """The secret halves, newest first, for one device (X25519 public key)."""
-    wrapped = sealing.wrap(
-        device_key,
-        b"".join(secrets[:SECRETS_KEPT_MAX]),
-        domain=DOMAIN,
-        context=(network, place, str(epoch)),
-        wrapper=wrapper,
-    )
-    return WrappedKeys(grantee=box_id(device_key), wrapped=wrapped)
 
 
 def _name(place: str) -> bytes:

@@ -13,7 +13,6 @@ from p2pmed.kinds.registry import Act, Member
 from p2pmed.ledger.state import BlockContext, Layer
 from p2pmed.medical.record import blind_index
 from p2pmed.medical.record.blind_index import (
-    INDEX_PURPOSE,
     PERSON_TOKENS,
     RECORD_TOKENS,
     SPREAD,
@@ -31,6 +30,7 @@ from p2pmed.medical.record.blind_index import (
     split_tokens,
 )
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey, KeyRing, WrappedKeys
+from p2pmed.medical.record.keys.wraps import INDEX_PURPOSE
 from p2pmed.testing.clock import SimEntropy
 
 NETWORK = bytes(32)

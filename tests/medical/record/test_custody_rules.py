@@ -38,10 +38,10 @@ from p2pmed.medical.record.facilities import (
     FacilityPolicy,
     current_facility_key,
     policy_of,
-    wrap_facility_secrets,
 )
 from p2pmed.medical.record.keys.key_custody import PatientSecrets, hold
 from p2pmed.medical.record.keys.keyring import Category, KeyRing, WrappedKeys
+from p2pmed.medical.record.keys.wraps import wrap_facility_secrets
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, PatientRegister, patient_keys
 from p2pmed.medical.record.policy import Audience
 from p2pmed.medical.record.proofs import signed_message

@@ -18,9 +18,9 @@ from p2pmed.identity import sealing
 from p2pmed.identity.key_stretching import CHEAP
 from p2pmed.identity.persons import check_countersignature
 from p2pmed.identity.staff import make_staff, open_staff, read_staff
-from p2pmed.medical.record.blind_index import INDEX_PURPOSE
 from p2pmed.medical.record.keys.category_locks import Lock
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
+from p2pmed.medical.record.keys.wraps import INDEX_PURPOSE
 from p2pmed.medical.record.vault import core as vault_core
 from p2pmed.medical.record.vault import messages as m
 from p2pmed.medical.record.vault.core import VaultCore

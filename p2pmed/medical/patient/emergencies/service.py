@@ -67,7 +67,6 @@ from p2pmed.medical.record.emergency import (
     EMERGENCIES,
     EMERGENCY_MS_MAX,
     OPEN_PURPOSE,
-    SHARE_DOMAIN,
     THRESHOLD,
     EmergencyClose,
     EmergencyKey,
@@ -86,6 +85,7 @@ from p2pmed.medical.record.emergency_requests import ASKS, Given
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.key_authority import MANAGING
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
+from p2pmed.medical.record.keys.wraps import SHARE_DOMAIN
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.vault.face import KeptTogether
 from p2pmed.medical.record.vault.messages import OwnShare

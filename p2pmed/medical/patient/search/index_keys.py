@@ -23,7 +23,6 @@ from p2pmed.medical.patient.search.index_table import IndexTable
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.parties import are_colleagues, devices_at
 from p2pmed.medical.record.blind_index import (
-    INDEX_PURPOSE,
     SCOPES,
     IndexKey,
     IndexUse,
@@ -33,6 +32,7 @@ from p2pmed.medical.record.blind_index import (
     scope_row,
 )
 from p2pmed.medical.record.keys.keyring import KeyRing, WrappedKeys
+from p2pmed.medical.record.keys.wraps import INDEX_PURPOSE
 from p2pmed.medical.record.patients import WRAPS_MAX
 from p2pmed.medical.record.vault.face import KeptBox
 from p2pmed.mesh.colleagues import is_at, places_of

@@ -22,7 +22,6 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.chart.allergies import event_words, is_harmless, suspected
-from p2pmed.medical.record.names.anonymiser import surely_of
 from p2pmed.medical.record.typed.fields import fhir_json, patient_reference, without_empty
 from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in
 from p2pmed.sentences import first_term
@@ -187,6 +186,8 @@ def _serious(members: Mapping[str, Any]) -> int | None:
 
 def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type == "Patient":
+        from p2pmed.medical.record.names.anonymiser import surely_of  # a start need not load it
+
         yield "reaction_names", "\n".join(surely_of(parse_json(record.raw, "record")))
     if record.type != "AdverseEvent":
         return

@@ -32,14 +32,16 @@ from p2pmed.errors import (
     Unavailable,
 )
 from p2pmed.identity import joint, sealing, staff
-from p2pmed.medical.record.blind_index import INDEX_PURPOSE
-from p2pmed.medical.record.emergency import SHARE_DOMAIN
-from p2pmed.medical.record.facilities import DOMAIN as FACILITY_DOMAIN
-from p2pmed.medical.record.facilities import wrap_facility_secrets
 from p2pmed.medical.record.keys.category_keys import HANDLE_BYTES, CategoryKey, KeptRow
 from p2pmed.medical.record.keys.category_locks import HEAD_BYTES, Lock, part_lock, part_locked
 from p2pmed.medical.record.keys.keyring import DOMAIN as KEYS_DOMAIN
 from p2pmed.medical.record.keys.keyring import KeyRing
+from p2pmed.medical.record.keys.wraps import (
+    FACILITY_DOMAIN,
+    INDEX_PURPOSE,
+    SHARE_DOMAIN,
+    wrap_facility_secrets,
+)
 from p2pmed.medical.record.vault import messages as m
 from p2pmed.sentences import packed
 from p2pmed.wire import cbor, codec

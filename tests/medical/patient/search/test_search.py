@@ -312,7 +312,8 @@ async def test_a_neighbour_s_index_key_is_not_used(place: str) -> None:
         ring_of = stranger.search._keys
         with pytest.raises(Denied):
             await ring_of.begin(IndexUse.SEARCH, PLACE)
-        from p2pmed.medical.record.blind_index import INDEX_PURPOSE, index_ring
+        from p2pmed.medical.record.blind_index import index_ring
+        from p2pmed.medical.record.keys.wraps import INDEX_PURPOSE
 
         bad = index_ring(IndexUse.SEARCH, PLACE, stranger.inner.world.entropy, epoch=5)
         wrap = bad.wrap(node.keys.box_public, network=node.network, purpose=INDEX_PURPOSE)
