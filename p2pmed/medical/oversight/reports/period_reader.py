@@ -80,13 +80,18 @@ _IN_DAYS: Final = (
 _OF_PERSON: Final = "FROM registration CROSS JOIN {} USING (patient) WHERE person = ?"
 
 
+async def refresh(node: _ReadingContext, patience_s: float | None) -> int:
+    """Bring the view up to date; returns how many patients are still unread."""
+    await node.catch_up()
+    await node.codes.current()
+    return await node.views.refresh(FACTS, patience_s=patience_s)
+
+
 async def not_counted(
     node: _ReadingContext, period: Period, patience_s: float | None, illness: Sequence[str] = ()
 ) -> NotCounted:
     """Bring the view up to date, and say what it lacks."""
-    await node.catch_up()
-    await node.codes.current()
-    unread = await node.views.refresh(FACTS, patience_s=patience_s)
+    unread = await refresh(node, patience_s)
     since, until = _begins_ms(node, period, 0), _begins_ms(node, period, 1)
     sql = """SELECT count(DISTINCT record) FROM report_fact
         WHERE here = 1 AND day = 0 AND written_ms >= ?"""

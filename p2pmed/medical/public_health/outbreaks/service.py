@@ -167,13 +167,22 @@ class Outbreaks:
         return reports.oversees or (reports.treats and self._node.desk.reads_records())
 
     async def _cases(
-        self, rows: Sequence[Threshold], weeks: Collection[int], patience_s: float | None
+        self,
+        rows: Sequence[Threshold],
+        weeks: Collection[int],
+        patience_s: float | None,
+        *,
+        every_gap: bool = True,
     ) -> tuple[list[case_counts.Case], NotCounted]:
+        """Without ``every_gap``, only ``unread``, ``no_cause`` and ``proposed`` are counted."""
         if not self._node.desk.reads_records():
             raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
         recent = case_counts.span(max(min(weeks), self._weeks()[0]), max(weeks) + 6)
         illness = rows[0].codes if len(rows) == 1 and rows[0].count == "cases" else ()
-        gaps = await period_reader.not_counted(self._node, recent, patience_s, illness)
+        if every_gap:
+            gaps = await period_reader.not_counted(self._node, recent, patience_s, illness)
+        else:
+            gaps = NotCounted(unread=await period_reader.refresh(self._node, patience_s))
         cases = await case_counts.cases_in(self._node, rows, weeks)
         dead = {e.person.patient for e in cases if e.no_cause and recent.has(e.fact.day)}
         proposed = sum(
@@ -182,21 +191,31 @@ class Outbreaks:
         return cases, replace(gaps, no_cause=len(dead), proposed=proposed)
 
     async def _own(
-        self, rows: Sequence[Threshold], weeks: Collection[int], patience_s: float | None = None
+        self,
+        rows: Sequence[Threshold],
+        weeks: Collection[int],
+        patience_s: float | None = None,
+        *,
+        every_gap: bool = True,
     ) -> tuple[Counts, NotCounted]:
-        cases, gaps = await self._cases(rows, weeks, patience_s)
+        cases, gaps = await self._cases(rows, weeks, patience_s, every_gap=every_gap)
         villages = self.table().villages
         return case_counts.own_counts(self._node, cases, weeks, villages, self._place), gaps
 
     async def _counts(
-        self, rows: Sequence[Threshold], weeks: Collection[int], patience_s: float | None = None
+        self,
+        rows: Sequence[Threshold],
+        weeks: Collection[int],
+        patience_s: float | None = None,
+        *,
+        every_gap: bool = True,
     ) -> tuple[Counts, NotCounted]:
         """A facility's own; at a county, what its facilities have sent."""
         reports, place = self._node.reports, self._place
         if not reports.oversees:
-            return await self._own(rows, weeks, patience_s)
+            return await self._own(rows, weeks, patience_s, every_gap=every_gap)
         is_own = reports.treats and self._node.desk.reads_records()
-        own = self._own(rows, weeks, patience_s) if is_own else None
+        own = self._own(rows, weeks, patience_s, every_gap=every_gap) if is_own else None
         counts, gaps = await own if own else (Counts(), NotCounted())
         mark, lacking = self._mark(), Counter(asdict(gaps))
         for each in (each for each in sorted(reports.places()) if not (is_own and each == place)):
@@ -307,14 +326,14 @@ class Outbreaks:
         return alerts_of(rules.steps(self._node.state()), self._place)
 
     async def _signals(
-        self, rows: Sequence[Threshold], patience_s: float | None = None
+        self, rows: Sequence[Threshold], patience_s: float | None = None, *, every_gap: bool = True
     ) -> tuple[list[Signal], list[Alert], NotCounted]:
         """Also this place's open alerts whose cases were withdrawn or corrected since."""
         if not rows or not self.counts_here:
             return [], [], NotCounted()
         today, place = self._node.desk.days.this_day(), self._place
         weeks = weeks_needed(rows, today)
-        counts, gaps = await self._counts(rows, weeks, patience_s)
+        counts, gaps = await self._counts(rows, weeks, patience_s, every_gap=every_gap)
         known, together = {row.illness for row in rows}, {e.illness for e in rows if e.people}
         reports, fewer = self._node.reports, []
         senders = reports.places() if reports.oversees else ()
@@ -336,9 +355,20 @@ class Outbreaks:
         patience_s: Patience = None,
     ) -> Alerts:
         """List open outbreak alerts, and illnesses that have reached an alert threshold."""
+        return await self._show(patience_s, closed=closed, only_warnings=only_warnings)
+
+    async def _show(
+        self,
+        patience_s: float | None,
+        *,
+        only_warnings: bool,
+        closed: bool = False,
+        every_gap: bool = True,
+    ) -> Alerts:
         await self._node.codes.current()
         rows = [row for row in self.watched() if row.level == "warn" or not only_warnings]
-        (found, fewer, gaps), alerts = await self._signals(rows, patience_s), self.alerts()
+        found, fewer, gaps = await self._signals(rows, patience_s, every_gap=every_gap)
+        alerts = self.alerts()
         own = [each for each in alerts if place_covers(self._place, each.place)]
         return Alerts(
             alerts=tuple(each for each in alerts if closed or each.closed is None),
@@ -355,7 +385,8 @@ class Outbreaks:
         Warning the other clinics is no report, so the signal of a notifiable illness outlasts it.
         ``alerts`` has only the alerts that were raised for such signals.
         """
-        found = await self.show(only_warnings=True, patience_s=patience_s)
+        with reads_to("list"):  # Today shows none of the gaps that take long to count
+            found = await self._show(patience_s, only_warnings=True, every_gap=False)
         if self._node.reports.oversees or not self.counts_here:  # it has no cases, at most counts
             return replace(found, alerts=())
         fired = {(each.illness, each.village) for each in found.signals if each.level}
