@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Literal
 
 from p2pmed.values import Value
-from p2pmed.world import ROWS_A_PAGE, Disk, Space, prefixes_in_use
+from p2pmed.world import ROWS_A_PAGE, Disk, Space, get_all, prefixes_in_use
 
 if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased
@@ -36,6 +36,10 @@ class LocalTable(Value):
     def get(self, disk: Disk, key: bytes = b"") -> bytes | None:
         """One row, or ``None``."""
         return disk.get(Space.LOCAL, self.prefix + key)
+
+    def get_all(self, disk: Disk, keys: Iterable[bytes]) -> list[bytes | None]:
+        """``get`` of each of many keys of one length."""
+        return get_all(disk, Space.LOCAL, [self.prefix + each for each in keys])
 
     def put(self, disk: Disk, key: bytes, value: bytes | None) -> None:
         """Set a row, or delete it with ``None``; it is durable with the node's next commit."""

@@ -7,7 +7,7 @@ all its computers.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.purposes import reads_to
@@ -29,7 +29,6 @@ from p2pmed.medical.supply.drugs import REACHED, holders_of_lot, shelf_of
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.hashing import digest
-from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.messages.context import MessagesContext
@@ -114,9 +113,13 @@ class Occasions:
 
     def recorded(self, name: str) -> Fate | None:
         """What the record says of a reminder, whichever computer of this place wrote it."""
-        rows = self._node.views.query(TEXTED, "SELECT fate FROM text_told WHERE name = ?", [name])
-        found = {fate for (fate,) in rows}
-        return next((e for e in (Fate.CALLED, Fate.FAILED, Fate.SENT) if e in found), None)
+        return self._recorded([name]).get(name)
+
+    def _recorded(self, names: Iterable[str]) -> dict[str, Fate]:
+        sql = "SELECT name, fate FROM text_told WHERE name IN ({})"
+        rows = [*rows_about(self._node.views, TEXTED, sql, names)]
+        last_wins = Fate.SENT, Fate.FAILED, Fate.CALLED
+        return {name: each for each in last_wins for name, fate in rows if fate == each}
 
     def noted(self, due: Due) -> Fate | None:
         """The same of an appointment's reminder, which notes tell in place of the record."""
@@ -198,17 +201,31 @@ class Occasions:
         return [each for each in every if _is_wanted(each, facts[each.patient])]
 
     def _due(self, patient: bytes, occasion: Occasion, which: object, day: str = "") -> Due:
-        """Under the registration with which it got furthest."""
-        names, found = self.names(patient), []
+        return self._dues(occasion, [(patient, which, day)])[0]
+
+    def _dues(self, occasion: Occasion, wanted: Iterable[tuple[bytes, object, str]]) -> list[Due]:
+        """By patient, which one and day: each under the registration with which it got furthest."""
+        people = [[*self._of_registrations(e, occasion, which, day)] for e, which, day in wanted]
+        every = [due for some in people for due in some]
+        recorded = self._recorded(each.name for each in every)
+        keys = [each.patient + each.key for each in every]
+        rows = dict(zip(keys, OUT.get_all(self._node.desk.disk, keys), strict=True))
+
+        def with_fate(due: Due) -> Due:
+            fate = recorded.get(due.name) or self.noted(due)
+            row = rows[due.patient + due.key]
+            # The computer with the modem knows best.
+            return replace(due, fate=Fate(row[0]) if row and fate is not Fate.CALLED else fate)
+
+        return [min(map(with_fate, some), key=lambda e: _FURTHEST.index(e.fate)) for some in people]
+
+    def _of_registrations(
+        self, patient: bytes, occasion: Occasion, which: object, day: str
+    ) -> Iterator[Due]:
+        names = self.names(patient)
         for each in dict.fromkeys((patient, *names)):
-            key = self.key(each, occasion.value, which)
             name, same = (_name(e, occasion, which) for e in (each, names[0]))
-            row = OUT.get(self._node.desk.disk, each + key)
-            fate = self.recorded(name) or self.noted(Due(each, occasion, key, name, same, None))
-            if row and fate is not Fate.CALLED:  # the computer with the modem knows best
-                fate = Fate(row[0])
-            found.append(Due(each, occasion, key, name, same, fate, day))
-        return min(found, key=lambda each: _FURTHEST.index(each.fate))
+            yield Due(each, occasion, self.key(each, occasion.value, which), name, same, None, day)
 
     async def _of_packs(self) -> AsyncIterator[Due]:
         node, reached = self._node, {each.value for each in REACHED}
@@ -233,9 +250,8 @@ class Occasions:
             if any(row.on is DayList.WAITING and row.day >= today for row in rows)
             for name in self.names(patient)
         }
-        for patient, rows in listed.items():
-            for due in () if patient in here else self._missed(patient, rows, today):
-                yield due
+        for due in self._of_missed(listed, here, today):
+            yield due
         for late in (await node.monitoring.alarms()).late:
             if late.late <= LATE_DAYS and late.patient not in here:
                 yield self._due(late.patient, Occasion.READING, late.due)
@@ -247,16 +263,24 @@ class Occasions:
         children = (await self._node.vaccines.due(late=True, limit=CHILDREN_MAX)).people
         late = [each.patient for each in children if each.patient not in here]
         rounds = self._rounds(late)
-        with many_reads(self._node.desk.disk, len(late)):
-            return [self._due(child, Occasion.VACCINE, rounds[child]) for child in late]
+        return self._dues(Occasion.VACCINE, ((child, rounds[child], "") for child in late))
 
-    def _missed(self, patient: bytes, rows: Sequence[Row], today: int) -> Iterator[Due]:
+    def _of_missed(
+        self, listed: Mapping[bytes, Sequence[Row]], here: set[bytes], today: int
+    ) -> list[Due]:
+        away = ((patient, rows) for patient, rows in listed.items() if patient not in here)
+        missed = (each for patient, rows in away for each in self._missed(patient, rows, today))
+        return self._dues(Occasion.MISSED, missed)
+
+    def _missed(
+        self, patient: bytes, rows: Sequence[Row], today: int
+    ) -> Iterator[tuple[bytes, int, str]]:
         """``rows`` are those of one registration, so a linked person's are worked out again."""
         if any(row.on is DayList.MISSED for row in rows) and len(self.names(patient)) > 1:
             rows = [*rows_of(self.facts(patient), today)]
         for row in rows:
             if row.on is DayList.MISSED and row.late <= LATE_DAYS:
-                yield self._due(patient, Occasion.MISSED, row.day, day_text(row.day))
+                yield patient, row.day, day_text(row.day)
 
     def _rounds(self, children: Iterable[bytes]) -> dict[bytes, int]:
         """How many reminders of a vaccine are over ``LATE_DAYS`` old: each allows another."""

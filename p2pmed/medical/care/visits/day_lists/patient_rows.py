@@ -11,7 +11,9 @@ from p2pmed.functions.views import Row, View, Views
 ASKED_AT_ONCE: Final = 256
 
 
-def rows_about(views: Views, view: View, sql: str, patients: Iterable[bytes]) -> Iterator[Row]:
-    """Yield the rows of a ``SELECT`` that has ``IN ({})`` for the patients."""
+def rows_about(
+    views: Views, view: View, sql: str, patients: Iterable[bytes | str]
+) -> Iterator[Row]:
+    """Yield the rows of a ``SELECT`` that has ``IN ({})`` for the patients, or for names."""
     for some in batched(patients, ASKED_AT_ONCE, strict=False):
         yield from views.query(view, sql.format(", ".join("?" * len(some))), some)
