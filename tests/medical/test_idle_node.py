@@ -98,6 +98,11 @@ async def test_a_clinic_loads_no_service_for_its_background_tasks():
     assert not loaded & (NEEDLESS_IN_ANY | NEEDLESS_IN_A_CLINIC)
 
 
+def test_the_vault_loads_no_ledger():
+    program = "import sys, p2pmed.medical.runtime.vault.program\nprint(*sys.modules)"
+    assert not [e for e in loaded_by(program) if e.startswith(("p2pmed.ledger", "p2pmed.mesh"))]
+
+
 def test_each_function_says_whether_a_view_of_it_follows_the_state():
     for each in all_functions():
         assert each.has_state_views == any(load(name).state for name in each.views), each.service

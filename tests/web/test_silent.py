@@ -54,3 +54,28 @@ async def test_a_connection_that_owes_words_is_closed(
         first.close()
         second.close()
         await runner.cleanup()
+
+
+async def test_the_watcher_sleeps_until_somebody_connects(monkeypatch: pytest.MonkeyPatch) -> None:
+    looks = []
+
+    async def tick(_: float) -> None:
+        looks.append(await asyncio.sleep(0))
+
+    monkeypatch.setattr(idle_connections, "next_tick", tick)
+    app = web.Application()
+    watcher, runner = idle_connections.Silent(app), web.AppRunner(app, shutdown_timeout=1)
+    await runner.setup()
+    await web.TCPSite(runner, "127.0.0.1", 0).start()
+    assert runner.server is not None
+    watching = asyncio.create_task(watcher.watch(runner.server))
+    try:
+        for _ in range(20):
+            await asyncio.sleep(0)
+        assert not looks
+        silent, writer = await asyncio.open_connection(*runner.addresses[0])
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            assert await asyncio.wait_for(silent.read(), 60) == b""
+    finally:
+        watching.cancel()
+        await runner.cleanup()

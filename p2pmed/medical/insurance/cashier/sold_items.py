@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.insurance.cashier.rows import SOLD_ITEMS
 from p2pmed.medical.insurance.cashier.stamps import TAG_BYTES, tagger
-from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
     from p2pmed.medical.insurance.cashier.context import CashierContext
@@ -41,8 +40,8 @@ class SoldItems:
     def may_have(self, sales: Sequence[bytes], item: str) -> Iterator[bytes]:
         """Yield ``sales`` in their order, without those that are known to lack an item."""
         unread = [each for each in sales if each not in self._rows]
-        with many_reads(self._disk, len(unread)):
-            self._rows |= {each: SOLD_ITEMS.get(self._disk, each) or b"" for each in unread}
+        rows = zip(unread, SOLD_ITEMS.get_all(self._disk, unread), strict=True)
+        self._rows |= {sale: row or b"" for sale, row in rows}
         for sale in sales:
             row = self._rows[sale]
             if row[:TAG_BYTES] != self._tag(sale):  # it is new, or this device had another key
