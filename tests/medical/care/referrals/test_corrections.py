@@ -31,9 +31,13 @@ from p2pmed.medical import (
 )
 from p2pmed.medical.care.inbox.formatters import item
 from p2pmed.medical.care.referrals import corrections, entry_watch
+from p2pmed.medical.care.referrals.later_stops import may_be_stop
+from p2pmed.medical.care.referrals.onward_quotes import ReceivedQuote
 from p2pmed.medical.care.visits.argument_types import Then
 from p2pmed.medical.care.visits.orders import unsigned_orders
 from p2pmed.medical.patient.chart import formatters as chart_words
+from p2pmed.medical.record.access.addenda import EntryOutcome, QuotedEntry
+from p2pmed.medical.record.access.quoted_copies import EntryCopy
 from p2pmed.medical.record.erasure_rules import ShredReason, is_erased
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
@@ -431,6 +435,25 @@ async def test_the_later_end_of_an_illness_follows(at, then):
     if then != "cure withdrawn":
         assert bool(await changes(hospital, referral)) is (then != "another cured")
     assert "Psoriasis" not in await everything(hospital, patient, referral)
+
+
+async def test_a_stop_from_before_the_letter_is_no_change_since(at):
+    mu, patient = at.mu, at.patient
+    await mu.visits.save(patient, ClinicVisit(takes=("Warfarin 5 mg",)))
+    await mu.episodes.stop(patient, "Warfarin")
+    sent = await mu.referrals.send(patient, "shan/h", reason="Tired")
+    earlier = [e for e in mu.desk.about(patient) if e.kind == "record.add"]
+    assert earlier
+    assert not any(may_be_stop(mu, each, mu.find(sent.receipt.id)) for each in earlier)
+
+
+@pytest.mark.parametrize(("status", "said"), [("completed", "unchanged"), ("stopped", "corrected")])
+def test_of_a_copy_whose_status_alone_changed_only_a_stop_is_passed_on(status, said):
+    members = {"resourceType": "MedicationRequest", "status": status, "intent": "order"}
+    members["medicationCodeableConcept"] = {"text": "Warfarin 5 mg"}
+    copy = EntryCopy(record := bytes(32), bytes(16), bytes(32), 0, json.dumps(members).encode())
+    received = ReceivedQuote(EntryOutcome.CORRECTED, [copy])
+    assert received.update_of(QuotedEntry(record, b"an earlier line", False)).outcome == said
 
 
 async def test_the_clinics_other_laptop_sends_its_correction(
