@@ -43,13 +43,13 @@ from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
     from p2pmed._bundle import Application, Node, NodeThread, connect, join, open_node
-    from p2pmed.aio.receipts import FinalPlace, Receipt
     from p2pmed.app.provisioning.kits.first_start import start_from_kit
     from p2pmed.app.provisioning.laptops.pairing_client import Pairing, pair
     from p2pmed.app.web.server import mount
     from p2pmed.functions.json_schemas import json_schema
     from p2pmed.functions.json_values import from_json, to_json
     from p2pmed.functions.notes import RequestNotes
+    from p2pmed.functions.receipts import FinalPlace, Receipt
     from p2pmed.functions.roles import StaffRole
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.ledger.state import View

@@ -11,18 +11,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from p2pmed.values import Mutable, Redacted, Value, field, replace
-
-if TYPE_CHECKING:
-    from p2pmed.functions.as_of import AsOf
-    from p2pmed.functions.importing.loads import Run
-    from p2pmed.functions.notes import RequestNotes
-    from p2pmed.functions.partly_saved import SavedEntries
-    from p2pmed.functions.roles import StaffRoles
-    from p2pmed.node.sessions import SignedIn
-    from p2pmed.node.writing.repeats import Attempt
 
 
 class WayIn(Value, kw_only=True):
@@ -72,12 +63,12 @@ class OpenRequest(Mutable, kw_only=True, eq=False):
     """A request in progress, such as one command or one page load, with all its operations."""
 
     way: WayIn
-    require: Callable[[StaffRoles], None] = lambda roles: None
-    """Raises for a person who has none of these roles."""
+    require: Callable[[Any], None] = lambda roles: None
+    """Raises for a person who has none of these ``StaffRoles``."""
     note_change: Callable[[], None] = lambda: None
     """Counts the request as done, though it has written no transaction."""
-    notes: RequestNotes | None = None
-    """Gathers the notes of its operations, for a program that wants them."""
+    notes: Any = None
+    """The ``RequestNotes`` of its operations, for a program that wants them."""
     is_over: bool = False
 
 
@@ -87,8 +78,8 @@ class OperationCall(Mutable, kw_only=True, eq=False):
     is_built_in: bool
     notes: dict[str, Any] = field(default_factory=dict)
     """JSON values that are added to its answer."""
-    as_of: AsOf | None = None
-    """The note ``as_of`` as a typed value."""
+    as_of: Any = None
+    """The note ``as_of`` as an ``AsOf``."""
     patient: bytes = b""
     """The first patient that it, or an operation that it calls, was given."""
     must_flush: bool = False
@@ -103,7 +94,7 @@ class OperationCall(Mutable, kw_only=True, eq=False):
 class RequestContext(Redacted, kw_only=True):
     """The task-local state of the running request, such as the user and the current operation.
 
-    The medical layer's fields are opaque at this level.
+    The values of higher layers are opaque at this level.
     """
 
     opened: OpenRequest | None = None
@@ -114,7 +105,8 @@ class RequestContext(Redacted, kw_only=True):
     # --- who asks ---
     origin: str = ""
     """The network address, for the security log."""
-    served: SignedIn | None = None
+    served: Any = None
+    """The ``SignedIn`` person."""
     needs_sign_in: bool = False
     """It is a command or a page, which never works as the device."""
     acting: bytes | None = None
@@ -127,10 +119,10 @@ class RequestContext(Redacted, kw_only=True):
     """The one patient whose resources a FHIR client may read."""
 
     # --- what it has done and chosen ---
-    attempt: Attempt | None = None
-    """Recognises the request if it is repeated."""
-    saved: SavedEntries | None = None
-    """What it has stored, which an error must name."""
+    attempt: Any = None
+    """The ``Attempt`` that recognises the request if it is repeated."""
+    saved: Any = None
+    """Its ``SavedEntries``, which an error must name."""
     reading: Any = None
     """How its readings are audited, and which cards were presented."""
     written: Any = None
@@ -139,8 +131,8 @@ class RequestContext(Redacted, kw_only=True):
     """The texts that its writer restricts or leaves open."""
     positions: Any = None
     """While it makes a chart: the order in which the records were written."""
-    load: Run | None = None
-    """The table that it previews or loads."""
+    load: Any = None
+    """The ``Run`` of the table that it previews or loads."""
 
     # --- what its caller is told; each is None while nobody collects it ---
     watchers: Sequence[Callable[[bytes], None]] = ()

@@ -276,7 +276,7 @@ def test_the_library_names_the_program_only_in_one_module(path: Path) -> None:
         assert "p2pmed.app" not in text_of(path)
 
 
-CYCLE_FILES_MAX = 160
+CYCLE_FILES_MAX = 60
 PROGRAMS = ("bench", "cli", "county", "testing", "_pyinstaller", "__main__")
 """They use p2pmed as any program does, so they may import its top."""
 

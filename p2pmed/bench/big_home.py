@@ -21,10 +21,10 @@ import msgspec
 
 from p2pmed import Node, open_node
 from p2pmed.aio.loop import run
-from p2pmed.aio.receipts import Receipt
 from p2pmed.bench.lone_home import lone_home
 from p2pmed.bench.people import Villager, villagers
 from p2pmed.bench.worker import PASSPHRASE
+from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.blind_index import IndexUse

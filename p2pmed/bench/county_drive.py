@@ -18,7 +18,7 @@ from p2pmed.bench.hamlets import Core, Road
 from p2pmed.bench.load import records, registration
 from p2pmed.bench.results import BenchResult, median_of
 from p2pmed.errors import P2pmedError
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.mesh.county import anchored_height
 from p2pmed.node.home.setup import load_issuer
 from p2pmed.replica.membership.mesh_founding import MeshPolicy

@@ -24,9 +24,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed import Node, open_node
-from p2pmed.aio.receipts import Receipt
 from p2pmed.bench.load import records, registration
 from p2pmed.bench.meter import Card, Meter
+from p2pmed.functions.receipts import Receipt
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.mesh.county import anchored_height

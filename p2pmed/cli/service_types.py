@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -20,14 +20,17 @@ ROOT: Final = Path(__file__).parents[2]
 
 PARTS: Final = {
     "arrivals": "p2pmed.medical.runtime.arrivals:Arrivals",
-    "desk": "p2pmed.medical.context:RecordsDesk",
+    "desk": "p2pmed.medical.access_context:RecordsDesk",
     "hooks": "p2pmed.medical.upcalls:Hooks",
     "owed_audits": "p2pmed.medical.runtime.owed_audits:OwedAudits",
     "resources": "p2pmed.medical.exchange.resources.index:Index",
-    "sessions": "p2pmed.medical.context:RecordsSessions",
+    "sessions": "p2pmed.medical.access_context:RecordsSessions",
     "views": "p2pmed.medical.runtime.views.service:Views",
 }
 """Attributes of a node with medicine that are no function's service, and their classes."""
+
+BELOW_CONSENT: Final = frozenset({"charts", "search", "timelines"})
+"""The services on which consent and registration stand, so that their contexts lack those two."""
 
 _FUNCTION: Final = "p2pmed.functions.function:Function"
 NODE_MEMBERS: Final = {
@@ -89,15 +92,15 @@ from __future__ import annotations
 
 from typing import {typing}
 
-from p2pmed.medical.context import Records
+from p2pmed.medical.{module} import {base}
 
 if TYPE_CHECKING:
 {imports}{classes}'''
 
 _CLASS: Final = '''
 
-class {name}Context(Records, Protocol):
-    """``Records``, with the service ``{attribute}`` and what its ``needs`` name."""
+class {name}Context({base}, Protocol):
+    """``{base}``, with the service ``{attribute}`` and what its ``needs`` name."""
 
 {members}'''
 
@@ -135,10 +138,12 @@ def _program_services() -> dict[str, str]:
     return {each.attribute: each.service for each in (*OWN, *AT_HOME) if each.attribute in untyped}
 
 
-def _contexts(functions: Iterable[Function], classes: Mapping[str, str]) -> str:
+def _contexts(functions: Sequence[Function], classes: Mapping[str, str]) -> str:
     """The text of one folder's ``context.py``."""
     used: list[str] = []
     text = ""
+    is_below = all(each.attribute in BELOW_CONSENT for each in functions)
+    module, base = ("access_context", "RecordAccess") if is_below else ("context", "Records")
     for function in functions:
         lines = []
         for name in sorted({function.attribute, *function.needs} - members("records")):
@@ -149,9 +154,11 @@ def _contexts(functions: Iterable[Function], classes: Mapping[str, str]) -> str:
         attributes = "".join(each for each in lines if "def " not in each)
         methods = "".join(each for each in lines if "def " in each)
         body, service = attributes + (methods and f"\n{methods}"), _name(function.service)
-        text += _CLASS.format(name=service, attribute=function.attribute, members=body)
+        text += _CLASS.format(name=service, attribute=function.attribute, base=base, members=body)
     typing = "TYPE_CHECKING, Any, Protocol" if "-> Any" in text else "TYPE_CHECKING, Protocol"
-    return _CONTEXT.format(typing=typing, imports=_imports(used), classes=text)
+    return _CONTEXT.format(
+        typing=typing, module=module, base=base, imports=_imports(used), classes=text
+    )
 
 
 def _attribute(name: str, place: str) -> tuple[str, tuple[str, ...]]:

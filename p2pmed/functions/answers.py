@@ -19,8 +19,8 @@ from msgspec.structs import fields
 
 from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.columns import moment_text
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.notes import NotedAnswer
+from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import Moment, Value

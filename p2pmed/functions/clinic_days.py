@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import date, datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.calendars import EPOCH, Calendar
@@ -17,7 +17,25 @@ from p2pmed.sentences import error_text, say
 from p2pmed.system.local_time import local_datetime, local_day
 
 if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
     from p2pmed.functions.ports import Ledger
+    from p2pmed.world import Clock
+
+    class _CalendarSettings(Protocol):
+        @property
+        def calendar(self) -> Calendar: ...
+
+    class _ClockDesk(Desk, Protocol):
+        @property
+        def clock(self) -> Clock: ...
+        @property
+        def settings(self) -> _CalendarSettings: ...
+        def is_ledger_ahead(self) -> bool: ...
+
+    class _ClockLedger(Ledger, Protocol):
+        @property
+        def desk(self) -> _ClockDesk: ...
+
 
 _FIRST_MIDNIGHT: Final = datetime.combine(EPOCH, datetime.min.time())
 
@@ -27,7 +45,7 @@ def today(node: Ledger) -> date:
     return local_day(max(0, node.desk.now_ms()))
 
 
-def doubts_of_today(node: Ledger) -> Iterator[str]:
+def doubts_of_today(node: _ClockLedger) -> Iterator[str]:
     """A sentence if the clock has leapt, or the ledger or most neighbours say another day."""
     theirs = node.desk.neighbours_ms()
     if theirs is None and (since := node.desk.unconfirmed_since_ms()) is not None:
@@ -55,7 +73,7 @@ def doubts_of_today(node: Ledger) -> Iterator[str]:
 class ClinicDays:
     """``functions/desk.py``, ``Days``, by the machine's clock and zone."""
 
-    def __init__(self, node: Ledger) -> None:
+    def __init__(self, node: _ClockLedger) -> None:
         self._node = node
 
     @property

@@ -10,27 +10,26 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-from p2pmed.functions.notes import RequestNotes
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.aio.changes import Changes
     from p2pmed.engine import Entropy
     from p2pmed.functions.as_of import AsOf
     from p2pmed.functions.calendars import Calendar
+    from p2pmed.functions.change_readers import ChangeNotifier, UnreadEntries
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.functions.views import Views
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.identity.sealing import BoxSecret
+    from p2pmed.kinds.listed_places import Listed
+    from p2pmed.kinds.shown_things import Thing
     from p2pmed.kinds.tables import Table
-    from p2pmed.ledger.state import Readable, Verdict, VerdictStatus
+    from p2pmed.ledger.state import Readable, VerdictStatus
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.mesh.county_requests import Thing
-    from p2pmed.mesh.places import Listed
-    from p2pmed.node.lifecycle.news import Unread
     from p2pmed.wire.codec import Wire
     from p2pmed.world import Disk
 
-__all__ = ["Clinical", "Days", "Desk", "Device", "Library", "Place", "Receipt", "Rows"]
+__all__ = ["Clinical", "Days", "Desk", "Device", "Library", "Rows"]
 
 T = TypeVar("T")
 RowT = TypeVar("RowT", bound="Wire")
@@ -45,67 +44,6 @@ class Clinical(Protocol):
 
     def to_fhir(self) -> bytes:
         """One FHIR R4 resource as JSON."""
-
-
-class Place(Protocol):
-    """Where a transaction became final."""
-
-    @property
-    def ledger(self) -> bytes:
-        """The ledger's id."""
-
-    @property
-    def height(self) -> int:
-        """The block's."""
-
-    @property
-    def verdict(self) -> Verdict:
-        """Whether the rules applied or refused it there."""
-
-
-class Receipt(Protocol):
-    """One transaction's way, as its writer follows it."""
-
-    @property
-    def request_notes(self) -> RequestNotes:
-        """Warnings, such as "record incomplete", from the call that wrote this transaction."""
-
-    @property
-    def id(self) -> bytes:
-        """The transaction's id."""
-
-    @property
-    def level(self) -> str:
-        """``stored``, ``replicated(k)``, ``final`` or ``anchored``, as known here now."""
-
-    @property
-    def verdict(self) -> Verdict:
-        """What the rules say, provisionally until it is final."""
-
-    @property
-    def verdict_here(self) -> Verdict:
-        """The verdict of this node's own ledger, which a county may have overruled."""
-
-    @property
-    def meaning(self) -> str:
-        """What a refusal means, as a sentence."""
-
-    @property
-    def authors(self) -> frozenset[str]:
-        """Roles of which its author needs one."""
-
-    @property
-    def final_place(self) -> Place | None:
-        """Where it became final, or ``None``."""
-
-    async def final(self, *, timeout: float | None = None) -> Place:  # noqa: ASYNC109
-        """Wait until a quorum certified it. Raises ``TimeoutError``, or ``Conflict`` if refused."""
-
-    async def decided(self, *, timeout: float | None = None) -> Place:  # noqa: ASYNC109
-        """Wait as ``final`` does, but raise no refusal."""
-
-    async def anchored(self, *, timeout: float | None = None) -> object:  # noqa: ASYNC109
-        """Wait until the county's certified ledger has it. Raises ``TimeoutError``."""
 
 
 class Device(Value):
@@ -412,10 +350,10 @@ class Desk(Protocol):
         """A patient's transactions, log by log, without the parts of long records."""
 
     @property
-    def changes(self) -> Changes:
+    def changes(self) -> ChangeNotifier:
         """The notifier that wakes tasks when the node's state changes, such as on unlocking."""
 
-    def unread(self, cursor: bytes | None) -> AbstractContextManager[Unread]:
+    def unread(self, cursor: bytes | None) -> AbstractContextManager[UnreadEntries]:
         """Open a reader of the transactions that are stored after ``cursor``, or from now on."""
 
     async def find_parts(self, patient: bytes, *, load: bool = False) -> None:

@@ -56,7 +56,7 @@ from p2pmed.values import Value, asdict, replace
 
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Kind
-    from p2pmed.mesh.county_requests import Thing
+    from p2pmed.kinds.shown_things import Thing
 
 __all__ = [
     "CLINICS",

@@ -17,7 +17,7 @@ from p2pmed.request import changed_request, current_request
 from p2pmed.sentences import say, say_count
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
 
 
 class SavedEntries:

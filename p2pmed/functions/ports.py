@@ -7,13 +7,12 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import FinalPlace, Receipt
-    from p2pmed.functions.desk import Clinical
+    from p2pmed.functions.desk import Clinical, Desk
+    from p2pmed.functions.receipts import FinalPlace, Receipt
     from p2pmed.identity.keys import DeviceKeys
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.node.desk import NodeDesk
     from p2pmed.wire.codec import Wire
 
 
@@ -21,7 +20,7 @@ class Ledger(Protocol):
     """Read access to transactions and to the state."""
 
     @property
-    def desk(self) -> NodeDesk:
+    def desk(self) -> Desk:
         """The clock, randomness, look-ups and this device's own rows."""
 
     @property

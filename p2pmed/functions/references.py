@@ -9,20 +9,30 @@ Only what this node holds is named: a reference to what nobody has is a refusal.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Any, Protocol
 
 from p2pmed.kinds.registry import nothing
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
 
 if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
     from p2pmed.functions.ports import Ledger
+    from p2pmed.ledger.state import Readable
     from p2pmed.wire.codec import Wire
+
+    class _OrderingDesk(Desk, Protocol):
+        def follows(self, body: Wire) -> Callable[[Any, Readable], Iterable[bytes]]: ...
+        def subject_refs(self, subject: bytes, *, so_far: bool = ...) -> Sequence[bytes] | None: ...
+
+    class _OrderingLedger(Ledger, Protocol):
+        @property
+        def desk(self) -> _OrderingDesk: ...
 
 
 async def references(
-    node: Ledger, body: Wire, patient: bytes, given: Iterable[bytes]
+    node: _OrderingLedger, body: Wire, patient: bytes, given: Iterable[bytes]
 ) -> tuple[bytes, ...]:
     """``given``, and what ``body`` follows in the state as this node sees it now, each once."""
     own = tuple(dict.fromkeys(given))

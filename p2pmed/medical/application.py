@@ -21,9 +21,9 @@ from p2pmed.node.application import Application, Task
 if TYPE_CHECKING:
     from aiohttp import web
 
-    from p2pmed.aio.receipts import Receipt
     from p2pmed.app.web.pages.frame import Frame
     from p2pmed.app.web.pages.site import Site as AnySite
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.identity.staff import StaffFile
     from p2pmed.kinds.registry import Kind
     from p2pmed.ledger.drafts import Draft, LocalRows

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from p2pmed.app.verify.proofs.evidence import Evidence
     from p2pmed.app.web.shared_pages import Pages
     from p2pmed.functions.wide_parameters import FOR_CALLERS
+    from p2pmed.medical.access_context import RecordsDesk, RecordsSessions
     from p2pmed.medical.care.appointments.service import Appointments
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.traditional.service import Traditional
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
-    from p2pmed.medical.context import RecordsDesk, RecordsSessions
     from p2pmed.medical.exchange.couriers.service import Couriers
     from p2pmed.medical.exchange.epcis.service import Epcis
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports

@@ -11,21 +11,21 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
     from p2pmed.functions.argument_types import UncheckedCard
     from p2pmed.functions.hooks import Result
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.catalogue.medicines import MedicineCodes
     from p2pmed.medical.fhir.category import Category
     from p2pmed.medical.fhir.resources import Resource
     from p2pmed.medical.fhir.secrecy import RestrictedWords
     from p2pmed.medical.patient.closing.answers import StillRead
-    from p2pmed.medical.patient.closing.findings import Arriving
     from p2pmed.medical.patient.search.answers import RecordsFound
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
     from p2pmed.medical.record.access.colleague_notes import PlainNote
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
     from p2pmed.medical.record.access.recall_contacts import KeptBill
+    from p2pmed.medical.record.arriving_resources import Arriving
     from p2pmed.medical.record.implants import Implant
     from p2pmed.medical.record.keys.case_keys import RecordKey
     from p2pmed.medical.record.keys.category_keys import CategoryKey

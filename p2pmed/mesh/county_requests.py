@@ -1,4 +1,4 @@
-"""What is shown to a village (``Thing``), and ``county.ask``, which requests the logs about it.
+"""``county.ask``, which requests the logs about a ``Thing`` that is shown to a village.
 
 A village learns about a thing by a question (``questions.py``). It asks for logs only where its own
 ledger must judge by them; villages of 0.4.0 always do. Rule: an ask gives no key and no right. It
@@ -19,14 +19,13 @@ from p2pmed.kinds.declarations import transaction
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Opening
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.kinds.tables import PREFIX_BYTES, Newest, Table, put_newest
 from p2pmed.kinds.traits import NotSealed, Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import member
-from p2pmed.values import Redacted
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Count, Text, TimeMs, Wire
-from p2pmed.wire.hashing import digest
 
 ASK: Final = "county.ask"
 ASK_MS: Final = 30 * DAY_MS
@@ -39,32 +38,6 @@ _ANYWHERE: Final = "/"
 _Key: TypeAlias = Annotated[bytes, msgspec.Meta(min_length=PREFIX_BYTES + 1, max_length=128)]
 _Keys: TypeAlias = Annotated[tuple[_Key, ...], msgspec.Meta(max_length=KEYS_MAX)]
 _Signer: TypeAlias = Annotated[bytes, msgspec.Meta(max_length=32)]
-
-
-class Thing(Redacted, kw_only=True):
-    """Something that is shown to a node, such as a card or a pack, as a county can find it."""
-
-    subject: bytes = b""
-    """Of the entries that are about it (16 bytes), if they have one."""
-    signer: bytes = b""
-    """The device that signed it."""
-    keys: tuple[bytes, ...] = ()
-    """How the state's keys for it begin. With a ``topic``: an answer that lacks a row which this
-    node has under them is outdated."""
-    kept_at: str = ""
-    """The place that hears of all that happens to it, as far as is known here."""
-    topic: str = ""
-    """The county's lookup for it; without one, it sends what the fields above name."""
-    arguments: tuple[bytes, ...] = ()
-    """Of the ``topic``; nothing else is sent then."""
-    is_record: bool = False
-    """Whether the answer is part of a patient's record, which every function reads."""
-    secret: bytes = b""
-    """A paper's key, which shows whether the answer about a gap names it. It is never sent."""
-
-    def name(self, place: str) -> bytes:
-        """The subject of a place's asks about it; those who ask alike do not get each other."""
-        return self.subject or digest("thing", cbor.encode([place, self.signer, *self.keys]))[:16]
 
 
 def signed_thing(state: Readable, signer: bytes, subject: bytes = b"") -> Thing:

@@ -10,13 +10,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import compress
-from typing import Annotated, Any, Final, TypeAlias
+from typing import Annotated, Any, Final
 
 import msgspec
 
 from p2pmed.errors import OutOfReach
 from p2pmed.kinds.concerns import Concerns, EntryReach
 from p2pmed.kinds.declarations import Family, no_patient
+from p2pmed.kinds.listed_places import KEYS_MAX, SIGNERS_MAX, Listed
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
@@ -28,27 +29,11 @@ from p2pmed.mesh.colleagues import first_laptop, is_dropped, rightful
 from p2pmed.mesh.membership import MEMBERS, all_revocations
 from p2pmed.mesh.pharmacies import is_only_pharmacy, is_pharmacy_beside_clinic
 from p2pmed.wire import codec
-from p2pmed.wire.codec import Bytes32, Text, Wire
+from p2pmed.wire.codec import Text, Wire
 from p2pmed.wire.hashing import digest
 
-KEYS_MAX: Final = 8
-SIGNERS_MAX: Final = 32
 PLACES_MAX: Final = 40
 """In one entry, which then fits even with the longest names."""
-_Signer: TypeAlias = Annotated[bytes, msgspec.Meta(min_length=12, max_length=12)]
-
-
-class Listed(Wire):
-    """A place; without roles and keys if it treats nobody any more."""
-
-    place: Text
-    name: Text
-    """Of one of its devices."""
-    roles: Annotated[tuple[Text, ...], msgspec.Meta(max_length=len(CARE_ROLES))]
-    keys: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=KEYS_MAX)]
-    """X25519: its shared key, or else those of its devices."""
-    signers: Annotated[tuple[_Signer, ...], msgspec.Meta(max_length=SIGNERS_MAX)] = ()
-    """``signer_id`` of its devices that are a clinic's or hospital's."""
 
 
 class CountyPlaces(Wire):

@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, Protocol, TypeAlias
 
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.state import Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.county_requests import ROWS_MAX, Thing, names_in
+from p2pmed.mesh.county_requests import ROWS_MAX, names_in
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Wire
 

@@ -15,14 +15,14 @@ if TYPE_CHECKING:
 
     from aiohttp import web
 
-    from p2pmed.aio.receipts import Receipt
     from p2pmed.functions.function import DeclaredOperation, Function
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.identity.staff import StaffFile
     from p2pmed.kinds.registry import Kind
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.home.config import Config
-    from p2pmed.node.hosting.services import AnyNode
+    from p2pmed.node.ports import OperatorPort
     from p2pmed.node.vaults import SessionVault
     from p2pmed.replica.logs.erasure_hooks import RecordRules
     from p2pmed.storage.shelf import Shelf
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 Task: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
 
 
-class Application[NodeT: AnyNode = Any]:
+class Application[NodeT: OperatorPort = Any]:
     """Override the hooks that you need, and pass an instance to ``open_node(applications=...)``.
 
     An instance serves one node. Hooks run on the node's event loop, in the order of the

@@ -19,14 +19,15 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AbsentDevice, AsOf, NewsGap, PlaceNews
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.copies import EntryWant
-from p2pmed.mesh.county_requests import ASK, CountyAsk, Thing, last_ask, signed_thing
+from p2pmed.mesh.county_requests import ASK, CountyAsk, last_ask, signed_thing
 from p2pmed.mesh.gap_answers import (
     ANY_PAPER,
     GAP_ANSWER,

@@ -30,6 +30,7 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
 from p2pmed.kinds.concerns import topic_of
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.listed_places import Listed
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.kinds.tables import RowT, Table
@@ -47,7 +48,7 @@ from p2pmed.mesh.invited_devices import is_invited
 from p2pmed.mesh.machine import MedicalMachine, kind_under
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.outcomes import outcome_of
-from p2pmed.mesh.places import Listed, listed
+from p2pmed.mesh.places import listed
 from p2pmed.mesh.programs import PROGRAM
 from p2pmed.node.admin.lookup import FACILITY, find_device, find_entry_id, find_place, find_reader
 from p2pmed.node.admin.restored_device import RESTORED, TAKEN_IN, accounts_logs, has_caught_up
@@ -90,15 +91,15 @@ from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.aio.changes import Changes
-    from p2pmed.aio.receipts import Receipt
     from p2pmed.functions.desk import Clinical, Library
     from p2pmed.functions.function import DeclaredOperation
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.functions.views import Views
     from p2pmed.identity.roots import RetirementSigned
     from p2pmed.ledger.overlay import Overlay
     from p2pmed.node.home.config import Config
     from p2pmed.node.lifecycle.news import Unread
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import OperatorPort
     from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch, VillageBlocks
     from p2pmed.replica.county_sync.copies.wants import Wants
     from p2pmed.replica.county_sync.scope import Scope
@@ -118,7 +119,7 @@ AT_ONCE: Final = 64
 class NodeDesk:
     """``node.desk``: the node's implementation of ``Desk``, the context that services work with."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: OperatorPort) -> None:
         self._node = node
         self.held_back = HeldBack(node)
 

@@ -16,7 +16,7 @@ from p2pmed.functions.function import DeclaredOperation, Function
 from p2pmed.functions.hooks import Erased, load
 from p2pmed.functions.local import LocalTable
 from p2pmed.node.home.kinds import installed, loaded
-from p2pmed.node.hosting import bundled
+from p2pmed.node.hosting import bundled, bundled_applications
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -64,7 +64,7 @@ ENGINE: Final = frozenset(
 
 @cache
 def _medical() -> tuple[Function, ...]:
-    return tuple(bundled.medicine().functions())
+    return tuple(bundled_applications.medicine().functions())
 
 
 @cache

@@ -26,7 +26,6 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
 
 from p2pmed.aio.loop_yield import import_in_turns
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError, NotFound
 from p2pmed.exports import loading
@@ -34,6 +33,7 @@ from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import load
 from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.program_arguments import checks_arguments
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
 from p2pmed.functions.upkeep import Upkeep
 from p2pmed.identity import key_stretching
@@ -46,7 +46,7 @@ from p2pmed.node.home.config import Config
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.options import HostingOptions, NetworkOptions, Options
 from p2pmed.node.home.setup import load_keys
-from p2pmed.node.hosting import bundled
+from p2pmed.node.hosting import bundled, bundled_applications
 from p2pmed.node.hosting.applications import check_timeline_types, checked, contained
 from p2pmed.node.hosting.bundled import medical_modules
 from p2pmed.node.hosting.services import Services, missing_attribute
@@ -66,6 +66,7 @@ from p2pmed.node.status.neighbours import Neighbours
 from p2pmed.node.status.node_status import Status, discrepancies_at, status_of
 from p2pmed.node.status.status_types import OpenDiscrepancy
 from p2pmed.node.status.sync_status import Sync
+from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.node.writing.submissions import Submissions
 from p2pmed.replica import events as node_events
 from p2pmed.replica.attachments.events import AttachmentEvent
@@ -147,7 +148,7 @@ class Node(Reading, Orders):
         applications: tuple[Application, ...] | None = None,
     ) -> None:
         if applications is None:
-            applications = (bundled.medicine(),) if medicine else ()
+            applications = (bundled_applications.medicine(),) if medicine else ()
         self.applications = applications
         """What runs on top of the library here, such as medicine."""
         self.has_medicine = medicine
@@ -157,7 +158,8 @@ class Node(Reading, Orders):
         """Internal: attributes that an application makes when they are first used."""
         self.desk: NodeDesk = first(each.desk(self) for each in applications) or NodeDesk(self)
         self.desk.shelf = shelf
-        self.inner = inner = Inner(self, shell_of, replica, world)
+        inner = Inner(self, shell_of, replica, world)
+        self.inner: Inner = inner
         self.services = services = Services(self, ATTRIBUTES | bundled_attributes(medicine))
         """Internal: builds the services, and finds them by name."""
         self._submissions = Submissions(self)
@@ -324,7 +326,7 @@ class Node(Reading, Orders):
         entry = self.find(entry_id)
         if entry is None:
             raise NotFound("no such transaction is here")
-        return Receipt(self, entry, entry_id)
+        return Receipt(NodeReceiptSource(self), entry, entry_id)
 
     async def close_invitation(
         self, *, place: str | None = None, role: str | None = None

@@ -11,9 +11,9 @@ from collections.abc import AsyncGenerator, Iterable
 from typing import TYPE_CHECKING, Protocol
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import FinalPlace
 from p2pmed.aio.write_locks import out_of_turn
 from p2pmed.functions.program_arguments import id_in_hex
+from p2pmed.functions.receipts import FinalPlace
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable, Verdict

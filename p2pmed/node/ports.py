@@ -16,7 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterable, Callable, Mapping, Sequence
     from pathlib import Path
 
+    from p2pmed.functions.function import Function
     from p2pmed.node.application import Application
+    from p2pmed.node.desk import NodeDesk
     from p2pmed.node.sessions import Sessions
     from p2pmed.node.status.findings import Findings
     from p2pmed.node.status.neighbours import Neighbours
@@ -24,10 +26,18 @@ if TYPE_CHECKING:
     from p2pmed.node.status.sync_status import Sync
 
 
+class DeskPort(Writing, Protocol):
+    """``Writing``, with all that a node's own desk has beyond ``Desk``."""
+
+    @property
+    def desk(self) -> NodeDesk: ...
+
+
 class NodePort(Reading, Writing, Protocol):
     """The node's own parts: for sticks, updates, meshes and whatever tells how it is."""
 
     applications: tuple[Application, ...]
+    functions: tuple[Function, ...]
     has_medicine: bool
     neighbours: Neighbours
     findings: Findings

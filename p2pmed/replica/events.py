@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from p2pmed.engine import DeadlineReached, Persist, Persisted
 from p2pmed.gossip.progress import CatchingUp
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.intake import SignatureCheck
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.replica.attachments.events import AttachmentEvent, Work
 from p2pmed.replica.membership.mesh_founding import Propose
 from p2pmed.replica.transfer.bundle import OrderFrame, StateFrame

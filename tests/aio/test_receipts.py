@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
-from p2pmed.aio.receipts import Waiters
+from p2pmed.aio.waiters import Waiters
 from p2pmed.bench.load import signed_entries
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.record.cards import cards_of
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.replica.county_sync.questions import kept_answers, question_carrier
 from tests.node import test_own_part
 from tests.node.test_own_part import enrolled, treat

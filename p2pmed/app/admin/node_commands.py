@@ -13,8 +13,9 @@ from p2pmed.app.admin.losses import StolenSince, note_loss
 from p2pmed.app.health.observations import as_json, watched_by
 from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, Unavailable
 from p2pmed.functions.answers import Written, outcome
-from p2pmed.functions.desk import Desk, Device, Receipt
+from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.identity.credentials import place_covers
@@ -22,11 +23,11 @@ from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Member
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.colleagues import DEVICES_MAX, JOIN, FacilityKeep, admitted_by, is_dropped
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.membership import ORDERLY, is_distrusted, member
 from p2pmed.mesh.outcomes import is_awaited, is_spend, outcome_of, refused_spends
 from p2pmed.mesh.restore_gaps import GAP

@@ -28,7 +28,7 @@ from p2pmed.values import Value
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Writing
+    from p2pmed.node.ports import DeskPort
 
 
 class AllRoots(Value, kw_only=True):
@@ -83,7 +83,7 @@ Signed: TypeAlias = Annotated[
 class Roots:
     """``node.service("roots")``: manage the network authority's root keys."""
 
-    def __init__(self, node: Writing) -> None:
+    def __init__(self, node: DeskPort) -> None:
         self._node = node
 
     def _now(self) -> VotersRow:

@@ -16,7 +16,7 @@ from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.history import History
 from p2pmed.ledger.light import Checkpoint
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, carried_height
-from p2pmed.node.hosting.bundled import copies_at
+from p2pmed.node.hosting.bundled_applications import copies_at
 from p2pmed.quorum.certificate import epoch_digest
 from p2pmed.sentences import say
 from p2pmed.storage.home import ReadOnlyDisk, look_into

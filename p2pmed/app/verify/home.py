@@ -33,7 +33,7 @@ from p2pmed.mesh.membership import CredentialOpener, LogOpen
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, has_medicine
 from p2pmed.node.home.setup import read_chain
-from p2pmed.node.hosting.bundled import copies_at
+from p2pmed.node.hosting.bundled_applications import copies_at
 from p2pmed.replica.county_sync.anchors.anchor_tracker import is_county
 from p2pmed.replica.transfer.chains import Chains
 from p2pmed.replica.transfer.state_installer import is_placing

@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
 import msgspec
 
 from p2pmed.errors import Conflict
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.importing.choices import ImportChoices, Summary, fingerprint
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.parameters import Says
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.tables import Newest, Table
 from p2pmed.request import current_request
@@ -25,7 +26,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.node.desk import NodeDesk
+    from p2pmed.functions.importing.loading_desk import LoadingDesk
 
 Choose: TypeAlias = Annotated[
     OneOrMore[str],
@@ -69,16 +70,16 @@ class Load(Redacted, kw_only=True):
 
     def undo(self, desk: Desk) -> bytes:
         """What its function gave to ``Run.writing``, to take it back with."""
-        return UNDO.get(cast("NodeDesk", desk).disk, self.patient + self.id.encode()) or b""
+        return UNDO.get(desk.disk, self.patient + self.id.encode()) or b""
 
-    async def store(self, desk: NodeDesk, state: str) -> None:
+    async def store(self, desk: LoadingDesk, state: str) -> None:
         """Durable on return."""
         raw = msgspec.json.encode(replace(self, state=state))
         LOADS.put(desk.disk, self.patient + self.id.encode(), raw)
         await desk.flush()
 
 
-def loads_at(desk: NodeDesk, patient: bytes = b"") -> list[Load]:
+def loads_at(desk: LoadingDesk, patient: bytes = b"") -> list[Load]:
     """All, or one patient's; the newest first."""
     found = (msgspec.json.decode(raw, type=Load) for _, raw in LOADS.rows(desk.disk, patient))
     return sorted(found, key=lambda each: -each.at_ms)
@@ -88,7 +89,7 @@ def later_loads(desk: Desk, load: Load) -> list[Load]:
     """Those of the same patient or thermometer that still stand; the newest first."""
     same = (
         e
-        for e in loads_at(cast("NodeDesk", desk))
+        for e in loads_at(cast("LoadingDesk", desk))
         if (e.kind, e.source) == (load.kind, load.source)
     )
     return [each for each in same if each.at_ms > load.at_ms and each.state != "taken-back"]
@@ -100,7 +101,7 @@ def shared(names: Iterable[bytes]) -> bytes:
 
 
 def going_with(
-    desk: NodeDesk, load: Load, brought: Callable[[str], Iterable[bytes]]
+    desk: LoadingDesk, load: Load, brought: Callable[[str], Iterable[bytes]]
 ) -> list[bytes]:
     """What no standing file has once ``load`` is gone. ``brought`` gives what a load has added."""
     found, kept = list[bytes](), set[bytes]()
@@ -112,7 +113,7 @@ def going_with(
     return [each for each in found if each[:SHARED_BYTES] not in kept]
 
 
-def layouts_at(desk: NodeDesk) -> dict[str, tuple[str, dict[str, str]]]:
+def layouts_at(desk: LoadingDesk) -> dict[str, tuple[str, dict[str, str]]]:
     """The published layouts, with this device's own answers laid over them."""
     found = {key.decode(): (e.name, dict(e.answers)) for key, e in PUBLISHED.scan(desk.state())}
     for key, raw in LAYOUTS.rows(desk.disk):
@@ -128,7 +129,7 @@ class Previewed(Exception):
 class Run:
     """One preview or load of a file, on a device."""
 
-    def __init__(self, desk: NodeDesk, kind: str, text: str, chosen: Iterable[str]) -> None:
+    def __init__(self, desk: LoadingDesk, kind: str, text: str, chosen: Iterable[str]) -> None:
         self.choices = ImportChoices(chosen)
         self._desk, self.kind, self._file = desk, kind, fingerprint(kind, text.strip())
         self.choices.layouts = layouts_at(desk)
@@ -228,9 +229,15 @@ def _has_lines(summary: Summary) -> bool:
     return summary.lines > summary.sums.get("refused", 0)
 
 
+def running_load() -> Run | None:
+    """The table that the current request previews or loads."""
+    run: Run | None = current_request().load
+    return run
+
+
 def begin(desk: Desk, kind: str, text: str, chosen: Iterable[str]) -> Run:
     """The run of an operation that loads ``text``."""
-    return current_request().load or Run(cast("NodeDesk", desk), kind, text, chosen)
+    return running_load() or Run(cast("LoadingDesk", desk), kind, text, chosen)
 
 
 def take_back_first(load: str) -> str:
@@ -240,7 +247,7 @@ def take_back_first(load: str) -> str:
 
 def last_written(desk: Desk) -> Receipt:
     """The receipt of this device's newest transaction."""
-    here = cast("NodeDesk", desk)
+    here = cast("LoadingDesk", desk)
     end = here.logs.next_seq(here.own_log)
     [last] = here.logs.entries(here.own_log, end - 1, end)
     return desk.receipt(last.id)

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Final, TypeAlias, cast
 import msgspec
 
 from p2pmed.errors import Conflict
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.importing.choices import Summary
 from p2pmed.functions.importing.loads import UNDO, Load, begin
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.kinds.fields import check_types
@@ -23,7 +24,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.node.desk import NodeDesk
+    from p2pmed.functions.importing.loading_desk import LoadingDesk
 
 PART_BYTES: Final = 32_000
 """The most bytes of rows in one transaction, not counting its last row."""
@@ -64,7 +65,7 @@ async def write_table(
     desk: Desk, sheet: Sheet, bodies: Sequence[Wire], lines: int, *, warnings: Sequence[str] = ()
 ) -> Receipt:
     """Submit what a table's ``lines`` came to. A preview shows ``warnings``, and writes nothing."""
-    run, here = begin(desk, sheet.loaded_by, "", ()), cast("NodeDesk", desk)
+    run, here = begin(desk, sheet.loaded_by, "", ()), cast("LoadingDesk", desk)
     if warnings:
         summary = run.summary or Summary(lines=lines)
         run.summary = replace(summary, told=(*warnings, *summary.told))
@@ -85,7 +86,7 @@ async def write_table(
     return receipts[-1]
 
 
-def replaced_by(desk: NodeDesk, body: Wire) -> Iterator[tuple[bytes, bytes]]:
+def replaced_by(desk: LoadingDesk, body: Wire) -> Iterator[tuple[bytes, bytes]]:
     """The published rows that ``body`` would write, each with the one that counts now."""
     state = desk.state()
     layer = Layer(_Unpublished(state))
@@ -103,7 +104,7 @@ def replaced_by(desk: NodeDesk, body: Wire) -> Iterator[tuple[bytes, bytes]]:
 
 def written_by(desk: Desk, load: Load) -> dict[bytes, Replaced]:
     """The ids of a load's transactions, as far as it came, and what each replaced."""
-    rows = UNDO.rows(cast("NodeDesk", desk).disk, load.id.encode())
+    rows = UNDO.rows(desk.disk, load.id.encode())
     return {entry: msgspec.msgpack.decode(raw, type=Replaced) for entry, raw in rows if entry}
 
 

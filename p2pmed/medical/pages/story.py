@@ -14,8 +14,8 @@ from itertools import groupby, pairwise
 from typing import Any, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import LIGHT, in_thread_if_many
+from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.inbox import seen_record
@@ -47,7 +47,7 @@ from p2pmed.medical.patient.chart import origins_of, sources
 from p2pmed.medical.patient.chart.measurements import repeat_times
 from p2pmed.medical.patient.chart.medicines import MEDICINE, ends_treatment, is_stop
 from p2pmed.medical.patient.timelines.changed_details import with_changes
-from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.origins import is_dose, origin_in
 from p2pmed.medical.record.timeline import TimelineMark

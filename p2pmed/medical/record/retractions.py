@@ -25,6 +25,7 @@ from p2pmed.medical.record.access.returned_records import (
     withdrawal,
 )
 from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.public_reasons import public_reason
 from p2pmed.medical.record.records import (
     RecordDraft,
@@ -153,7 +154,7 @@ def retraction(
         return withdrawal(node, result, reason)
     else:
         subject = entry.envelope.subject if (entry := node.find(target)) else patient
-    if subject != patient and not node.patients.is_known(subject):
+    if subject != patient and patient_row(node.state(), subject) is None:
         raise InvalidTransaction(
             "this entry was saved without the patient's number, so it cannot be "
             "withdrawn from the record",

@@ -23,7 +23,7 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Writing
+    from p2pmed.node.ports import DeskPort
 
 EVERY_S: Final = 60
 CAME: Final = b"came."
@@ -34,7 +34,7 @@ LAST: Final = b"\xff" * 9
 class Arrivals:
     """Records when transactions arrived at this node, so timelines can show what was known when."""
 
-    def __init__(self, node: Writing) -> None:
+    def __init__(self, node: DeskPort) -> None:
         self._node = node
         self._noted: dict[LaneKey, int] = {}
 

@@ -28,9 +28,9 @@ from p2pmed.request import changed_request, current_request
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
     from p2pmed.functions.desk import Clinical
     from p2pmed.functions.function import DeclaredOperation
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.identity.sealing import BoxSecret
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.node_types import Node

@@ -9,7 +9,7 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
 
 
 class Answer[R](Redacted, kw_only=True):

@@ -24,9 +24,8 @@ from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired
 from p2pmed.node.home.setup import remember_retirements, retired_in
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Ledger, Writing
     from p2pmed.functions.upkeep import Upkeep
-    from p2pmed.node.ports import NodePort
+    from p2pmed.node.ports import DeskPort, NodePort
 
     class _WithRootNews(NodePort, Protocol):
         root_news: Upkeep
@@ -39,7 +38,7 @@ PAUSE_S: Final = 2.0
 """At least this long between two looks for retired keys."""
 
 
-async def known_retirements(node: Writing) -> tuple[RetirementSigned, ...]:
+async def known_retirements(node: DeskPort) -> tuple[RetirementSigned, ...]:
     """Every retirement that the node's state executed, the first one first.
 
     Their transactions are kept permanently; logs are looked through only if there is one.
@@ -82,14 +81,14 @@ async def keep_retirements(node: _WithRootNews, home: Path, *, pause_s: float = 
         remember_retirements(home, node.desk.manifest, told)
 
 
-def _signed_bytes(node: Ledger, lane: Lane) -> Iterable[bytes | None]:
+def _signed_bytes(node: DeskPort, lane: Lane) -> Iterable[bytes | None]:
     if lane.key != COPIES:
         return rows_of(node.desk.disk, lane, 0, lane.durable_next)
     copies = (node.desk.logs.entry(COPIES, at) for at in range(lane.durable_next))
     return (each.raw if each else None for each in copies)
 
 
-def standing_chain(node: Ledger, device: bytes, chain: Sequence[bytes]) -> tuple[bytes, ...]:
+def standing_chain(node: DeskPort, device: bytes, chain: Sequence[bytes]) -> tuple[bytes, ...]:
     """``chain``, or the newest one of the same device if that ended with its root."""
     shown, state = tuple(chain), node.state()
     if not is_retired(state, shown):
@@ -100,7 +99,7 @@ def standing_chain(node: Ledger, device: bytes, chain: Sequence[bytes]) -> tuple
     return shown
 
 
-def standing_founding(node: Ledger, founding: Founding) -> Founding:
+def standing_founding(node: DeskPort, founding: Founding) -> Founding:
     """The founding with credentials that count, as far as there are any."""
     founders = [validator.node for validator in founding.genesis.validators]
     rows = zip(founders, founding.chains, strict=True)

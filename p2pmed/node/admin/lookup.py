@@ -25,13 +25,13 @@ from p2pmed.wire.typed_codes import is_same_code, read_hex
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Writing
+    from p2pmed.node.ports import DeskPort
 
 FACILITY: Final = "place:"
 """Before the name of a place: the facility, not a device."""
 
 
-def find_entry_id(node: Writing, text: str, *, also: Iterable[bytes] = ()) -> bytes:
+def find_entry_id(node: DeskPort, text: str, *, also: Iterable[bytes] = ()) -> bytes:
     """The id of the transaction here whose id begins with these digits. Raises ``ConfigError``.
 
     ``also`` are such ids from outside the logs.

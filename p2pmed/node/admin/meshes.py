@@ -10,12 +10,12 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Conflict, Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import DeviceKey
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import load
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.keys import short_id
@@ -69,7 +69,7 @@ from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.wire.typed_codes import is_same_code, read_hex
 
 if TYPE_CHECKING:
-    from p2pmed.node.joining.adoption import AdoptedNodes
+    from p2pmed.node.node import Node
     from p2pmed.node.ports import OperatorPort
     from p2pmed.replica.ordering.local_ledger import LocalLedger
 
@@ -352,7 +352,7 @@ class Meshes:
         return Adopted(name=home.name, home=str(home))
 
     @property
-    def adopted(self) -> AdoptedNodes:
+    def adopted(self) -> dict[str, Node]:
         """The county's running nodes in the villages that it adopted, by name."""
         return dict(self._node.inner.adoptions.nodes)
 

@@ -234,7 +234,7 @@ def _kept(days: Iterable[str]) -> list[str]:
 def _no_function(names: Iterable[str]) -> list[str]:
     if not names:
         return []
-    from p2pmed.node.hosting.bundled import medicine
+    from p2pmed.node.hosting.bundled_applications import medicine
 
     known = medicine().functions()
     return sorted(set(names) - {*EVERY_FUNCTION, *(each.name for each in known)})

@@ -16,7 +16,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.kinds.registry import Kind
 from p2pmed.mesh.kinds import mesh_kinds
 from p2pmed.mesh.posts import POST, POSTS
-from p2pmed.node.hosting import bundled
+from p2pmed.node.hosting import bundled, bundled_applications
 from p2pmed.sentences import say
 from p2pmed.storage.files import NO_MEDICINE
 
@@ -36,7 +36,7 @@ def built_in_kinds(*, medicine: bool) -> tuple[Kind[Any], ...]:
     """p2pmed's own types: the mesh's, and either the medical ones or those of topics."""
     if not medicine:
         return (*mesh_kinds(), POST, POSTS)
-    return tuple(bundled.medicine().kinds())
+    return tuple(bundled_applications.medicine().kinds())
 
 
 def installed(group: str) -> list[EntryPoint]:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, nullcontext
+from collections.abc import Iterable, Mapping
 from functools import cache, partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
@@ -12,14 +11,8 @@ from p2pmed.exports import BUNDLED
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import load
 from p2pmed.identity.roles import Role
-from p2pmed.node.application import Application
-from p2pmed.node.home.config import Config, read_config
-from p2pmed.storage.home import HomeFile, read_home
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
-    from p2pmed.ledger.history import Copies
     from p2pmed.ledger.state import Readable
     from p2pmed.node.staff_accounts import StaffAccounts
 
@@ -208,12 +201,6 @@ def medical_modules() -> Iterable[str]:
     return load(f"{MEDICAL}.runtime.module_loader:modules")() if is_medicine_installed() else ()
 
 
-def medicine() -> Application:
-    """The medical application, or an empty one if it is not installed."""
-    made: Application = load(MEDICINE)() if is_medicine_installed() else Application()
-    return made
-
-
 def countries(language: str) -> dict[str, str]:
     """By code, the names of the countries that a clinic can choose; the likeliest first."""
     named: dict[str, str] = load(f"{MEDICAL}.countries.folders:country_names")(language)
@@ -239,22 +226,3 @@ def scopes() -> tuple[str, ...]:
 def languages() -> dict[str, str]:
     """By code, the own name of each language of the pages."""
     return dict(load(f"{APP}.web.catalogues:LANGUAGES"))
-
-
-def bundled(settings: Config, *, has_medicine: bool) -> tuple[Application, ...]:
-    """Those that a node with these settings runs."""
-    is_county = settings.database or settings.store
-    return (*([medicine()] if has_medicine else ()), *([load(COUNTY)()] if is_county else ()))
-
-
-@contextmanager
-def copies_at(folder: Path) -> Iterator[Copies | None]:
-    """``copies_of`` a home that is only read, by its own settings."""
-    copies = copies_of(folder, read_config(read_home(folder, HomeFile.CONFIG)))
-    with closing(copies) if copies else nullcontext():
-        yield copies
-
-
-def copies_of(folder: Path, settings: Config) -> Copies | None:
-    """Where a home reads the entries and blocks that it has dropped; ``None`` without a store."""
-    return load(COPIES)(folder, settings) if settings.store else None

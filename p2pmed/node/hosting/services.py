@@ -25,9 +25,6 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.node.node import Node
 
-type AnyNode = Node
-"""The bound of a type variable in a class that only passes a node on to the program."""
-
 LOOK_S: Final = 60.0
 """Between looks at the tables of ``Function.woken_by``."""
 

@@ -42,9 +42,10 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.node.joining.invitations import Invitation
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import OperatorPort
 
-AdoptedNodes: TypeAlias = "dict[str, Node]"
+AdoptedNodes: TypeAlias = dict[str, Any]
+"""By village, the county's ``Node`` there; ``Meshes.adopted`` gives programs that type."""
 
 FOLDER: Final = "adopted"
 """In a county's home: one home for each adopted village."""
@@ -64,13 +65,16 @@ class Adoptions:
     """The homes of one county node in its adopted villages; ``opener`` opens one like the node."""
 
     def __init__(
-        self, node: Node, passphrase: str, opener: Callable[..., AbstractAsyncContextManager[Node]]
+        self,
+        node: OperatorPort,
+        passphrase: str,
+        opener: Callable[..., AbstractAsyncContextManager[OperatorPort]],
     ) -> None:
         self.nodes: AdoptedNodes = {}
         """Those that run, by name."""
         self.facilities: dict[str, dict[str, Adoptee]] = {}
         """Of each village, running or not: its facilities by their places in the county."""
-        self.around: Callable[[Node], AbstractAsyncContextManager[int]] | None = None
+        self.around: Callable[[Any], AbstractAsyncContextManager[int]] | None = None
         """A block that each enters once this is set, which serves its pages on a port."""
         self.pages: dict[str, int] = {}
         self._node = node
@@ -177,7 +181,7 @@ class Adoptions:
         return load(bundled.SPARE_KEYS)(home, self._node.keys.signing_seed)
 
     @asynccontextmanager
-    async def _open(self, home: Path, config: Config) -> AsyncIterator[Node]:
+    async def _open(self, home: Path, config: Config) -> AsyncIterator[OperatorPort]:
         spare, county = self._spare(home), self._node.sessions
         opening = partial(self._opener, home, passphrase=self.passphrase, config=config)
         async with AsyncExitStack() as stack:
@@ -265,7 +269,9 @@ class Adoptions:
                     opened.set_result(None)
                 await asyncio.sleep(LOOK_S)
 
-    async def _attend(self, name: str, node: Node, config: Config, *, was_open: bool) -> bool:
+    async def _attend(
+        self, name: str, node: OperatorPort, config: Config, *, was_open: bool
+    ) -> bool:
         """List an office's facilities, or lead a hospital to its office; as ``_follow_lock``."""
         if (office := self.nodes.get(name.removesuffix(HOSPITAL))) is node:
             self._list(name, self._facilities(name, node))
@@ -275,7 +281,7 @@ class Adoptions:
             node.inner.shell.hint(format_address(host, office.port), Source.TYPED)
         return was_open
 
-    async def _follow_lock(self, office: Node, *, was_open: bool) -> bool:
+    async def _follow_lock(self, office: OperatorPort, *, was_open: bool) -> bool:
         """Keep an office unlocked while the county is, whose totals need the village's reports."""
         if is_open := self._node.sessions.unlocked:
             if not was_open and not office.sessions.unlocked:
@@ -293,7 +299,7 @@ class Adoptions:
     def _place(self, name: str, below: str = "") -> str:
         return "/".join(filter(None, (own_place(self._node.desk), FOLDER, name, below)))
 
-    def _facilities(self, name: str, home: Node) -> dict[str, Adoptee]:
+    def _facilities(self, name: str, home: OperatorPort) -> dict[str, Adoptee]:
         """The members of a village, by place, but for the county's own homes."""
         own, found = member(home.state(), home.key), {}
         for key, row in sorted(MEMBERS.scan(home.state()), key=lambda each: not each[1].revoked):

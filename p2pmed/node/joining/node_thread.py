@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 from p2pmed.errors import Closed
 
 if TYPE_CHECKING:
-    from p2pmed.node.hosting.services import AnyNode
+    from p2pmed.node.node import Node
 
 T = TypeVar("T")
 
 
-class NodeThread[NodeT: AnyNode = Any]:
+class NodeThread[NodeT: Node = Any]:
     """Runs ``join(...)`` or ``open_node(...)`` in a background thread, until ``close``.
 
     It returns when the node is open, and raises what opening it raises. Any thread may use it.

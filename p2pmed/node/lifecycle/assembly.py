@@ -25,7 +25,8 @@ from p2pmed.node.home import restore_gap
 from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
 from p2pmed.node.home.setup import read_chain, retired_in
-from p2pmed.node.hosting.bundled import bundled, copies_of, is_medicine_installed
+from p2pmed.node.hosting.bundled import is_medicine_installed
+from p2pmed.node.hosting.bundled_applications import bundled, copies_of
 from p2pmed.node.lifecycle.kept_state import kept_state
 from p2pmed.node.lifecycle.shell import Shell
 from p2pmed.replica.logs.erasure_hooks import RecordRules

@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
-from p2pmed.aio.receipts import Waiters
+from p2pmed.aio.waiters import Waiters
 from p2pmed.errors import Closed, CorruptRow, Unavailable
 from p2pmed.node.lifecycle.news import News
 from p2pmed.node.lifecycle.shell import Shell
@@ -25,7 +25,7 @@ from p2pmed.world import World
 
 if TYPE_CHECKING:
     from p2pmed.node.joining.adoption import Adoptions
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import OperatorPort
 
 
 class Inner:
@@ -34,8 +34,8 @@ class Inner:
     adoptions: Adoptions
     """Set by ``open_node``."""
 
-    def __init__(
-        self, node: Node, shell_of: Callable[[Node], Shell], replica: Replica, world: World
+    def __init__[N: OperatorPort](
+        self, node: N, shell_of: Callable[[N], Shell], replica: Replica, world: World
     ) -> None:
         self.world = world
         self.replica = replica

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, TypeV
 
 import msgspec
 
-from p2pmed.aio.receipts import Waiters
+from p2pmed.aio.waiters import Waiters
 from p2pmed.errors import ConfigError, DecodeError, Invalid
 from p2pmed.gossip.progress import CatchingUp
 from p2pmed.ledger.backlog import Backlog
@@ -27,7 +27,7 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Count, Wire
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import OperatorPort
 
 log = logging.getLogger("p2pmed.node")
 
@@ -63,7 +63,7 @@ class Happening(Value, Generic[Body_co], kw_only=True):
 class News:
     """Of one node."""
 
-    def __init__(self, node: Node, waiters: Waiters) -> None:
+    def __init__(self, node: OperatorPort, waiters: Waiters) -> None:
         self._node = node
         self._waiters = waiters
         self._listeners: list[deque[Happening]] = []

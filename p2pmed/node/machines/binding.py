@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import (
     REQUEST_ERRORS,
     ConfigError,
@@ -22,6 +21,7 @@ from p2pmed.errors import (
     NotFound,
     P2pmedError,
 )
+from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.state import Readable
 from p2pmed.mesh.machines import groups, leases, origins, villages
 from p2pmed.mesh.machines import purge as purging
@@ -35,6 +35,7 @@ from p2pmed.node.joining.mesh_settlement import mesh_place
 from p2pmed.node.joining.obstacles import leaving_obstacle, seats_away
 from p2pmed.node.machines.calls import CallQueue
 from p2pmed.node.machines.overturned_calls import OverturnedCalls
+from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_following_county
 from p2pmed.sentences import say
 
@@ -184,7 +185,11 @@ class _Caller:
             text = "%s.%s failed\nTraceback (most recent call last):\n%s%s"
             log.error(text, rules.machine.__name__, name, frames, type(cause).__name__)
         value = rules.value_of(name, outcome, cause)
-        return Answer(value=value, receipt=Receipt(self._node, entry)) if with_receipt else value
+        return (
+            Answer(value=value, receipt=Receipt(NodeReceiptSource(self._node), entry))
+            if with_receipt
+            else value
+        )
 
     # --- reading ------------------------------------------------------------------------------
 

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import REQUEST_ERRORS, CommandFailed, Conflict, LocalProtocolError
+from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import Layer, Verdict

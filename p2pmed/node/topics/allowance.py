@@ -12,8 +12,8 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import REQUEST_ERRORS, DiskFull
+from p2pmed.functions.receipts import Receipt
 from p2pmed.replica.maintenance.pruner import Pruning
 from p2pmed.sentences import say
 from p2pmed.storage.sqlite import SqliteDisk

@@ -10,11 +10,12 @@ from collections.abc import Iterator
 from contextvars import Context
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict
+from p2pmed.functions.receipts import Receipt
 from p2pmed.mesh.posts import GROUP_POSTS_MAX, MESSAGE_BYTES_MAX, POST, POSTS, Post, Posts
 from p2pmed.node.joining.obstacles import names_of, validators_without
 from p2pmed.node.topics.allowance import Allowance
+from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.sentences import say
 from p2pmed.values import Redacted
 
@@ -102,4 +103,4 @@ class Outbox:
         else:
             entry = receipt.entry
             for place, stored in pending:
-                stored.set_result(Receipt(self._node, entry, place))
+                stored.set_result(Receipt(NodeReceiptSource(self._node), entry, place))

@@ -10,8 +10,8 @@ import asyncio
 from collections.abc import AsyncGenerator, Iterator
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError
+from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.machines.history import Compacted

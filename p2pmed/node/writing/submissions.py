@@ -12,15 +12,16 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, Invalid
 from p2pmed.functions.partly_saved import note_saved
+from p2pmed.functions.receipts import Receipt
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.fields import check_fields, check_types
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.successors import succession_refs
+from p2pmed.node.writing.receipt_source import NodeReceiptSource
 from p2pmed.node.writing.repeats import books, noting
 from p2pmed.replica import events
 from p2pmed.replica.logs.admission import Admission
@@ -78,7 +79,7 @@ class Submissions:
         for application in node.applications:
             local = application.before_write(node, bodies, signed, local)
         reply = await self._in_turn(signed, local)
-        receipts = [Receipt(node, entry) for entry in reply.entries]
+        receipts = [Receipt(NodeReceiptSource(node), entry) for entry in reply.entries]
         self._announce(signed, receipts)
         return receipts
 

@@ -13,8 +13,8 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed import P2pmedError
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.functions.receipts import Receipt
 from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientName
 from p2pmed.medical.care.prescriptions import service as prescription_service
 from p2pmed.medical.pages.today import Saved

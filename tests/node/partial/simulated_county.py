@@ -6,12 +6,12 @@ from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReaso
 from p2pmed.identity.sealing import WRAP_BYTES
 from p2pmed.kinds.concerns import Concerns
 from p2pmed.kinds.registry import Kind
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.consent import AccessGrant
 from p2pmed.medical.record.keys.key_custody import NOBODY
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.sealed_body import SealedContent
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.questions.kept_answers import slot_of
 from p2pmed.replica.effects import StepEffects

@@ -8,11 +8,12 @@ from contextlib import AsyncExitStack
 import pytest
 
 from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.medical.supply.drugs.packs import Dispense
-from p2pmed.mesh.county_requests import ASK, Thing
+from p2pmed.mesh.county_requests import ASK
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node import county_questions as module
 from p2pmed.replica.components import make_kept_answers

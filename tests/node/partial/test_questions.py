@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from p2pmed.errors import DecodeError
-from p2pmed.mesh.county_requests import Thing
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.replica.county_sync.questions import question_carrier, signed_answers
 from p2pmed.replica.county_sync.questions.kept_answers import slot_of
 from p2pmed.replica.county_sync.questions.question_carrier import (

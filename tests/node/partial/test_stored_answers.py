@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from p2pmed.errors import DecodeError
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.replica.components import make_kept_answers
 from p2pmed.replica.county_sync.questions import kept_answers, signed_answers
 from p2pmed.replica.county_sync.questions.kept_answers import OPEN_MS, Over, Rows, slot_of

@@ -43,7 +43,7 @@ ELSEWHERE = {
     "programs": """
         node/joining/ node/machines/ node/topics/ node/hosting/services.py
         node/lifecycle/connection.py node/lifecycle/news.py node/node.py node/operations.py
-        aio/receipts.py functions/answers.py functions/arguments.py mesh/ app/web/event_ids.py
+        functions/receipts.py functions/answers.py functions/arguments.py mesh/ app/web/event_ids.py
         app/web/openapi.py medical/exchange/epcis_server/ medical/exchange/fhir_server/
         medical/fhir/rest/capability.py medical/patient/registration/record_follower.py
         medical/patient/registration/feed/ kinds/class_names.py""",

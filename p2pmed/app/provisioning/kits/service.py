@@ -14,7 +14,6 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.provisioning.kits import answers, register
 from p2pmed.app.provisioning.kits.answers import KitState, Slip, Slips, VillageKit, VillageKits
@@ -29,6 +28,7 @@ from p2pmed.errors import ConfigError, Conflict, NotFound
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.fields import folded_name
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.identity.authority import Issuer

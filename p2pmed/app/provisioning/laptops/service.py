@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.aio import pairing_sockets as sockets
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.aio.interfaces import reachable
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.provisioning.laptops import villages
 from p2pmed.app.staff.device_port import staff_of
@@ -22,6 +21,7 @@ from p2pmed.discovery.records import format_address
 from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, CredentialError, NotFound, P2pmedError, RemoteProtocolError
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.credentials import Role

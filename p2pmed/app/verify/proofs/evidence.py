@@ -9,8 +9,9 @@ from typing import Annotated, Any, Final, TypeAlias
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin import formatters
 from p2pmed.errors import ConfigError, NotFound
-from p2pmed.functions.desk import Desk, Device, Receipt
+from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.functions.wide_parameters import IdOrHex

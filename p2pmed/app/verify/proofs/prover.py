@@ -38,7 +38,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Writing
+    from p2pmed.node.ports import DeskPort
 
 BLOCKS_A_SLICE: Final = 32
 """County blocks looked through before other tasks get their turn."""
@@ -53,7 +53,7 @@ class _Block(Value):
 class Prover:
     """Proofs of what one node holds."""
 
-    def __init__(self, node: Writing) -> None:
+    def __init__(self, node: DeskPort) -> None:
         self._node = node
         self._chains = node.desk.chains
         self._villages = node.desk.villages

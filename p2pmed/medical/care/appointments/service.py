@@ -19,9 +19,10 @@ import msgspec
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, DeviceKey, Patient, ReasonCode
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body

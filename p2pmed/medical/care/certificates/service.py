@@ -10,12 +10,12 @@ from base64 import b64encode
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, DecodeError, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient, Record
 from p2pmed.functions.as_of import OWN
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_lookups import day_of, day_text
 from p2pmed.medical.care.certificates import formatters

@@ -7,9 +7,10 @@ from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.withdrawn_certificates import certificate_notices, withdrawn_number
-from p2pmed.mesh.county_requests import Thing, signed_thing
+from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup
 from p2pmed.values import replace

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, cas
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import REQUEST_ERRORS, Conflict, DecodeError, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import find_by_digits, moment_text
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore

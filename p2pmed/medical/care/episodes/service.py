@@ -10,11 +10,11 @@ from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient, When
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.medical.care.certificates import check_birth, newborn_grams

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.loop_yield import next_tick
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, Locked, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Patient
@@ -18,6 +17,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, DESK
 from p2pmed.functions.typed_lookups import day_text, find_one
 from p2pmed.kinds.fields import DAY_MS

@@ -12,7 +12,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import Denied, Invalid, NotFound
@@ -26,6 +25,7 @@ from p2pmed.functions.importing.column_mapping import SHOWN
 from p2pmed.functions.importing.grids import NO_HOUR
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, going_with, loads_at, shared
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.functions.typed_lookups import calendar_day, day_text, moment_ms

@@ -34,7 +34,7 @@ from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased
-    from p2pmed.functions.ports import Writing
+    from p2pmed.node.ports import DeskPort
 
 LISTS: Final = LocalTable(b"phone.l", erased="hook")
 VISITS: Final = LocalTable(b"phone.v", erased="never")
@@ -128,7 +128,7 @@ def erase(erased: Erased) -> None:
 class PhoneRows:
     """The rows, and what a phone may ask of them."""
 
-    def __init__(self, node: Writing) -> None:
+    def __init__(self, node: DeskPort) -> None:
         self._node = node
 
     # --- for phones -------------------------------------------------------------------------

@@ -15,7 +15,6 @@ from p2pmed.medical.care.prescriptions.in_records import patient_of
 from p2pmed.medical.care.prescriptions.packs import in_packs
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription, written_at
 from p2pmed.medical.care.prescriptions.privacy import secret_in
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.bill_details import donated_units
 from p2pmed.medical.supply.medicines.checks.findings import OTHER_STOCK_UNIT
 from p2pmed.medical.supply.medicines.dosing.bottles import bottle_size
@@ -40,6 +39,7 @@ from p2pmed.medical.supply.stockbook import (
     supplied_row,
     unfit,
 )
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor

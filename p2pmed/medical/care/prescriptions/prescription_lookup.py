@@ -14,6 +14,7 @@ from p2pmed.functions.as_of import AsOf
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import find_one, own_place
 from p2pmed.kinds.roles import Role, roles
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.bodies import (
     TAG_BYTES,
@@ -38,7 +39,7 @@ from p2pmed.medical.care.prescriptions.rows import (
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Scanned, parse_sheet, typed_number
 from p2pmed.medical.record.sealed_body import SealBinding
 from p2pmed.mesh.colleagues import places_of
-from p2pmed.mesh.county_requests import Thing, signed_thing
+from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member, revocation_of
 from p2pmed.mesh.places import signer_id
 from p2pmed.mesh.qualifications import is_registered

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
 from p2pmed.identity.persons import Countersignature
 from p2pmed.ledger.drafts import Draft

@@ -17,10 +17,10 @@ import msgspec
 from p2pmed.aio.write_locks import out_of_turn
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Card, Patient
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far, undone
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import COUNTER, PRESCRIBER
 from p2pmed.functions.sheet_tables import read_sheet

@@ -9,7 +9,7 @@ from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.care.referrals.context import ReferralsContext
 
 

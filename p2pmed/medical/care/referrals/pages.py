@@ -14,10 +14,10 @@ from typing import Any, Final
 from aiohttp import web
 from markupsafe import escape
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.app.web.pages.rights import is_of_here, place_named
 from p2pmed.errors import Denied, Invalid, InvalidTransaction, NotFound, P2pmedError
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.receipts import Receipt
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARE_ROLES, roles
@@ -57,8 +57,8 @@ from p2pmed.medical.pages.story import Happening, moment_of, story, told
 from p2pmed.medical.patient.chart import GONE, BarReason, chart_of, sources
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.chart.measurements import repeat_times
+from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import describe_together
-from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.addenda import with_fates
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.record.referrals import Urgency

@@ -14,7 +14,6 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Unpack, cast
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
@@ -22,6 +21,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_lookups import day_text, own_place
 from p2pmed.functions.wide_parameters import OneOrMore

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import (
     REQUEST_ERRORS,
@@ -36,6 +35,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE, PRESCRIBER
 from p2pmed.functions.typed_lookups import (
     day_at,

@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import REQUEST_ERRORS, Conflict, DecodeError, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Card, LeaveEnd, ReaderKey
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, CARE
 from p2pmed.functions.typed_lookups import find_by_digits
 from p2pmed.functions.typed_numbers import whole_number

@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, cast, get_args
 from msgspec.structs import asdict
 
 from p2pmed.errors import Invalid, NotFound
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import cannot_be
 from p2pmed.functions.importing.published_loads import in_transactions, write_table
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import IgnoredContent, table_lines

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.functions.argument_types import Patient, When
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.wide_parameters import OneOrMore

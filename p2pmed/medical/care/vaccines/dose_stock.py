@@ -10,9 +10,9 @@ import json
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.local import LocalTable
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_at
 from p2pmed.medical.care.vaccines.doses import Dose, dose_of
 from p2pmed.medical.care.vaccines.outreach import SINGLE

@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import DecodeError, Invalid, NotFound
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.held_rows import overwrite
 from p2pmed.functions.hooks import Erased
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_text, find_one, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex

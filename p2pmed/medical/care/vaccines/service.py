@@ -10,7 +10,6 @@ from datetime import date, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient, Record
 from p2pmed.functions.as_of import OWN
@@ -18,6 +17,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import minute_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.certificates import vaccination_card
 from p2pmed.medical.care.certificates.answers import Issued

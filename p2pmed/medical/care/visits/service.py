@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, Denied, Invalid, InvalidArgument, NotFound
 from p2pmed.functions.argument_types import Day, Patient, PatientRecord, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, CARE, DESK
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.wide_parameters import OneOrMore

@@ -13,11 +13,11 @@ from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import INPUT_ERRORS, Invalid, InvalidArgument, NotFound, OutOfReach
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.function import is_on_page
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.care.prescriptions import VisitOrder
 from p2pmed.medical.care.visits import resources as fhir

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Card, Patient
 from p2pmed.functions.function import act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.care.visits import formatters
 from p2pmed.medical.care.visits.answers import AllWithheld, Withheld

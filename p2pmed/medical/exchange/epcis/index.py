@@ -32,7 +32,7 @@ from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Ledger
+    from p2pmed.node.ports import DeskPort
 
 CAPTURE: Final = "epcis.capture"
 ABOUT: Final = "SELECT n FROM term WHERE name = ? AND text = ?"
@@ -170,7 +170,7 @@ REDATED: Final = View(
 class Index:
     """For one node."""
 
-    def __init__(self, node: Ledger) -> None:
+    def __init__(self, node: DeskPort) -> None:
         self._node = node
         self._desk = node.desk
         self._view: View | None = None

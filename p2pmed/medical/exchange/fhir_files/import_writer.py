@@ -26,7 +26,6 @@ from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.exchange.fhir_files.left_follow_ups import finish_follow_ups
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.follow_ups import following_up
 from p2pmed.medical.patient.importing.journal import ImportJournal, Row
@@ -42,6 +41,7 @@ from p2pmed.medical.record.access.returned_records import (
     returned_entry,
     sealed_result,
 )
+from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordDraft
@@ -50,7 +50,7 @@ from p2pmed.medical.supply.medicines.imported_orders import may_be_current
 from p2pmed.values import Mutable
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.closing.service import Closing
     from p2pmed.medical.patient.timelines.service import Timelines

@@ -72,7 +72,7 @@ from p2pmed.mesh.successors import with_predecessors
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.node_types import Node
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.aio.receipts import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.exchange.resources.index_table import Row
 from p2pmed.medical.exchange.resources.referrals import ANSWERED, ENDS, answer_task, note_progress

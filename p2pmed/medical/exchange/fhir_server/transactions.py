@@ -56,7 +56,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Mutable, Redacted, field, replace
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.node_types import Node
 
 STEPS_A_SLICE: Final = 64

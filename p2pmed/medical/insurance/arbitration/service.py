@@ -12,9 +12,10 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Card, DeviceKey, Record
 from p2pmed.functions.columns import money
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.references import references
 from p2pmed.functions.roles import ADMINISTRATOR, DESK
 from p2pmed.functions.typed_lookups import find_by_digits, find_one, own_place, validated_body

@@ -29,7 +29,6 @@ from p2pmed.medical.supply.drugs import (
     pack_sale,
     packs_at,
     read_code,
-    typed_code,
 )
 from p2pmed.medical.supply.medicines.bill_details import donated_units
 from p2pmed.medical.supply.medicines.dosing.bottles import bottle_size
@@ -74,6 +73,7 @@ from p2pmed.medical.supply.stockbook import (
     stock_quantity_text,
     unfit,
 )
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say, say_as, say_check
 from p2pmed.values import Redacted, replace
 from p2pmed.wire import cbor

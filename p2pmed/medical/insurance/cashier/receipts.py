@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid, OutOfReach
 from p2pmed.functions.columns import money
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_at, day_text, own_place, validated_body
 from p2pmed.identity import sealing
 from p2pmed.ledger.drafts import Draft

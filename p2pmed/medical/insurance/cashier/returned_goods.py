@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Conflict
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.identity.sealing import KEY_BYTES
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.insurance.cashier.counter import draft_of, line_name

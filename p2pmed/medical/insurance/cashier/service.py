@@ -16,6 +16,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import BILLING
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.care.prescriptions import Fill, fill_of, fills_under, owners_of, packs_for
 from p2pmed.medical.care.visits import DAYS, FEE, ChargedVisit
 from p2pmed.medical.insurance.cashier import formatters
@@ -102,7 +103,6 @@ from p2pmed.medical.record.access.recall_contacts import KeptBill, kept_bills
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.supply.drugs import is_customer
 from p2pmed.medical.supply.prices import PRICES_SET
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say
 from p2pmed.values import asdict, replace

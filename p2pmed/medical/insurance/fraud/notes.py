@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, NotFound
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.insurance.fraud.facts import Fact, Sort
 from p2pmed.medical.insurance.fraud.rules import NOTES, FraudNote, Note, Review

@@ -13,10 +13,10 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, DeviceKey
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.loads import Load, begin, loads_at
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_lookups import day_of, day_text, find_one, validated_body
 from p2pmed.kinds.roles import OVERSEERS, Role

@@ -14,11 +14,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.argument_types import DeviceKey, Facility, Hidden, reason_code
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.choices import ImportChoices, fingerprint
 from p2pmed.functions.importing.column_mapping import table_in
 from p2pmed.functions.importing.loads import Choose, Load, Run, begin, last_written
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, BILLING
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_lookups import find_one, own_place, validated_body

@@ -10,9 +10,10 @@ from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, DeviceKey
 from p2pmed.functions.columns import DECIMALS, money
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import table_lines

@@ -15,6 +15,7 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_at, own_place
 from p2pmed.identity import sealing
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.insurance.scheme import rules, views
 from p2pmed.medical.insurance.scheme.claim_answers import JudgedClaim, Movement, Premium, Status
 from p2pmed.medical.insurance.scheme.family import Family, Opened, facts, has_signed, premiums
@@ -47,7 +48,6 @@ from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.shops import is_in_drawer
 from p2pmed.mesh.colleagues import places_of
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.wire.compressed_tables import PLAIN_BYTES_MAX
 

@@ -10,8 +10,8 @@ from itertools import chain
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, Unavailable
 from p2pmed.functions.columns import money
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_text, find_one, find_row, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.keys import unknown_device

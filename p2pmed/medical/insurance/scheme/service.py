@@ -13,11 +13,11 @@ from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Day, Facility, Patient, PatientRecord
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units

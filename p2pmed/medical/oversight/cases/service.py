@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import REQUEST_ERRORS, DecodeError, Invalid, NotFound
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_lookups import find_by_digits, find_one
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore

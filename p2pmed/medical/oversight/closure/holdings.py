@@ -27,8 +27,8 @@ from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, LotOnShelf, shelve
 from p2pmed.mesh.membership import MEMBERS, member
 
 if TYPE_CHECKING:
-    from p2pmed.functions.ports import Ledger
     from p2pmed.node.desk import NodeDesk
+    from p2pmed.node.ports import DeskPort
 
 
 def keys_of(desk: NodeDesk, devices: Iterable[bytes]) -> frozenset[bytes]:
@@ -136,7 +136,7 @@ def open_claims(desk: NodeDesk, devices: Collection[bytes]) -> int:
     return sum(row.author in devices and not row.adjudicated for _, row in rows)
 
 
-async def medical_holdings(node: Ledger, device: bytes) -> dict[str, int]:
+async def medical_holdings(node: DeskPort, device: bytes) -> dict[str, int]:
     """The medical fields of ``Holdings``, for whoever revokes ``device``."""
     desk, only, shared = node.desk, 0, 0
     async for _, _, others in Readership(desk, (device,)).patients():

@@ -9,15 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.functions.argument_types import Until
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.typed_lookups import find_one, moment_ms, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, IntOrDate
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.surgery import SCOPE_OF_ROLE
 from p2pmed.medical.oversight.qualifications.answers import (
@@ -34,7 +35,6 @@ from p2pmed.medical.record.erasure_rules import SHRED_SCOPE
 from p2pmed.medical.supply.drugs import DISPENSE_SCOPE
 from p2pmed.medical.supply.supplies import ALLOCATE_SCOPE
 from p2pmed.medical.transaction_types import medical_registry
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import (
     ANY_SCOPE,

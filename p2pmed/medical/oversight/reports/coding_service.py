@@ -39,7 +39,7 @@ from p2pmed.sentences import say
 from p2pmed.values import asdict
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.oversight.reports.context import ReportsContext
 
 _ROWS_OF: Final = {

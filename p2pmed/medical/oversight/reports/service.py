@@ -91,7 +91,7 @@ from p2pmed.storage.new_file import write_new
 from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.care.vaccines.schedule import Vaccine
     from p2pmed.medical.oversight.reports.context import ReportsContext
 

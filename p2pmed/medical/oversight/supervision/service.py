@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import Conflict, Invalid
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR
 from p2pmed.functions.typed_lookups import own_place, validated_body
 from p2pmed.identity.credentials import place_covers

@@ -104,7 +104,7 @@ from p2pmed.wire.chunks import chunk_count, span, stored_bytes
 from p2pmed.wire.fragments import check_coder
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.patient.attachments.context import AttachmentsContext
 
 

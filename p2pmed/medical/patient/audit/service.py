@@ -42,7 +42,7 @@ from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Moment, Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 LOOKED_AT_ONCE: Final = 128
 """Entries looked through before other tasks get their turn: some milliseconds."""
@@ -71,7 +71,7 @@ class ReadEvent(Redacted, kw_only=True):
 class Audit:
     """``node.audit``: the audit trail of who has read which record."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
 
     @act(ADMINISTRATOR, name="reads", example="'Ward 1'", words=reads_of_device)

@@ -54,7 +54,7 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
 
 COUNTY: tuple[str, ...] = (Role.COUNTY.value, Role.HOSPITAL.value)

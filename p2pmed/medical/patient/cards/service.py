@@ -17,7 +17,6 @@ import contextlib
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.write_locks import asking_once
 from p2pmed.errors import Denied, Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import Card as PresentedCard
@@ -26,6 +25,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE, DESK
 from p2pmed.functions.typed_lookups import day_text, find_one, moment_text
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
@@ -33,6 +33,7 @@ from p2pmed.identity import sealing
 from p2pmed.identity.key_stretching import Cost
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.secrecy import is_delicate
@@ -95,7 +96,7 @@ from p2pmed.medical.record.keys.key_custody import Holding, open_vault
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
 from p2pmed.medical.record.proofs import signed_message
 from p2pmed.medical.record.public_reasons import CareReason
-from p2pmed.mesh.county_requests import Thing, signed_thing
+from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Redacted

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
-from p2pmed.medical.context import Records
+from p2pmed.medical.access_context import RecordAccess
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.terminology.service import Terminology
@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import Timelines
 
 
-class ChartsContext(Records, Protocol):
-    """``Records``, with the service ``charts`` and what its ``needs`` name."""
+class ChartsContext(RecordAccess, Protocol):
+    """``RecordAccess``, with the service ``charts`` and what its ``needs`` name."""
 
     charts: Charts
     codes: Terminology

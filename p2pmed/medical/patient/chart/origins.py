@@ -22,7 +22,7 @@ from p2pmed.medical.record.origins import NO_ORIGIN, VISIT_ID, event_in, origin_
 from p2pmed.medical.record.referrals import ResultReturn
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.patient.chart.service import OpenedChart
 
 _NAMING: Final = frozenset({"extension", "derivedFrom", "basedOn"})
@@ -140,7 +140,7 @@ class Origins:
             newest[each.replaces] = newest.get(each.id, each.id)
         return {at: newest.get(plan, plan) for at, plan in self._stored("operation").items()}
 
-    def referral(self, node: Records) -> dict[bytes, bytes]:
+    def referral(self, node: RecordAccess) -> dict[bytes, bytes]:
         """By entry, the referral that it answers: its own, or that of its visit or operation."""
         found = self._stored("referral")
         for each in self._items:

@@ -9,8 +9,8 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.secrecy import STAY_OPEN
+from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.patient.timelines.restrictions import for_this_role
-from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.quoted_copies import EntryCopy, current_copies
 from p2pmed.medical.record.access.record_category import carried_category
 from p2pmed.medical.record.referrals import REFERRALS
@@ -18,11 +18,11 @@ from p2pmed.sentences import say, say_as
 from p2pmed.system.local_time import local_datetime
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 
 async def with_quoted(
-    node: Records, patient: bytes, items: Sequence[TimelineItem]
+    node: RecordAccess, patient: bytes, items: Sequence[TimelineItem]
 ) -> tuple[Sequence[TimelineItem], dict[bytes, str]]:
     """A person's ``items`` with the quoted entries that they lack, and the source of each in words.
 
@@ -51,7 +51,7 @@ def _joined(
 
 
 async def _of_letter(
-    node: Records, letter: Entry, readable: set[bytes]
+    node: RecordAccess, letter: Entry, readable: set[bytes]
 ) -> dict[bytes, list[tuple[TimelineItem, str]]]:
     patient = letter.envelope.subject
     key = node.opener.lent_records.case_key(patient, letter.id)

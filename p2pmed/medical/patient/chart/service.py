@@ -7,7 +7,6 @@ from datetime import date, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import in_thread_if_many
 from p2pmed.errors import Conflict
 from p2pmed.functions.argument_types import Patient
@@ -15,6 +14,7 @@ from p2pmed.functions.as_of import OWN, AsOf
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.function import act
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE, COUNTER
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.ledger.state import Readable
@@ -52,8 +52,8 @@ from p2pmed.medical.patient.chart.statuses import CHARTED, DATED, standings_of, 
 from p2pmed.medical.patient.chart.treatments import supply_days
 from p2pmed.medical.patient.chart.writing_order import positions_of
 from p2pmed.medical.patient.search.uncompared_patients import earlier_namesakes
+from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import Said, said_of
-from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, is_taken_over
 from p2pmed.medical.record.access.dates import check_dates

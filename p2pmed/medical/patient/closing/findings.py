@@ -13,12 +13,12 @@ from p2pmed.medical.fhir.labels import KEPT
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.timelines.record_summaries import ALONE, came_with
 from p2pmed.medical.record.access.opener import parse_record
+from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.records import all_versions, first_version
-from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
     from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 SOURCES: Final = FINDINGS | {
     *("CarePlan", "DeviceRequest", "ImmunizationRecommendation", "MedicationRequest"),
@@ -26,22 +26,6 @@ SOURCES: Final = FINDINGS | {
     *("DocumentReference", "ImagingStudy", "Media", "MolecularSequence", "QuestionnaireResponse"),
 }
 """Resource types on which FHIR R4 lets a finding be based, or from which it may derive."""
-
-
-class Arriving(Redacted, kw_only=True):
-    """A resource of a file that is about to be written."""
-
-    place: int
-    """In its file."""
-    resource: Resource
-    url: str = ""
-    """Its ``fullUrl``."""
-    supersedes: bytes = b""
-
-    @property
-    def name(self) -> bytes:
-        """What stands for its record, which has no id yet."""
-        return self.place.to_bytes(4)
 
 
 async def derived_from(

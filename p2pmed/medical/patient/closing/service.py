@@ -64,7 +64,7 @@ from p2pmed.medical.patient.closing.copies import (
 )
 from p2pmed.medical.patient.closing.earlier.reasons import exposed_reasons
 from p2pmed.medical.patient.closing.earlier.returned_results import exposed_results
-from p2pmed.medical.patient.closing.findings import SOURCES, Arriving, derived_from
+from p2pmed.medical.patient.closing.findings import SOURCES, derived_from
 from p2pmed.medical.patient.closing.letters import letters_with
 from p2pmed.medical.patient.closing.pregnancy_ends import (
     ends_among,
@@ -85,6 +85,7 @@ from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.record_batch import RecordBatch
 from p2pmed.medical.record.access.record_category import as_chosen, decide
 from p2pmed.medical.record.access.refiled_categories import file_for_this_place, filing_of
+from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.category_changes import REFILE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import holders_named
@@ -101,7 +102,7 @@ from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 TEXTS_MAX: Final = 200
 PREVIEW_CHARS_MAX: Final = 65_536

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Denied, Invalid
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.labels import NARROWEST

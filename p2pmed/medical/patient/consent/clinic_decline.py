@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.calendars import EPOCH, lived_date
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.patient.consent.kept_contacts import keep_contact, sealed_decline
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import (
     ended_for_good,
@@ -16,12 +17,7 @@ from p2pmed.medical.record.access.ended_access import (
     last_no,
 )
 from p2pmed.medical.record.access.lookups import ending_refs
-from p2pmed.medical.record.access.recall_contacts import (
-    declined_called,
-    drop_contact,
-    keep_contact,
-    sealed_decline,
-)
+from p2pmed.medical.record.access.recall_contacts import declined_called, drop_contact
 from p2pmed.medical.record.cards import cards_of
 from p2pmed.medical.record.consent import AccessRevoke, Grant, grants
 from p2pmed.medical.record.declines import DECLINE, declined_patients
@@ -34,7 +30,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.patient.consent.context import ConsentContext
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 

@@ -48,7 +48,7 @@ from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_
 from p2pmed.mesh.successors import with_predecessors
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.context import Records
 

@@ -18,7 +18,7 @@ from p2pmed.medical.record.keys.category_locks import Lock
 from p2pmed.medical.record.keys.keyring import Category
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
 
 

@@ -20,7 +20,7 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 

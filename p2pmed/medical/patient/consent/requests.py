@@ -27,7 +27,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
 
 WORDS_CHARS_MAX: Final = 256

@@ -31,7 +31,7 @@ from p2pmed.medical.record.sealed_body import seal_body
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
 
 

@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import CardHolder, UncheckedCard
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.identity.sealing import box_id

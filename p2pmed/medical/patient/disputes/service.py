@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import msgspec
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import Card, Patient
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE, DESK
 from p2pmed.functions.typed_lookups import find_by_digits, find_one
 from p2pmed.functions.wide_parameters import IdOrHex

@@ -42,7 +42,7 @@ from p2pmed.values import Redacted
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.emergencies.event import EmergencyEvent
     from p2pmed.medical.patient.emergencies.service import Emergencies

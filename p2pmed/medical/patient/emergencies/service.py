@@ -15,7 +15,6 @@ import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Final, Protocol, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import (
     Conflict,
     Denied,
@@ -29,6 +28,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.typed_lookups import find_by_digits
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep

@@ -55,7 +55,7 @@ from p2pmed.sentences import say, say_instead
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.patient.erasure.context import ErasureContext
 
 

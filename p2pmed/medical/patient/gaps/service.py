@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from typing import TYPE_CHECKING, Annotated, Final, Literal, TypeAlias
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.desk import Device
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.notes import NotedAnswer
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, COUNTER
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.medical.clinic_time import today

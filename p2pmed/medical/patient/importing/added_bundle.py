@@ -14,16 +14,16 @@ from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.subjects import Sure, check_entries
 from p2pmed.medical.record.access.record_category import as_chosen, record_sealer
+from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.records import RecordAdd
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.linking.service import Linking
 

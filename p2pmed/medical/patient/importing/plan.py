@@ -56,7 +56,7 @@ from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
 
 PEOPLE_A_COMMIT: Final = 256

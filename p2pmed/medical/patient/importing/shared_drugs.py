@@ -9,21 +9,22 @@ name of the very thing that came with it, as the import noted; two hospitals eac
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
-from p2pmed.medical.patient.importing.things import POINTERS
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.records import record_row
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
+
+POINTERS: Final = ("medicationReference", "device")
 
 
 async def with_shared_drugs(
-    node: Records, records: Mapping[bytes, dict[str, Any]]
+    node: RecordAccess, records: Mapping[bytes, dict[str, Any]]
 ) -> dict[bytes, dict[str, Any]]:
     """The members of ``records``, each reference to a drug in this node's directory with its name
     beside it.
@@ -50,7 +51,7 @@ async def with_shared_drugs(
     return made
 
 
-def _newest(node: Records, thing: bytes) -> Entry | None:
+def _newest(node: RecordAccess, thing: bytes) -> Entry | None:
     """The version that stands; none if it was taken back."""
     row = record_row(node.state(), thing)
     while row is not None and row.superseded_by:

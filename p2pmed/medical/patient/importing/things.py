@@ -15,13 +15,13 @@ import msgspec
 
 from p2pmed.medical.fhir.references import is_everywhere, read_pointer
 from p2pmed.medical.patient.importing.journal import ImportJournal, Row
+from p2pmed.medical.patient.importing.shared_drugs import POINTERS
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.importing.documents import Document
     from p2pmed.medical.patient.importing.plan import Plan
 
 THINGS: Final = frozenset({"Medication", "Device"})
-POINTERS: Final = ("medicationReference", "device")
 
 
 class Things:

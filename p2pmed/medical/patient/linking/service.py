@@ -15,12 +15,12 @@ from itertools import chain, count
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.loop_yield import next_tick, yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, DecodeError, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Card, Patient, reason_code
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, DESK
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.kinds.fields import DAY_MS
@@ -83,7 +83,7 @@ from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.linking.context import LinkingContext
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 SLICE = 16
 SUBMIT_AT_ONCE = 128

@@ -11,7 +11,7 @@ from p2pmed.medical.patient.search import PersonFound
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
 
 __all__ = [
     "Added",

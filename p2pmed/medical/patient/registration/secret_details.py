@@ -18,7 +18,7 @@ from p2pmed.medical.record.access.record_category import as_chosen, record_seale
 from p2pmed.medical.record.drafts import record_drafts
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.patient.registration.context import RegistrationContext
     from p2pmed.medical.record.keys.keyring import KeyRing
     from p2pmed.medical.record.typed.resources import Demographics

@@ -10,7 +10,6 @@ from collections.abc import AsyncGenerator, Collection, Iterable, Iterator, Sequ
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar, Unpack
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import LONG_BYTES, in_thread_if_large
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.answers import notes_of
@@ -21,6 +20,7 @@ from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.program_arguments import check_names
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, CARE, DESK, PRESCRIBER
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.ledger.drafts import Draft
@@ -75,7 +75,7 @@ from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.search.details import AT_ONCE, SLICE, listed_details
 from p2pmed.medical.patient.search.namesakes import must_have_own_number
 from p2pmed.medical.patient.search.uncompared_patients import note_if_uncompared
-from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.colleague_notes import submit_if_noted, submit_noted
 from p2pmed.medical.record.access.gap_cautions import note_answers

@@ -15,7 +15,7 @@ from p2pmed.medical.record.access.people import Life, entries_in
 from p2pmed.medical.record.access.role_limit import role_limit
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 AT_ONCE: Final = 128
 """Patients of a long list whom one audit entry announces."""
@@ -23,7 +23,7 @@ SLICE: Final = 16
 """Patients opened before other tasks get their turn."""
 
 
-async def as_in_view(node: Records, patients: Sequence[bytes]) -> list[bytes]:
+async def as_in_view(node: RecordAccess, patients: Sequence[bytes]) -> list[bytes]:
     """Those of whom this task reads what the view would have, if that is open.
 
     A card, an emergency or a passphrase opens more, and a role may open less.
@@ -36,7 +36,7 @@ async def as_in_view(node: Records, patients: Sequence[bytes]) -> list[bytes]:
 
 
 async def audited_details(
-    node: Records,
+    node: RecordAccess,
     copies: Mapping[bytes, Copy],
     others: Iterable[bytes],
     read: Callable[[Life], Awaitable[bytes | None]],
@@ -55,7 +55,7 @@ async def audited_details(
     return found
 
 
-async def listed_details(node: Records, patients: Sequence[bytes]) -> dict[bytes, bytes]:
+async def listed_details(node: RecordAccess, patients: Sequence[bytes]) -> dict[bytes, bytes]:
     """Read and audit the demographics of the patients in a list, without large photographs."""
     copies = copies_of(node, await as_in_view(node, patients))
     others = (each for each in patients if each not in copies)
@@ -63,7 +63,7 @@ async def listed_details(node: Records, patients: Sequence[bytes]) -> dict[bytes
 
 
 @reads_to("select")
-async def compared_details(node: Records, patients: Sequence[bytes]) -> dict[bytes, bytes]:
+async def compared_details(node: RecordAccess, patients: Sequence[bytes]) -> dict[bytes, bytes]:
     """The same for a comparison that shows none of them, and without what needs a passphrase."""
     copies = copies_of(node, await as_in_view(node, patients))
     found = {patient: copy.raw for patient, copy in copies.items()}

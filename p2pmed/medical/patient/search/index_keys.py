@@ -41,14 +41,14 @@ from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic, pharmacies_beside_
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
-    from p2pmed.medical.context import Records
+    from p2pmed.functions.receipts import Receipt
+    from p2pmed.medical.access_context import RecordAccess
 
 
 class IndexKeys:
     """The index keys that a node holds, and what it may do with them."""
 
-    def __init__(self, node: Records, table: IndexTable) -> None:
+    def __init__(self, node: RecordAccess, table: IndexTable) -> None:
         self._node = node
         self._table = table
         self._rings: dict[bytes, KeyRing | None] = {}

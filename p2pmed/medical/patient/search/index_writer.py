@@ -34,7 +34,7 @@ from p2pmed.medical.record.names.search_terms import person_terms
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 INDEX_BY_THE_WAY: Final = 128
 """People indexed at a search, if any wait: some tens of milliseconds."""
@@ -57,7 +57,7 @@ Groups: TypeAlias = dict[tuple[str, bytes], list[bytes]]
 class Indexing:
     """For ``node.search``."""
 
-    def __init__(self, node: Records, table: IndexTable, keys: IndexKeys) -> None:
+    def __init__(self, node: RecordAccess, table: IndexTable, keys: IndexKeys) -> None:
         self._node = node
         self._table = table
         self._keys = keys

@@ -42,7 +42,7 @@ from p2pmed.medical.record.names.search_terms import (
 from p2pmed.wire.text import nfc_text
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 PAGE: Final = 128
 COUNTED_MAX: Final = 1_000
@@ -166,7 +166,7 @@ def names_of(views: Views, patients: Sequence[bytes]) -> dict[bytes, KnownNames]
     return {patient: _KNOWN.decode(raw) for patient, raw in rows if raw}
 
 
-def copies_of(node: Records, patients: Sequence[bytes]) -> dict[bytes, Copy]:
+def copies_of(node: RecordAccess, patients: Sequence[bytes]) -> dict[bytes, Copy]:
     """The details of those of some hundred patients of whom the view has a copy."""
     rows = _of_each(node.views, "details, source", patients)
     return {patient: copy_of(node, patient, raw, source) for patient, raw, source in rows if raw}

@@ -23,10 +23,10 @@ from p2pmed.values import Redacted, replace
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.patient.search.service import Search
 
-    class NamesakesContext(Records, Protocol):
+    class NamesakesContext(RecordAccess, Protocol):
         """``Records``, with the service that searches by name."""
 
         search: Search
@@ -95,7 +95,7 @@ async def must_have_own_number(node: NamesakesContext, patient: bytes, raw: byte
 
 
 @reads_to("list")
-async def shown(node: Records, found: list[FoundPatient]) -> list[FoundPatient]:
+async def shown(node: RecordAccess, found: list[FoundPatient]) -> list[FoundPatient]:
     """Audit ``found`` as seen, in one entry, and add the details that have not been opened.
 
     A visit that has joined its patient's record is left out where she is found too.

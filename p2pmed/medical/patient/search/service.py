@@ -14,13 +14,13 @@ from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import DeviceKey
 from p2pmed.functions.calendars import typed_date
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.wide_parameters import OneOrMore, TextOrDate
 from p2pmed.medical.clinic_time import today
@@ -63,10 +63,10 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.record.typed.resources import Demographics
 
-    class _SearchContext(Records, Protocol):
+    class _SearchContext(RecordAccess, Protocol):
         search: Search
 
 

@@ -15,14 +15,14 @@ from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import patient_row
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.patient.search.namesakes import NamesakesContext
 
 UNCOMPARED: Final = LocalTable(b"uncompared patients.", erased="patient")
 """By pseudonym: she was registered while this laptop's records were awaited."""
 
 
-def note_if_uncompared(node: Records, patient: bytes) -> None:
+def note_if_uncompared(node: RecordAccess, patient: bytes) -> None:
     """Stage that a patient who is being registered could not be compared with earlier ones."""
     if node.desk.asking.awaits_records:
         UNCOMPARED.put(node.desk.disk, patient, b"1")

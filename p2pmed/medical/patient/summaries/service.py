@@ -19,6 +19,7 @@ from p2pmed.functions.as_of import OWN
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, CARE
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored_summary import describe_person, is_directory
 from p2pmed.medical.fhir.json import encode_json, parse_json
@@ -30,12 +31,13 @@ from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.medical.patient.summaries.summary import Summary, assemble
 from p2pmed.medical.patient.summaries.summary_code import code_of, described, parse_code, print_code
 from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
+from p2pmed.medical.patient.timelines.items import TimelineItem
 from p2pmed.medical.patient.timelines.record_summaries import ALONE, came_with
-from p2pmed.medical.patient.timelines.service import TimelineItem, for_paper
+from p2pmed.medical.patient.timelines.service import for_paper
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.timeline import TimelineMark
-from p2pmed.mesh.county_requests import Thing, signed_thing
+from p2pmed.mesh.county_requests import signed_thing
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import sentence_of
 from p2pmed.values import Redacted, replace

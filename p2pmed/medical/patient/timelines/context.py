@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
-from p2pmed.medical.context import Records
+from p2pmed.medical.access_context import RecordAccess
 
 if TYPE_CHECKING:
     from p2pmed.functions.function import Function
@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import Timelines
 
 
-class TimelinesContext(Records, Protocol):
-    """``Records``, with the service ``timelines`` and what its ``needs`` name."""
+class TimelinesContext(RecordAccess, Protocol):
+    """``RecordAccess``, with the service ``timelines`` and what its ``needs`` name."""
 
     codes: Terminology
     functions: tuple[Function, ...]

@@ -17,7 +17,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.context import TimelinesContext
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 
 class Then:

@@ -20,16 +20,16 @@ from p2pmed.medical.fhir.display import ResourceDescription
 from p2pmed.medical.fhir.display.references import Filed, References
 from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
-from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
-from p2pmed.medical.patient.importing.things import POINTERS
+from p2pmed.medical.patient.importing.shared_drugs import POINTERS, with_shared_drugs
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.care.terminology.service import Terminology
-    from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.service import TimelineItem, Timelines
+    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.patient.timelines.service import Timelines
 
-    class _WordingContext(Records, Protocol):
+    class _WordingContext(RecordAccess, Protocol):
         codes: Terminology
         timelines: Timelines
 

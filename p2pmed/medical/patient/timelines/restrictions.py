@@ -41,11 +41,11 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.catalogue.medicines import MedicineCodes
-    from p2pmed.medical.context import Records
     from p2pmed.medical.patient.chart import Heir, OrderHistory
     from p2pmed.medical.patient.timelines.context import TimelinesContext
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 AT_ONCE: Final = 64
 ENTRY_BYTES: Final = 512
@@ -67,7 +67,7 @@ async def of_own_key(node: TimelinesContext, entry: Entry, item: TimelineItem) -
 
 
 async def as_restricted_here(
-    node: Records, patient: bytes, items: list[TimelineItem]
+    node: RecordAccess, patient: bytes, items: list[TimelineItem]
 ) -> list[TimelineItem]:
     """A person's ``items``, with the restrictions that other facilities' entries have here."""
     if not (others := _of_others(node, items)):
@@ -84,13 +84,13 @@ async def as_restricted_here(
     return _with_versions(items, found)
 
 
-def _of_others(node: Records, items: Iterable[TimelineItem]) -> list[TimelineItem]:
+def _of_others(node: RecordAccess, items: Iterable[TimelineItem]) -> list[TimelineItem]:
     is_ours = cache(partial(is_of_this_place, node.desk))
     return [each for each in items if _is_clinical(each) and not is_ours(each.author)]
 
 
 def _by_hand(
-    node: Records, items: Iterable[TimelineItem], chosen: Mapping[bytes, Category | None]
+    node: RecordAccess, items: Iterable[TimelineItem], chosen: Mapping[bytes, Category | None]
 ) -> dict[bytes, Category | None]:
     """What this facility has ``chosen`` for an entry holds for all its versions."""
     first = ((each.id, first_version(node.state(), each.id)) for each in items if chosen)
@@ -148,19 +148,19 @@ def _is_unlisted_answer(diagnosis: Heir) -> bool:
 
 
 async def inherited_among(
-    node: Records, entries: Sequence[Heir], size: int = 0
+    node: RecordAccess, entries: Sequence[Heir], size: int = 0
 ) -> dict[bytes, Category]:
     """``inherited``, in a thread if there are many ``entries`` or they have a large ``size``."""
     size += ENTRY_BYTES * len(entries)
     return await node.desk.by_size(size, chart.inherited, entries, _codes(node, entries))
 
 
-def _codes(node: Records, entries: Iterable[Heir]) -> MedicineCodes | None:
+def _codes(node: RecordAccess, entries: Iterable[Heir]) -> MedicineCodes | None:
     return node.hooks.resolver() if chart.has_medicines(entries) else None
 
 
 async def heirs_of(
-    node: Records,
+    node: RecordAccess,
     items: Iterable[TimelineItem],
     unsettled: Container[bytes],
     referrals: _RestrictedReferrals | None = None,
@@ -189,7 +189,7 @@ async def heirs_of(
 class _RestrictedReferrals:
     """The referrals of a person's registrations; it is false if none of them is restricted."""
 
-    def __init__(self, node: Records, patients: Iterable[bytes]) -> None:
+    def __init__(self, node: RecordAccess, patients: Iterable[bytes]) -> None:
         self._node = node
         self._rows = {
             name: (row, node.hooks.referral_restriction(patient, name))
@@ -244,7 +244,7 @@ async def inherited_by(
     return [found.get(name) for name in names]
 
 
-async def order_history(node: Records, items: Iterable[TimelineItem]) -> OrderHistory:
+async def order_history(node: RecordAccess, items: Iterable[TimelineItem]) -> OrderHistory:
     """Read a record's medicines, to find the order that a new one refills."""
     orders = await heirs_of(node, (each for each in items if each.kind in chart.ORDERS), ())
     size, codes = ENTRY_BYTES * len(orders), node.hooks.resolver()

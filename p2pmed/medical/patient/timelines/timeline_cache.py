@@ -30,8 +30,8 @@ from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.timeline import TimelineMark
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.access_context import RecordAccess
+    from p2pmed.medical.patient.timelines.items import TimelineItem
 
 T = TypeVar("T")
 PEOPLE_MAX: Final = 8
@@ -98,7 +98,7 @@ class Kept:
     """By the event loop's clock."""
 
 
-def ordered_branches(node: Records) -> dict[LaneKey, dict[bytes, Entry]]:
+def ordered_branches(node: RecordAccess) -> dict[LaneKey, dict[bytes, Entry]]:
     """By forked log, the entries beyond the fork that a block orders."""
     forked = (lane for lane in node.desk.logs if lane.frozen)
     return {lane.key: node.desk.ordered_since(lane.key, lane.forked_at or 0) for lane in forked}
@@ -111,7 +111,7 @@ def _is_plain(item: TimelineItem) -> bool:
 class KeptTimelines:
     """``node.timelines.kept``, by the linked registrations of a person."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._kept: OrderedDict[tuple[bytes, ...], Kept] = OrderedDict()
         self._across: dict[str, tuple[object, Any]] = {}

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import NamedFacility
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.local import LocalTable
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, BILLING
 from p2pmed.functions.typed_lookups import day_text, find_by_digits, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex

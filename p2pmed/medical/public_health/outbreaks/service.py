@@ -10,7 +10,6 @@ from datetime import date
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Day, Patient
@@ -21,6 +20,7 @@ from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.purposes import reads_to
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.table_files import table_lines
 from p2pmed.functions.typed_lookups import find_one, own_place

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient
 from p2pmed.functions.decision_reads import showing_nothing
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_at, day_text, find_one, own_place
 from p2pmed.medical.care.surgery import is_cancelled

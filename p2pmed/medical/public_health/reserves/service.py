@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, PRESCRIBER, STOCK
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body
 from p2pmed.identity.credentials import place_covers

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.write_locks import WorkLock
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.lock_modes import TurnMode
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.typed_lookups import find_by_digits, own_place, validated_body

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import Day, DeviceKey, NamedFacility, Patient
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, CARE, PRESCRIBER
 from p2pmed.functions.typed_lookups import (
     day_text,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.desk import Receipt
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_of, day_text, find_one, own_place, validated_body
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.json import Number, encode_json

@@ -40,7 +40,7 @@ from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 ADDENDUM_TYPE: Final = "p2pmed/addendum"
 LINES_CHARS_MAX: Final = 2_048
@@ -153,12 +153,16 @@ def quotes_in(keys: Mapping[bytes, bytes]) -> list[QuotedEntry]:
     return [QuotedEntry(each[:32], each[32:55], bool(each[55])) for each in packed]
 
 
-def addendum_draft(node: Records, subject: bytes, key: CategoryKey, addendum: Addendum) -> Draft:
+def addendum_draft(
+    node: RecordAccess, subject: bytes, key: CategoryKey, addendum: Addendum
+) -> Draft:
     """An addendum under a pseudonym or a quote's name. It refers to nothing, so ties nothing."""
     return case_note(node, subject, key, ADDENDUM_TYPE, addendum)
 
 
-def case_note(node: Records, subject: bytes, key: CategoryKey, kind: str, content: Wire) -> Draft:
+def case_note(
+    node: RecordAccess, subject: bytes, key: CategoryKey, kind: str, content: Wire
+) -> Draft:
     """A note of the type ``kind`` under a referral's ``key``."""
     place, raw = node.opener.place(subject), codec.encode(content)
     body = seal_text_note(raw, kind, key.for_writing, place, node.desk.entropy)
@@ -166,14 +170,14 @@ def case_note(node: Records, subject: bytes, key: CategoryKey, kind: str, conten
 
 
 def addenda_of(
-    node: Records, subject: bytes, key: CategoryKey, place: str
+    node: RecordAccess, subject: bytes, key: CategoryKey, place: str
 ) -> Iterator[tuple[Entry, Addendum]]:
     """The addenda that one party's facility wrote under a referral's ``key``, the oldest first."""
     return case_notes(node, subject, key, place, ADDENDUM_TYPE, Addendum)
 
 
 def case_notes[W: Wire](
-    node: Records, subject: bytes, key: CategoryKey, place: str, kind: str, content: type[W]
+    node: RecordAccess, subject: bytes, key: CategoryKey, place: str, kind: str, content: type[W]
 ) -> Iterator[tuple[Entry, W]]:
     """As ``addenda_of``, for the notes of the type ``kind``."""
     with partly():
@@ -194,7 +198,7 @@ class SentRecords:
     """The keys that one referral has brought, with its letter and since."""
 
     def __init__(
-        self, node: Records, first: Mapping[bytes, bytes], later: Iterable[NewVersion]
+        self, node: RecordAccess, first: Mapping[bytes, bytes], later: Iterable[NewVersion]
     ) -> None:
         self._node, told = node, list(later)
         added = [each for each in told if each.key.key != NO_KEY]
@@ -254,14 +258,14 @@ class SentRecords:
         return entry is not None and self._node.people.is_about(entry)
 
 
-def standing_versions(node: Records, versions: Iterable[bytes]) -> list[bytes]:
+def standing_versions(node: RecordAccess, versions: Iterable[bytes]) -> list[bytes]:
     """Those that nobody has corrected or withdrawn. Corrections made apart all stand."""
     state = node.state()
     rows = ((each, record_row(state, each)) for each in versions)
     return [e for e, row in rows if not (row and row.retracted) and not rivals_of(state, e)]
 
 
-def _is_withheld(node: Records, versions: Sequence[bytes], sent: Container[bytes]) -> bool:
+def _is_withheld(node: RecordAccess, versions: Sequence[bytes], sent: Container[bytes]) -> bool:
     """Whether a record was erased, or a newest version that was not sent has another key.
 
     The receiver cannot tell a restricted category's key from a renewed one, and assumes the worse.
@@ -274,13 +278,13 @@ def _is_withheld(node: Records, versions: Sequence[bytes], sent: Container[bytes
     return bool(known) and any(_key_id(node, each) not in known for each in unsent)
 
 
-def _key_id(node: Records, entry: Entry) -> bytes:
+def _key_id(node: RecordAccess, entry: Entry) -> bytes:
     sealed = getattr(node.body(entry), "sealed", None)
     return getattr(sealed, "key_id", b"")
 
 
 def _fate(
-    node: Records,
+    node: RecordAccess,
     record: bytes,
     versions: Sequence[bytes],
     sent: Container[bytes],
@@ -299,7 +303,7 @@ def _fate(
 
 
 def last_update(
-    node: Records, quote: QuotedEntry, key: CategoryKey, sender: str
+    node: RecordAccess, quote: QuotedEntry, key: CategoryKey, sender: str
 ) -> tuple[bytes, QuoteUpdate]:
     """What the sender last said of a quoted entry, and the first note that said so."""
     found = b"", QuoteUpdate(EntryOutcome.UNCHANGED, (quote.record,), "")
@@ -311,7 +315,7 @@ def last_update(
     return found
 
 
-def fate_of_quote(node: Records, quote: QuotedEntry, key: CategoryKey, sender: str) -> Fate:
+def fate_of_quote(node: RecordAccess, quote: QuotedEntry, key: CategoryKey, sender: str) -> Fate:
     """What became of a quoted entry: by the sender's word, unless the ledger here knows more."""
     cause, update = last_update(node, quote, key, sender)
     outcome, told = update.outcome, [quote.record, *update.versions]

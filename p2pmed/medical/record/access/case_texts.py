@@ -67,7 +67,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 W = TypeVar("W", bound=Wire)
 T = TypeVar("T", bound=Wire | bytes)
@@ -93,7 +93,7 @@ def sealed_drafts(
     return [*parts, Draft(body=body, subject=patient, refs=refs, actor=actor)]
 
 
-def own_records(node: Records, patient: bytes, records: Iterable[bytes]) -> tuple[bytes, ...]:
+def own_records(node: RecordAccess, patient: bytes, records: Iterable[bytes]) -> tuple[bytes, ...]:
     """Deduplicate the ids of attached medical records, and raise if one is another patient's."""
     chosen = tuple(dict.fromkeys(records))
     for each in chosen:
@@ -164,7 +164,7 @@ def _hospitals_under(desk: Desk, place: str) -> str:
 class Islands:
     """Opens and seals for one kind of case."""
 
-    def __init__(self, node: Records, purpose: str) -> None:
+    def __init__(self, node: RecordAccess, purpose: str) -> None:
         self._node = node
         self.purpose = purpose
         """What the wraps are bound to."""

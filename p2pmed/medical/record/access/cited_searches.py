@@ -16,7 +16,7 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 UNWRITTEN_MAX: Final = 4_096
 """Searches that are remembered until they are written; some are prepared and never are."""
@@ -25,7 +25,7 @@ UNWRITTEN_MAX: Final = 4_096
 class CitedSearches:
     """Remembers whom a prepared search is about, and cites it once it is written."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._patients: dict[bytes, list[bytes]] = {}
         """By a search's nonce."""

@@ -18,7 +18,7 @@ from p2pmed.medical.record.patients import GRANTS, REGISTRATION_PURPOSE
 from p2pmed.mesh.membership import MEMBERS, member
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.record.access.opener import Opener
 
 LASTING: Final = (REGISTRATION_PURPOSE, Purpose.TREATMENT.value)
@@ -52,7 +52,7 @@ def is_taken_over(state: Readable, opener: Opener, patient: bytes, closed: Colle
     )
 
 
-async def taken_over(node: Records, closed: Collection[str]) -> AsyncIterator[bytes]:
+async def taken_over(node: RecordAccess, closed: Collection[str]) -> AsyncIterator[bytes]:
     """Every patient whom the ``closed`` places left to this device."""
     for first in range(256 if closed else 0):
         for patient in granted_at(node.state(), closed, bytes([first])):

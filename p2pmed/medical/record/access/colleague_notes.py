@@ -30,8 +30,8 @@ from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
-    from p2pmed.medical.context import Records
+    from p2pmed.functions.receipts import Receipt
+    from p2pmed.medical.access_context import RecordAccess
 
 ENTRIES_AT_ONCE: Final = 200
 DISPENSING_BYTES_MIN: Final = 448
@@ -103,7 +103,7 @@ def note_for(desk: Desk, readers: Sequence[bytes], topic: str, text: bytes, size
 
 
 async def submit_noted(
-    node: Records,
+    node: RecordAccess,
     drafts: Sequence[Draft],
     rows: Sequence[tuple[bytes, bytes | None]],
     staged: Callable[[], object] = lambda: None,
@@ -129,7 +129,7 @@ async def submit_noted(
 
 
 async def submit_if_noted(
-    node: Records, drafts: Sequence[Draft], rows: Sequence[tuple[bytes, bytes | None]]
+    node: RecordAccess, drafts: Sequence[Draft], rows: Sequence[tuple[bytes, bytes | None]]
 ) -> Sequence[Receipt]:
     """As ``submit_noted`` if there are rows; else the drafts go without a note."""
     return await (submit_noted(node, drafts, rows) if rows else node.submit_drafts(drafts))
@@ -149,7 +149,7 @@ def _behind(draft: Draft, count: int) -> Draft:
 
 
 def new_notes(
-    node: Records, topic: str, positions: LocalTable
+    node: RecordAccess, topic: str, positions: LocalTable
 ) -> Iterator[list[tuple[Entry, bytes]]]:
     """Yield a topic's unread notes in small batches, this computer's too. Raises ``Locked``.
 
@@ -166,7 +166,9 @@ def new_notes(
                 ]
 
 
-def notes_by(node: Records, device: bytes, topic: str, positions: LocalTable) -> Iterator[bytes]:
+def notes_by(
+    node: RecordAccess, device: bytes, topic: str, positions: LocalTable
+) -> Iterator[bytes]:
     """Yield a topic's unread texts of one device, which need be no colleague. Raises ``Locked``."""
     desk = node.desk
     for log, span in [*logs_with_notes(desk.state(), desk.describe(device).place or "")]:
@@ -175,7 +177,7 @@ def notes_by(node: Records, device: bytes, topic: str, positions: LocalTable) ->
 
 
 def _notes_of(
-    node: Records, log: LaneKey, span: range, positions: LocalTable
+    node: RecordAccess, log: LaneKey, span: range, positions: LocalTable
 ) -> Iterator[list[tuple[Entry, NoteText]]]:
     desk, raw = node.desk, positions.get(node.desk.disk, log.to_bytes())
     read = codec.decode(raw, _Position) if raw else _Position(0, (), bytes(32), 0)
@@ -200,7 +202,7 @@ def _notes_of(
         )
 
 
-def _opened(node: Records, entry: Entry) -> tuple[NoteText, ...]:
+def _opened(node: RecordAccess, entry: Entry) -> tuple[NoteText, ...]:
     desk, body = node.desk, node.desk.body(entry)
     if not isinstance(body, FacilityNote) or not desk.verdict_of(entry).applied:
         return ()

@@ -20,7 +20,7 @@ from p2pmed.medical.record.vault.face import Vault
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 _SOURCE: Final = msgspec.msgpack.Decoder(tuple[Category, tuple[bytes, ...], bytes])
 
@@ -52,25 +52,25 @@ class Copy(Redacted, kw_only=True):
     key: SealedKey
 
 
-def source_of(node: Records, records: Sequence[bytes], key: CategoryKey) -> bytes:
+def source_of(node: RecordAccess, records: Sequence[bytes], key: CategoryKey) -> bytes:
     """What a view stores beside a copy of ``records``, whose reading ``key`` audits."""
     sealed = node.sessions._vault.seal_key(box_id(node.keys.box_public), key.key)
     return msgspec.msgpack.encode((key.category, records, sealed))
 
 
-def copy_of(node: Records, patient: bytes, raw: bytes, source: bytes) -> Copy:
+def copy_of(node: RecordAccess, patient: bytes, raw: bytes, source: bytes) -> Copy:
     """A view's row as ``Reader.reading_copies`` takes it."""
     category, records, sealed = _SOURCE.decode(source)
     key = SealedKey(node.sessions._vault, box_id(node.keys.box_public), sealed)
     return Copy(patient=patient, raw=raw, category=category, records=records, key=key)
 
 
-def still_opens(node: Records, copy: Copy) -> bool:
+def still_opens(node: RecordAccess, copy: Copy) -> bool:
     """Whether this device could decrypt the records behind ``copy`` now."""
     return all(lookups.category_of(node, node.find(record)) for record in copy.records)
 
 
-def is_let_out(node: Records, copy: Copy) -> bool:
+def is_let_out(node: RecordAccess, copy: Copy) -> bool:
     """Tell the opener's watchers of each record as if it were decrypted; they may refuse."""
     try:
         for record in copy.records:

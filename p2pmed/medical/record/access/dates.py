@@ -11,14 +11,14 @@ from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.record.past_dates import before_birth, doubt_of
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 OWN_SKEW_MS: Final = 10 * 60_000
 """How far a watch or a meter may be ahead of this machine."""
 
 
 async def check_dates(
-    node: Records,
+    node: RecordAccess,
     dates: Sequence[tuple[str, str]],
     patient: bytes = b"",
     *,
@@ -36,7 +36,7 @@ async def check_dates(
         raise error
 
 
-async def birth_date(node: Records, patient: bytes) -> str:
+async def birth_date(node: RecordAccess, patient: bytes) -> str:
     """As FHIR writes it; empty if it is unknown, or closed to this device."""
     life = node.people.versions(patient)
     with reads_to("select"):

@@ -18,7 +18,7 @@ from p2pmed.medical.record.keys.keyring import CategoryKey, KeyRing
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.record.vault.face import KeptBox, KeptTogether
 
 DERIVED: Final = b"\xff" * 6
@@ -37,7 +37,9 @@ class FreshSecret(Redacted, kw_only=True):
     """Whether this device made it. It writes under no other: their makers may have left."""
 
 
-def fresh_secrets(node: Records, patient: bytes, *, for_cases: bool = False) -> list[FreshSecret]:
+def fresh_secrets(
+    node: RecordAccess, patient: bytes, *, for_cases: bool = False
+) -> list[FreshSecret]:
     """A patient's secrets, the oldest first.
 
     A mesh under older rules has no rows of them, and must still read its hospital's answers.
@@ -58,7 +60,7 @@ def fresh_secrets(node: Records, patient: bytes, *, for_cases: bool = False) -> 
 class FreshKeys:
     """``node.opener.fresh_keys``, for one session."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._opened: dict[bytes, CategoryKey] = {}
         """By wrap."""

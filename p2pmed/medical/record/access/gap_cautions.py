@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import REQUEST_ERRORS, StorageError
 from p2pmed.functions.as_of import NewsGap
+from p2pmed.functions.receipts import Receipt
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.common_elements import is_void, status_of
@@ -28,7 +28,7 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.mesh.gap_answers import GAP_ANSWER, GapAsked
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.replica.county_sync.questions.answer_server import NamedGap
 
 _ANSWERS: Final = {
@@ -38,7 +38,7 @@ _ANSWERS: Final = {
 """By type of resource: what it answers, and the members that date it."""
 
 
-def unasked_gaps(node: Records, patient: bytes, *questions: GapQuestion) -> list[NewsGap]:
+def unasked_gaps(node: RecordAccess, patient: bytes, *questions: GapQuestion) -> list[NewsGap]:
     """The gaps in a person's record after which she was not asked all of these questions.
 
     It is empty if the rules cannot note an answer.
@@ -52,7 +52,7 @@ def unasked_gaps(node: Records, patient: bytes, *questions: GapQuestion) -> list
     return [each for each in gaps if (each.place, each.until) not in asked]
 
 
-def _named_gaps(node: Records, patient: bytes) -> dict[tuple[str, int], NamedGap]:
+def _named_gaps(node: RecordAccess, patient: bytes) -> dict[tuple[str, int], NamedGap]:
     """The gaps whose answers may name a person, by place and end."""
     things = (
         visitor_records.patient_thing(node.desk, e)
@@ -67,7 +67,7 @@ def _ends(gaps: Iterable[NewsGap]) -> list[tuple[str, int]]:
 
 
 def _in_the_clear(
-    node: Records,
+    node: RecordAccess,
     patient: bytes,
     gaps: Sequence[tuple[str, int]],
     *about: GapQuestion,
@@ -79,7 +79,7 @@ def _in_the_clear(
     return [Draft(body=body, subject=patient, refs=lookups.refs(node, patient))]
 
 
-async def note_asked(node: Records, patient: bytes, *questions: GapQuestion) -> Receipt | None:
+async def note_asked(node: RecordAccess, patient: bytes, *questions: GapQuestion) -> Receipt | None:
     """Write that a patient was asked these questions, if a gap waits for that."""
     marks = _asked_marks(node, patient, questions)
     waiting = _ends(unasked_gaps(node, patient, *questions))
@@ -91,7 +91,7 @@ async def note_asked(node: Records, patient: bytes, *questions: GapQuestion) -> 
 
 
 async def note_beside_record(
-    node: Records, patient: bytes, question: GapQuestion, *, was_asked: bool
+    node: RecordAccess, patient: bytes, question: GapQuestion, *, was_asked: bool
 ) -> None:
     """Record that a patient was asked about a gap, when the same call wrote to her record.
 
@@ -108,7 +108,7 @@ async def note_beside_record(
 
 
 def _asked_marks(
-    node: Records, patient: bytes, questions: Sequence[GapQuestion]
+    node: RecordAccess, patient: bytes, questions: Sequence[GapQuestion]
 ) -> dict[tuple[str, int], GapAsked]:
     """For each gap that names patients, by place and end: the marks that say she was asked."""
     found = {}
@@ -123,7 +123,9 @@ def _disguised(marks: Mapping[tuple[str, int], GapAsked]) -> list[tuple[str, int
     return [(mark.hex(), 0) for each in marks.values() for mark in each.marks]
 
 
-def _awaiting_record(node: Records, patient: bytes, question: GapQuestion) -> list[tuple[str, int]]:
+def _awaiting_record(
+    node: RecordAccess, patient: bytes, question: GapQuestion
+) -> list[tuple[str, int]]:
     """The gaps for which a recorded answer is noted.
 
     That note is in the clear, so it is written whether or not a gap's answer names her.
@@ -136,7 +138,7 @@ def _awaiting_record(node: Records, patient: bytes, question: GapQuestion) -> li
 
 
 async def note_answers(
-    node: Records, patient: bytes, written: Iterable[tuple[Resource, bytes]]
+    node: RecordAccess, patient: bytes, written: Iterable[tuple[Resource, bytes]]
 ) -> None:
     """Take each new answer among these records, given with their ids, for having asked."""
     for resource, record in written:

@@ -18,11 +18,11 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.mesh.gap_answers import asked_marks, mark_of
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.replica.county_sync.questions.answer_server import NamedGap
 
 
-def _secret(node: Records, patient: bytes) -> bytes:
+def _secret(node: RecordAccess, patient: bytes) -> bytes:
     """The key of one registration; empty if it is closed here."""
     row = patient_row(node.state(), patient)
     if row and (entry := node.find(row.entry)):
@@ -32,7 +32,7 @@ def _secret(node: Records, patient: bytes) -> bytes:
     return b""
 
 
-def marks_of(node: Records, patient: bytes, gap: bytes, asked: str = "") -> dict[bytes, bytes]:
+def marks_of(node: RecordAccess, patient: bytes, gap: bytes, asked: str = "") -> dict[bytes, bytes]:
     """Map a person's open registrations to the marks that say she is named, or was ``asked``."""
     return {
         each: mark_of(secret, gap, asked)
@@ -42,7 +42,10 @@ def marks_of(node: Records, patient: bytes, gap: bytes, asked: str = "") -> dict
 
 
 def must_be_asked(
-    node: Records, patient: bytes, gap: NamedGap, questions: Iterable[GapQuestion] = GapQuestion
+    node: RecordAccess,
+    patient: bytes,
+    gap: NamedGap,
+    questions: Iterable[GapQuestion] = GapQuestion,
 ) -> bool:
     """Whether a person is named, or may be, and was not asked all these questions since."""
     own = marks_of(node, patient, gap.id)

@@ -10,10 +10,10 @@ from p2pmed.medical.record.consent import active_grants
 from p2pmed.medical.record.delegation import delegation_row
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 
-def grant_times(node: Records, patient: bytes) -> Iterator[int]:
+def grant_times(node: RecordAccess, patient: bytes) -> Iterator[int]:
     """When this device's grants, and the delegations under which they were given, begin and end."""
     state, mine = node.state(), node.opener.secrets()
     for _, grant in no.later if (no := standing_no(node.desk, patient)) else ():

@@ -20,7 +20,7 @@ from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.ledger.drafts import Draft
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 SILENT: Final = (
     *("audit.", "index.", "match.", "record.part", "attachment."),
@@ -69,7 +69,7 @@ def has_named() -> bool:
     return bool(written and not written.is_over and written.named)
 
 
-def check(node: Records, drafts: Sequence[Draft]) -> None:
+def check(node: RecordAccess, drafts: Sequence[Draft]) -> None:
     """Raise ``Conflict`` if ``drafts`` would tie a public entry to a pseudonym.
 
     An application's own types, and rules before edition 7, which cannot hide everything, only get a
@@ -112,5 +112,5 @@ def check(node: Records, drafts: Sequence[Draft]) -> None:
     written.named, written.public, written.is_foreign = named, public, is_foreign
 
 
-def _is_patient(node: Records, subject: bytes) -> bool:
+def _is_patient(node: RecordAccess, subject: bytes) -> bool:
     return bool(patient_row(node.desk.so_far, subject) or patient_row(node.state(), subject))

@@ -21,10 +21,10 @@ from p2pmed.medical.record.sealed_body import body_key
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 
-def past_days(node: Records, patient: bytes) -> list[Grant]:
+def past_days(node: RecordAccess, patient: bytes) -> list[Grant]:
     """The day's grants that the patient or a guardian gave this device, and that have run out;
     and its grants that ended with a lost card.
     """
@@ -41,7 +41,7 @@ def past_days(node: Records, patient: bytes) -> list[Grant]:
     return own + [each for each in over if each not in declined]
 
 
-def kept_keys(node: Records, patient: bytes, days: Sequence[Grant]) -> Mapping[bytes, bytes]:
+def kept_keys(node: RecordAccess, patient: bytes, days: Sequence[Grant]) -> Mapping[bytes, bytes]:
     """By record, the key of each body that stays open after ``days``."""
     opener, state, found = node.opener, node.state(), {}
     me, end = member(state, node.key), max(each.row.until or inf for each in days)

@@ -16,13 +16,13 @@ from p2pmed.medical.record.keys.keyring import Category
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 _CASE_FIELDS: Final = {"result.return": "referral", "consult.reply": "consult"}
 """By an answer's type, the field that names what it answers."""
 
 
-def is_late_answer(node: Records, entry: Entry) -> bool:
+def is_late_answer(node: RecordAccess, entry: Entry) -> bool:
     """Whether ``entry`` answers this facility, and was written or arrived after her no.
 
     Only the laptop that recorded the no knows what had not arrived by then.
@@ -42,14 +42,14 @@ def is_late_answer(node: Records, entry: Entry) -> bool:
     return no.author == node.key and node.arrivals.came_ms(entry) > no.hlc >> 16
 
 
-def is_closed_by_no(node: Records, patient: bytes) -> bool:
+def is_closed_by_no(node: RecordAccess, patient: bytes) -> bool:
     """Whether her no keeps this clinic from her ordinary entries, so that it can add none."""
     return has_said_no(node.desk, patient) and not any(
         open_category_keys(node, patient, Category.GENERAL)
     )
 
 
-def late_answers(node: Records, patient: bytes) -> list[Entry]:
+def late_answers(node: RecordAccess, patient: bytes) -> list[Entry]:
     """All of one registration's."""
     if last_no(node.desk, patient) is None:
         return []

@@ -45,7 +45,7 @@ from p2pmed.mesh.colleagues import is_at
 from p2pmed.mesh.membership import is_distrusted, member
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 REFERRALS_HELD_MAX: Final = 512
 """Referrals whose records' keys are kept open in a session."""
@@ -56,7 +56,7 @@ LATE_DAYS: Final = 90
 class LentRecords:
     """``node.opener.lent_records``."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._held: OrderedDict[bytes, tuple[CategoryKey, Mapping[bytes, bytes]]] = OrderedDict()
         self._kept: dict[bytes, tuple[object, Mapping[bytes, bytes]]] = {}
@@ -309,13 +309,15 @@ class LentRecords:
         return None
 
 
-def ended_ms(node: Records, row: ReferralRow) -> int:
+def ended_ms(node: RecordAccess, row: ReferralRow) -> int:
     """When a referral was closed, or runs out; 0 if it has no end yet."""
     closing = node.find(row.closed) if row.closed else None
     return min(filter(None, (row.until, closing.envelope.hlc >> 16 if closing else 0)), default=0)
 
 
-def record_keys(node: Records, patient: bytes, records: Iterable[bytes]) -> tuple[RecordKey, ...]:
+def record_keys(
+    node: RecordAccess, patient: bytes, records: Iterable[bytes]
+) -> tuple[RecordKey, ...]:
     """What opens each of ``records`` (transaction ids) of ``patient``, and nothing else.
 
     Raises ``NotFound`` for one that is not here or is another patient's, ``Denied`` for
@@ -334,7 +336,7 @@ def record_keys(node: Records, patient: bytes, records: Iterable[bytes]) -> tupl
     return tuple(found)
 
 
-def version_key(node: Records, patient: bytes, record: bytes) -> RecordKey:
+def version_key(node: RecordAccess, patient: bytes, record: bytes) -> RecordKey:
     """As ``record_keys``, but a patient's details may also open by a key that was lent here.
 
     A place that refers her onward has no other, and its receiver too must know who comes.
@@ -345,7 +347,7 @@ def version_key(node: Records, patient: bytes, record: bytes) -> RecordKey:
     return record_keys(node, patient, [record])[0]
 
 
-def person_keys(node: Records, patient: bytes, *, room: int) -> tuple[RecordKey, ...]:
+def person_keys(node: RecordAccess, patient: bytes, *, room: int) -> tuple[RecordKey, ...]:
     """What opens who ``patient`` is, so that the receiver knows who comes.
 
     None where that is closed to this device, or needs more than ``room`` keys: half of it would

@@ -19,22 +19,22 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import succession_refs
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 ENTRIES_A_SLICE: Final = 128
 
 
-def known(node: Records) -> list[bytes]:
+def known(node: RecordAccess) -> list[bytes]:
     """The pseudonyms of all registered patients."""
     return [pseudonym for pseudonym, _ in PATIENTS.scan(node.state())]
 
 
-def about(node: Records, patient: bytes) -> list[Entry]:
+def about(node: RecordAccess, patient: bytes) -> list[Entry]:
     """A patient's transactions in causal order, without the parts of long records."""
     return sorted(node.desk.about(patient), key=lambda entry: (entry.envelope.hlc, entry.id))
 
 
-def refs(node: Records, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
+def refs(node: RecordAccess, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
     """What a new transaction must refer to: a registration in another log, then ``others``.
 
     A replacement also names what made it one: its standing for her may be its predecessor's.
@@ -48,26 +48,26 @@ def refs(node: Records, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
     return tuple(dict.fromkeys(filter(None, (registration, *others, *inherited))))
 
 
-def ending_refs(node: Records, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
+def ending_refs(node: RecordAccess, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
     """``refs``, and her card if she is at her own page: so her log tells who ended an access."""
     is_hers = node.reader.is_by_patient() and node.opener.hand(patient) is not None
     cards = cards_of(node.state(), patient).values() if is_hers else ()
     return refs(node, patient, *others, *[each.entry for each in cards if not each.revoked][:1])
 
 
-def facility_refs(node: Records) -> tuple[bytes, ...]:
+def facility_refs(node: RecordAccess) -> tuple[bytes, ...]:
     """The transaction of the facility's newest key, for what this device does as its holder."""
     me = member(state := node.state(), node.key)
     return tuple(row.entry for row in facility_keys(state, me.place)[-1:]) if me else ()
 
 
-def _is_in_other_log(node: Records, entry: bytes) -> bool:
+def _is_in_other_log(node: RecordAccess, entry: bytes) -> bool:
     logs = node.desk.logs
     place = logs.place(entry) if len(logs.of_author(node.key)) > 1 else None
     return place is not None and place[0] != node.desk.own_log
 
 
-def log_ref(node: Records) -> bytes:
+def log_ref(node: RecordAccess) -> bytes:
     """The first transaction of this device's log.
 
     A facility's key or a referral names it so that the rules record who holds it. Those of earlier
@@ -76,7 +76,7 @@ def log_ref(node: Records) -> bytes:
     return node.desk.logs.id_at(node.desk.own_log, 0) or b""
 
 
-def category_of(node: Records, entry: Entry | None) -> Category | None:
+def category_of(node: RecordAccess, entry: Entry | None) -> Category | None:
     """The privacy category of a record; ``None`` if it is not here or not readable."""
     if entry is None:
         return None
@@ -87,7 +87,7 @@ def category_of(node: Records, entry: Entry | None) -> Category | None:
     return node.opener.category_of(entry, ring)
 
 
-def lacks_key(node: Records, patient: bytes) -> bool:
+def lacks_key(node: RecordAccess, patient: bytes) -> bool:
     """Whether a key of a patient is missing or locked here, whatever is in her records."""
     try:
         ring = node.opener.ring(patient)
@@ -96,7 +96,7 @@ def lacks_key(node: Records, patient: bytes) -> bool:
     return not all(key.key for key in ring) or {key.category for key in ring} != {*Category}
 
 
-def behind_passphrase(node: Records, patient: bytes, entries: Iterable[Entry]) -> list[Entry]:
+def behind_passphrase(node: RecordAccess, patient: bytes, entries: Iterable[Entry]) -> list[Entry]:
     """Those of a patient's ``entries`` that need the patient's passphrase, given here or not."""
     try:
         keys = {key.key_id for key in node.opener.ring(patient) if key.lock}
@@ -108,7 +108,7 @@ def behind_passphrase(node: Records, patient: bytes, entries: Iterable[Entry]) -
     )
 
 
-def decrypted(node: Records, entry: Entry) -> tuple[str, bytes, int | None] | None:
+def decrypted(node: RecordAccess, entry: Entry) -> tuple[str, bytes, int | None] | None:
     """A record's type, bytes and time; ``None`` if this device cannot read it."""
     try:
         opened = node.opener.read(entry)
@@ -117,7 +117,7 @@ def decrypted(node: Records, entry: Entry) -> tuple[str, bytes, int | None] | No
     return (opened.type, opened.resource, opened.occurred_ms) if opened else None
 
 
-def own_key(node: Records) -> bytes:
+def own_key(node: RecordAccess) -> bytes:
     """The X25519 key of this facility, or of this device where it has none."""
     me = member(node.state(), node.key)
     found = shared_key(node.desk, node.key) if me and not me.revoked else None
@@ -126,7 +126,7 @@ def own_key(node: Records) -> bytes:
     return found if found is not None and here else node.keys.box_public
 
 
-def unreadable(node: Records, patient: bytes, hint: str = "") -> Denied | NotFound:
+def unreadable(node: RecordAccess, patient: bytes, hint: str = "") -> Denied | NotFound:
     """Why a patient's details cannot be read here: erased, unknown, or not granted."""
     try:
         node.opener.ring(patient)
@@ -139,7 +139,7 @@ def unreadable(node: Records, patient: bytes, hint: str = "") -> Denied | NotFou
     )
 
 
-async def of_kinds(node: Records, kinds: Collection[str]) -> AsyncIterator[Entry]:
+async def of_kinds(node: RecordAccess, kinds: Collection[str]) -> AsyncIterator[Entry]:
     """All transactions of these types on this device, log by log, giving way between slices."""
     logs = node.desk.logs
     for lane in logs.readable():

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access import visitor_records
 from p2pmed.medical.record.access.fresh_keys import derived_key, fresh_secrets
@@ -29,19 +30,18 @@ from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.named_things import names_for
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.referrals import REFERRALS
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 
-def is_list_closed(node: Records, patient: bytes) -> bool:
+def is_list_closed(node: RecordAccess, patient: bytes) -> bool:
     """Whether a person's medicines may stand under a key that this reader lacks."""
     return any(_lacks_key(node, each) for each in _registrations(node, patient))
 
 
-def is_list_awaited(node: Records, patient: bytes) -> bool:
+def is_list_awaited(node: RecordAccess, patient: bytes) -> bool:
     """Whether another place may have used names of this village's patient that have not come.
 
     Of another place's patient the county is asked at each reading, and its answer is the date.
@@ -55,19 +55,19 @@ def is_list_awaited(node: Records, patient: bytes) -> bool:
     )
 
 
-async def ask_for_list(node: Records, patient: bytes) -> None:
+async def ask_for_list(node: RecordAccess, patient: bytes) -> None:
     """Ask for the awaited names, if the county is on the line. Offline, nobody waits."""
     if node.desk.syncs_by_need and node.desk.scope.counties():
         for record in list(_unanswered(node, patient)):
             await visitor_records.fetch_names(node, record)
 
 
-def _registrations(node: Records, patient: bytes) -> Iterator[bytes]:
+def _registrations(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
     state = node.state()
     return (each for each in linked_pseudonyms(state, patient) if not is_erased(state, each))
 
 
-def _lacks_key(node: Records, patient: bytes) -> bool:
+def _lacks_key(node: RecordAccess, patient: bytes) -> bool:
     state, opener = node.state(), node.opener
     held = {key.epoch for key in open_category_keys(node, patient, Category.MEDICATION)}
     others = (name for name, row in EPOCH_KEYS.scan(state, patient) if row.epoch not in held)
@@ -80,13 +80,13 @@ def _lacks_key(node: Records, patient: bytes) -> bool:
     return not all(opener.lent_records.case_key(patient, name) for name, _ in referrals)
 
 
-def _has_made_keys(node: Records, entry_id: bytes) -> bool:
+def _has_made_keys(node: RecordAccess, entry_id: bytes) -> bool:
     """A reader that ends its own grant begins an epoch without keys, in which nobody can write."""
     body = node.body(entry) if (entry := node.find(entry_id)) else None
     return not isinstance(body, AccessRevoke) or bool(body.wraps)
 
 
-def _unanswered(node: Records, patient: bytes) -> Iterator[Thing]:
+def _unanswered(node: RecordAccess, patient: bytes) -> Iterator[Thing]:
     """A person's registrations here whose wants do not cover all that others may have written."""
     desk = node.desk
     for each in _registrations(node, patient) if desk.syncs_by_need else ():
@@ -96,13 +96,13 @@ def _unanswered(node: Records, patient: bytes) -> Iterator[Thing]:
                 yield replace(record, kept_at="")
 
 
-def _is_treated_elsewhere(node: Records, patient: bytes) -> bool:
+def _is_treated_elsewhere(node: RecordAccess, patient: bytes) -> bool:
     """Whether her keys were ever at another place, and any news of her has come from outside."""
     desk = node.desk
     return any(desk.logs.copies.about(patient)) and any(desk.scope.shared_patients(patient))
 
 
-def _has_unanswered_name(node: Records, patient: bytes) -> bool:
+def _has_unanswered_name(node: RecordAccess, patient: bytes) -> bool:
     keys = [(use, key) for use, key in naming_keys(node, patient) if key.category not in SENSITIVE]
     unanswered = set[bytes]()
     for use, key in keys:
@@ -114,7 +114,7 @@ def _has_unanswered_name(node: Records, patient: bytes) -> bool:
     return bool(unanswered and unanswered - {*_unsent_keys(node, patient, [e for _, e in keys])})
 
 
-def _unsent_keys(node: Records, patient: bytes, keys: list[CategoryKey]) -> Iterator[bytes]:
+def _unsent_keys(node: RecordAccess, patient: bytes, keys: list[CategoryKey]) -> Iterator[bytes]:
     """The ids of the keys that were made here since the last news: no other place had them then."""
     state, opener = node.state(), node.opener
     epochs = list(EPOCH_KEYS.scan(state, patient))
@@ -127,7 +127,7 @@ def _unsent_keys(node: Records, patient: bytes, keys: list[CategoryKey]) -> Iter
     yield from _unsent_derived(node, patient, keys)
 
 
-def _unsent_derived(node: Records, patient: bytes, keys: list[CategoryKey]) -> Iterator[bytes]:
+def _unsent_derived(node: RecordAccess, patient: bytes, keys: list[CategoryKey]) -> Iterator[bytes]:
     secrets, opener = fresh_secrets(node, patient), node.opener
     handed = (e for e in node.desk.about(patient) if e.kind == FRESH) if secrets else ()
     told = {getattr(node.body(e), "name", b"") for e in handed if _is_at_county(node, e.id)}
@@ -136,10 +136,10 @@ def _unsent_derived(node: Records, patient: bytes, keys: list[CategoryKey]) -> I
             yield from (derived_key(patient, key, secret).key_id for key in keys)
 
 
-def _are_unsent(node: Records, entries: Iterable[Entry]) -> bool:
+def _are_unsent(node: RecordAccess, entries: Iterable[Entry]) -> bool:
     return not any(_is_at_county(node, each.id) for each in entries)
 
 
-def _is_at_county(node: Records, entry_id: bytes) -> bool:
+def _is_at_county(node: RecordAccess, entry_id: bytes) -> bool:
     """One that waits outside the log is not."""
     return node.find(entry_id) is not None and node.receipt(entry_id).level == "anchored"

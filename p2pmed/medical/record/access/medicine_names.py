@@ -25,9 +25,9 @@ from p2pmed.world import many_reads
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
-    from p2pmed.functions.ports import Ledger
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
+    from p2pmed.node.ports import DeskPort
 
 LOOK_ROUNDS_MAX: Final = 64
 """More than a thousand names under one key."""
@@ -36,12 +36,14 @@ Names: TypeAlias = Callable[[CategoryKey, bytes, int], list[bytes]]
 """From a key, the patient and a round: the next names."""
 
 
-def with_card(node: Records, card: UnlockedKeys | None) -> AbstractContextManager[None]:
+def with_card(node: RecordAccess, card: UnlockedKeys | None) -> AbstractContextManager[None]:
     """While the block runs, the record is open whose card lies on the table."""
     return node.opener.lent(card.patient, card.secrets) if card is not None else nullcontext()
 
 
-def open_category_keys(node: Records, patient: bytes, category: Category) -> Iterator[CategoryKey]:
+def open_category_keys(
+    node: RecordAccess, patient: bytes, category: Category
+) -> Iterator[CategoryKey]:
     """The patient's keys of one category that are open here, the current one first."""
     try:
         ring = node.opener.ring(patient)
@@ -54,7 +56,7 @@ def open_category_keys(node: Records, patient: bytes, category: Category) -> Ite
             yield key
 
 
-def medicine_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+def medicine_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """As ``open_category_keys``, for medicines; then the keys of the patient's referrals.
 
     A hospital that was given no key prescribes and hands out under that of the open referral, which
@@ -75,14 +77,14 @@ def medicine_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
         yield from (key for key in keys if not current or key.key_id != current.key_id)
 
 
-def case_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+def case_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """The keys of the patient's referrals to which this device, or the card here, is a party."""
     for referral, _ in REFERRALS.scan(node.state(), patient):
         if key := node.opener.lent_records.case_key(patient, referral):
             yield from (key, *key.variants)
 
 
-def _keys_since_no(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+def _keys_since_no(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """As ``case_keys``: of a later referral to this place, or if her later grants cover one."""
     lent = node.opener.lent_records
     for referral, _ in REFERRALS.scan(node.state(), patient):
@@ -95,14 +97,14 @@ def _keys_since_no(node: Records, patient: bytes) -> Iterator[CategoryKey]:
                 yield from (key, *key.variants)
 
 
-def closed_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+def closed_keys(node: RecordAccess, patient: bytes) -> Iterator[CategoryKey]:
     """As ``open_category_keys``, for all categories of secrets."""
     for category in sorted(SENSITIVE):
         yield from open_category_keys(node, patient, category)
 
 
 def sealing_key(
-    node: Records, patient: bytes, secret: Category | None, *, needed: bool
+    node: RecordAccess, patient: bytes, secret: Category | None, *, needed: bool
 ) -> CategoryKey | None:
     """The current key of a ``secret``; ``None`` without one, or if it is closed here.
 
@@ -115,7 +117,7 @@ def sealing_key(
 
 
 def entries_under_names(
-    node: Ledger, key: CategoryKey, patient: bytes, names: Names, taken: Container[bytes] = ()
+    node: DeskPort, key: CategoryKey, patient: bytes, names: Names, taken: Container[bytes] = ()
 ) -> Iterator[tuple[bytes, list[Entry]]]:
     """Every name under ``key``, and what was written under it, until a round was not used."""
     first, held = 0, node.desk.held_back.entries()
@@ -132,7 +134,7 @@ def entries_under_names(
             return
 
 
-def naming_keys(node: Records, patient: bytes) -> Iterator[tuple[NameUse, CategoryKey]]:
+def naming_keys(node: RecordAccess, patient: bytes) -> Iterator[tuple[NameUse, CategoryKey]]:
     """Each use of names, with each of the patient's open keys that gives them."""
     for use in NameUse:
         cases = case_keys(node, patient) if use.category is Category.MEDICATION else ()
@@ -143,7 +145,7 @@ def naming_keys(node: Records, patient: bytes) -> Iterator[tuple[NameUse, Catego
         )
 
 
-def secrets_used(node: Records, patient: bytes) -> Iterator[bytes]:
+def secrets_used(node: RecordAccess, patient: bytes) -> Iterator[bytes]:
     """Of each name under which something was written about the patient, what it was made of."""
     for use, key in naming_keys(node, patient):
         for number, (name, entries) in enumerate(
@@ -163,7 +165,7 @@ def secret_aside(key: CategoryKey, name: bytes) -> bytes:
 
 
 def free_name(
-    node: Ledger, key: CategoryKey, patient: bytes, names: Names, taken: Container[bytes] = ()
+    node: DeskPort, key: CategoryKey, patient: bytes, names: Names, taken: Container[bytes] = ()
 ) -> bytes:
     """The first name under ``key`` that nobody is known to have used, and that is not ``taken``."""
     every = entries_under_names(node, key, patient, names, taken)

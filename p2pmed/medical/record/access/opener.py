@@ -87,7 +87,7 @@ from p2pmed.mesh.membership import is_distrusted, member
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 __all__ = ["Opener", "Opening"]
 
@@ -144,7 +144,7 @@ class InheritedKeys:
     A clinic that has closed goes on reading what it has. Looking one up raises ``Locked``.
     """
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
 
     def __contains__(self, key: object) -> bool:
@@ -167,7 +167,7 @@ class _Held(Redacted, kw_only=True):
 class Opener:
     """``node.opener``: decrypts patients' records, and checks that this device may read them."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._held: OrderedDict[bytes, _Held] = OrderedDict()
         self._lent: defaultdict[bytes, list[PatientSecrets]] = defaultdict(list)

@@ -20,7 +20,7 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 
 class Custody(Redacted, kw_only=True, eq=False):
@@ -94,7 +94,7 @@ def speaking_for(hand: UnlockedKeys, patient: bytes, state: Readable, now_ms: in
 
 @contextlib.contextmanager
 def at_hand(
-    node: Records, patient: bytes, card: UnlockedKeys | None
+    node: RecordAccess, patient: bytes, card: UnlockedKeys | None
 ) -> Iterator[UnlockedKeys | None]:
     """While the block runs, the patient's record opens to the card that is here, if one is.
 

@@ -28,7 +28,7 @@ from p2pmed.medical.record.records import first_version, later_versions
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.record.names.anonymiser import Names
 
 Life = Sequence[tuple[Version, Entry]]
@@ -46,7 +46,7 @@ NAMED_MAX: Final = 32
 class People:
     """``node.people``: reads patients' demographic details, with all corrections applied."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
 
     # --- what there is ------------------------------------------------------------------------

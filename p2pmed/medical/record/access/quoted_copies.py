@@ -28,7 +28,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 COPIES_TYPE: Final = "p2pmed/quoted-entries"
 NOTE_BYTES_MAX: Final = SEALED_PART_BYTES_MAX - 1_024
@@ -56,7 +56,7 @@ def fits_a_note(copy: EntryCopy) -> bool:
 
 
 def copy_drafts(
-    node: Records, subject: bytes, key: CategoryKey, copies: Iterable[EntryCopy]
+    node: RecordAccess, subject: bytes, key: CategoryKey, copies: Iterable[EntryCopy]
 ) -> list[Draft]:
     """The notes with ``copies``, under a pseudonym or a quote's name."""
     batches, room = list[list[EntryCopy]](), 0
@@ -78,14 +78,14 @@ def _own_key(key: CategoryKey) -> CategoryKey:
     return replace(key, key=own, variants=tuple(map(_own_key, key.variants)))
 
 
-def _is_unlinked(node: Records, patient: bytes, registration: bytes) -> bool:
+def _is_unlinked(node: RecordAccess, patient: bytes, registration: bytes) -> bool:
     """A link that has not come here yet is no separation."""
     is_undone = any(not each.in_force for each in links_of(node.state(), registration))
     return is_undone and registration not in linked_pseudonyms(node.state(), patient)
 
 
 def copies_under(
-    node: Records, subject: bytes, key: CategoryKey, sender: str
+    node: RecordAccess, subject: bytes, key: CategoryKey, sender: str
 ) -> dict[bytes, EntryCopy]:
     """By record, the newest copy that the place ``sender`` wrote under a referral's ``key``."""
     notes = case_notes(node, subject, _own_key(key), sender, COPIES_TYPE, _Copies)
@@ -93,7 +93,7 @@ def copies_under(
 
 
 def current_copies(
-    node: Records, patient: bytes, key: CategoryKey, sender: str, readable: Container[bytes]
+    node: RecordAccess, patient: bytes, key: CategoryKey, sender: str, readable: Container[bytes]
 ) -> Iterator[tuple[bytes, list[EntryCopy]]]:
     """Each entry that a referral has copied, with the copies that stand for it now.
 

@@ -62,9 +62,9 @@ from p2pmed.world import many_reads
 
 if TYPE_CHECKING:
     from p2pmed.app.staff.tokens import Tokens
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
-    class _ReaderContext(Records, Protocol):
+    class _ReaderContext(RecordAccess, Protocol):
         tokens: Tokens
 
 

@@ -21,7 +21,7 @@ from p2pmed.wire.text import printable
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 NAME_BYTES_MAX: Final = 96
 """Enough for 32 Burmese or Chinese characters."""
@@ -31,7 +31,7 @@ _PURPOSE: Final = b"reader's name"
 class ReaderNames:
     """``node.reader.names``: writes the notes, and remembers the names that others' notes tell."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._agreed: dict[tuple[bytes, bytes], bytes] = {}
         """By the id of an own key and another's X25519 key."""

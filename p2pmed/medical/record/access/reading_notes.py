@@ -23,7 +23,7 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.wire import cbor
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 SUPERVISORS_MAX: Final = 8
 NAMED_MAX: Final = 2
@@ -40,7 +40,7 @@ Opened = Mapping[bytes, Sequence[TagKey]]
 class ReadingNotes:
     """Writes and reads the notes in ``audit.search``."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._keys: dict[tuple[bytes, int], bytes] = {}
         """By the other device's X25519 key and the day."""

@@ -11,42 +11,30 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import DecodeError, Denied, NotFound
+from p2pmed.errors import DecodeError
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
-from p2pmed.functions.purposes import reads_to
-from p2pmed.functions.typed_lookups import own_place
-from p2pmed.identity.sealing import box_id
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
-from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.ended_access import declined_as, has_ended, last_no
-from p2pmed.medical.record.declines import KEPT_BYTES_MAX, AccessDecline, declined_patients
+from p2pmed.medical.record.declines import AccessDecline, declined_patients
 from p2pmed.medical.record.envelope import Envelope
-from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.names.name_spelling import may_be_one_birth, name_words
 from p2pmed.medical.record.searches import AuditSearch
-from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
-from p2pmed.wire.text import printable
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
-    from p2pmed.medical.patient.timelines.service import Timelines
-
-    class _RecallContactsContext(Records, Protocol):
-        timelines: Timelines
+    from p2pmed.medical.access_context import RecordAccess
 
 
 MEDICINE: Final = "urn:p2pmed:medicine"
 LOT: Final = "urn:p2pmed:lot"
 SHEETS_MAX: Final = 256
 BILLS_MAX: Final = 48
-_ROW: Final = LocalTable(b"recall contact.", erased="hook")
+CONTACTS: Final = LocalTable(b"recall contact.", erased="hook")
 
 
 class Contact(Wire):
@@ -76,7 +64,7 @@ class KeptBill(Wire):
     """The part of the claim's share that other receipts than the claim's own have paid."""
 
 
-class _Kept(Wire):
+class KeptAfterDecline(Wire):
     """What a patient's no leaves with every laptop of the clinic."""
 
     contact: tuple[Contact, ...]
@@ -108,86 +96,32 @@ def phones_of(patient: bytes) -> str:
     )
 
 
-async def keep_contact(node: _RecallContactsContext, patient: bytes) -> None:
-    """Copy what a recall needs from a record that is about to close; durable on return."""
-    if contact := await _contact(node, patient):
-        sealed = _envelope(node, patient).wrap(node.keys.box_public, codec.encode(contact))
-        _ROW.put(node.desk.disk, patient, sealed)
-        await node.desk.flush()
-
-
-async def sealed_decline(
-    node: _RecallContactsContext, patient: bytes, *, keeps_contact: bool
-) -> AccessDecline:
-    """Build a patient's ``access.decline``, with what the clinic keeps of her record."""
-    contact = await _contact(node, patient) if keeps_contact else None
-    written, owed = list[bytes](), dict[bytes, KeptBill]()
-    for name in linked_pseudonyms(node.state(), patient):
-        written += (*node.hooks.sheet_entries(name), *closed_sheets(node, name))
-        owed |= {each.visit: each for each in await node.hooks.bills_to_keep(name)}
-    sheets, bills = (*dict.fromkeys(written),)[-SHEETS_MAX:], (*owed.values(),)[:BILLS_MAX]
-    raw = codec.encode(_Kept((contact,) if contact else (), keeps_contact, sheets, bills))
-    if contact and len(raw) > KEPT_BYTES_MAX - 1024:  # years of medicines: the newest lots
-        contact = replace(contact, lots=tuple(sorted(contact.lots, key=lambda e: -e[2])[:64]))
-        raw = codec.encode(_Kept((contact,), keeps_contact, sheets, bills))
-    key = lookups.own_key(node)
-    return AccessDecline(box_id(key), _envelope(node, patient).wrap(key, raw))
-
-
-def closed_sheets(node: Records, patient: bytes) -> tuple[bytes, ...]:
+def closed_sheets(node: RecordAccess, patient: bytes) -> tuple[bytes, ...]:
     """The entries of a patient's prescriptions, as her latest decline lists them."""
     return kept.sheets if (kept := _kept(node, patient)) else ()
 
 
-def kept_bills(node: Records, patient: bytes) -> tuple[KeptBill, ...]:
+def kept_bills(node: RecordAccess, patient: bytes) -> tuple[KeptBill, ...]:
     """The bills that were open at a patient's latest decline, unless she has granted again."""
     kept = _kept(node, patient)
     return kept.bills if kept and kept.bills and has_ended(node.desk, patient) else ()
 
 
-def _kept(node: Records, patient: bytes) -> _Kept | None:
+def _kept(node: RecordAccess, patient: bytes) -> KeptAfterDecline | None:
     no = last_no(node.desk, patient) if declined_as(node.desk, patient) == patient else None
     entry = node.find(no.id) if no else None
     if entry is None or entry.is_blank or not isinstance(body := node.body(entry), AccessDecline):
         return None
     with contextlib.suppress(DecodeError):
-        if raw := _envelope(node, patient).one_for([body], node.desk.secrets()):
-            return codec.decode(raw, _Kept)
+        if raw := contact_envelope(node, patient).one_for([body], node.desk.secrets()):
+            return codec.decode(raw, KeptAfterDecline)
     return None
 
 
-async def _contact(node: _RecallContactsContext, patient: bytes) -> Contact | None:
-    details, items = None, []
-    with contextlib.suppress(Denied, NotFound), reads_to("select"):
-        details = await node.people.details(patient)
-        items = await node.timelines.of(patient, person=True)
-    audit = node.reader.searches_of([(patient, Category.GENERAL)])
-    if details is None or not audit:
-        return None
-    from p2pmed.medical.fhir.display.stored_summary import describe_person
-
-    person, place = describe_person(details), own_place(node.desk)
-    if person["died"]:
-        return None
-    return Contact(
-        name=person["name"],
-        birth_date=person["birth_date"],
-        phone=printable(phones_of(details)),
-        lots=tuple(
-            (*lot, each.recorded_ms)
-            for each in items
-            if each.kind == "MedicationDispense" and not each.retracted
-            if each.resource and (node.desk.describe(each.author).place or "") == place
-            for lot in loose_lots(each.resource)
-        ),
-        audit=tuple(audit),
-    )
-
-
-async def drop_contact(node: Records, patient: bytes) -> None:
+async def drop_contact(node: RecordAccess, patient: bytes) -> None:
     """Delete the copy, if there is one."""
-    if _ROW.get(node.desk.disk, patient) is not None:
-        _ROW.put(node.desk.disk, patient, None)
+    if CONTACTS.get(node.desk.disk, patient) is not None:
+        CONTACTS.put(node.desk.disk, patient, None)
         node.desk.disk.scrub()
         await node.desk.flush()
 
@@ -195,17 +129,17 @@ async def drop_contact(node: Records, patient: bytes) -> None:
 def erase(erased: Erased) -> None:
     """Delete the copy with the patient, or with the registration."""
     if erased.wholly or erased.registration in erased.records:
-        _ROW.put(erased.disk, erased.patient, None)
+        CONTACTS.put(erased.disk, erased.patient, None)
 
 
-def kept_lots(node: Records) -> Iterator[tuple[bytes, str, str, int]]:
+def kept_lots(node: RecordAccess) -> Iterator[tuple[bytes, str, str, int]]:
     """Patient, code, lot and time of the loose medicines in all copies."""
     for patient in _with_copies(node):
         if contact := _opened(node, patient):
             yield from ((patient, *lot) for lot in contact.lots)
 
 
-async def contacts(node: Records, patients: Iterable[bytes]) -> dict[bytes, Contact]:
+async def contacts(node: RecordAccess, patients: Iterable[bytes]) -> dict[bytes, Contact]:
     """Audit, then return the copies of those ``patients`` whose records are closed here.
 
     Pass only patients who got a recalled lot, or about whom a late answer has come.
@@ -216,27 +150,27 @@ async def contacts(node: Records, patients: Iterable[bytes]) -> dict[bytes, Cont
     return found
 
 
-def declined_called(node: Records, name: str, birth_date: str) -> list[bytes]:
+def declined_called(node: RecordAccess, name: str, birth_date: str) -> list[bytes]:
     """The patients whose copy has these words in its name, and this birth date. It shows none."""
     words, copies = {*name_words(name)}, {e: _opened(node, e) for e in _with_copies(node)}
     born = {e: c.birth_date for e, c in copies.items() if c and words <= {*name_words(c.name)}}
     return [e for e, day in born.items() if day == birth_date or may_be_one_birth(day, birth_date)]
 
 
-def _with_copies(node: Records) -> Iterable[bytes]:
-    local = (key for key, _ in _ROW.rows(node.desk.disk))
+def _with_copies(node: RecordAccess) -> Iterable[bytes]:
+    local = (key for key, _ in CONTACTS.rows(node.desk.disk))
     return dict.fromkeys((*local, *declined_patients(node.state())))
 
 
-def _opened(node: Records, patient: bytes) -> Contact | None:
-    sealed, kept = _ROW.get(node.desk.disk, patient), _kept(node, patient)
+def _opened(node: RecordAccess, patient: bytes) -> Contact | None:
+    sealed, kept = CONTACTS.get(node.desk.disk, patient), _kept(node, patient)
     if not (sealed or kept) or not has_ended(node.desk, patient):
         return None
     if kept and not (sealed and kept.wants_calls):
         return next(iter(kept.contact), None)
-    raw = _envelope(node, patient).unwrap(sealed or b"", node.sessions._boxes().values())
+    raw = contact_envelope(node, patient).unwrap(sealed or b"", node.sessions._boxes().values())
     return codec.decode(raw, Contact) if raw else None
 
 
-def _envelope(node: Records, patient: bytes) -> Envelope:
+def contact_envelope(node: RecordAccess, patient: bytes) -> Envelope:
     return Envelope("recall contact", (node.network, patient), padding=256)

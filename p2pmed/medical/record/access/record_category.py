@@ -42,7 +42,7 @@ from p2pmed.request import running_call
 from p2pmed.values import asdict, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.record.keys.keyring import KeyRing
 
 _STORED: Final = re.compile(rb"/([0-9a-f]{64})\b")
@@ -70,7 +70,7 @@ def by_words(resource: Resource, words: RestrictedWords) -> Resource:
 
 
 async def decide(
-    node: Records, patient: bytes, resources: Sequence[Resource], *, goes_back: bytes = b""
+    node: RecordAccess, patient: bytes, resources: Sequence[Resource], *, goes_back: bytes = b""
 ) -> list[Resource]:
     """Assign the final access category to resources that are written together for one patient.
 
@@ -80,7 +80,7 @@ async def decide(
 
 
 async def decide_each(
-    node: Records,
+    node: RecordAccess,
     written: Sequence[tuple[bytes, Resource]],
     beside: Beside = lambda reference, _: reference,
     *,
@@ -107,7 +107,7 @@ async def decide_each(
 
 
 async def _by_origin(
-    node: Records, patient: bytes, resources: list[Resource], goes_back: bytes
+    node: RecordAccess, patient: bytes, resources: list[Resource], goes_back: bytes
 ) -> list[Resource]:
     """One patient's decided ``resources``, each at least as restricted as its origin."""
     if not _may_inherit(node, patient, resources):
@@ -123,7 +123,7 @@ async def _by_origin(
     ]
 
 
-def _may_inherit(node: Records, patient: bytes, resources: Sequence[Resource]) -> bool:
+def _may_inherit(node: RecordAccess, patient: bytes, resources: Sequence[Resource]) -> bool:
     """A quick test, which spares most writes the opening of the record."""
     if all(each.category in SENSITIVE for each in resources):
         return False
@@ -132,13 +132,13 @@ def _may_inherit(node: Records, patient: bytes, resources: Sequence[Resource]) -
     return any(REFERRALS.scan(node.state(), patient)) or node.restricted.has_any(patient)
 
 
-def answers_restricted(node: Records, patient: bytes) -> bool:
+def answers_restricted(node: RecordAccess, patient: bytes) -> bool:
     """Whether what this facility writes of a patient now answers a restricted referral."""
     referral = node.opener.lent_records.way_back(patient)
     return bool(referral and node.hooks.referral_restriction(patient, referral))
 
 
-def _can_seal(node: Records, patient: bytes, category: Category) -> bool:
+def _can_seal(node: RecordAccess, patient: bytes, category: Category) -> bool:
     """Without the key the entry stays open rather than unwritten, and its writer is told."""
     has_key = sealing_key(node, patient, category, needed=False) is not None
     if not has_key and (call := running_call()):
@@ -155,7 +155,7 @@ def _as_heir(resource: Resource, category: Category, referral: bytes) -> Decided
 
 
 async def _by_content(
-    node: Records, written: Sequence[tuple[bytes, Resource]], beside: Beside
+    node: RecordAccess, written: Sequence[tuple[bytes, Resource]], beside: Beside
 ) -> list[Resource]:
     """Decide by the patients' restricted words, and by the orders and panels of findings."""
     undecided = [(who, each) for who, each in written if not isinstance(each, DecidedResource)]
@@ -174,7 +174,7 @@ async def _by_content(
 
 
 async def _words_of(
-    node: Records, undecided: Sequence[tuple[bytes, Resource]]
+    node: RecordAccess, undecided: Sequence[tuple[bytes, Resource]]
 ) -> dict[bytes, RestrictedWords]:
     patients = dict.fromkeys(who for who, each in undecided if not _is_exempt(each))
     return {
@@ -206,7 +206,7 @@ def _judged(
 
 
 async def _with_origins(
-    node: Records, written: Sequence[tuple[bytes, Resource]]
+    node: RecordAccess, written: Sequence[tuple[bytes, Resource]]
 ) -> list[tuple[bytes, Resource]]:
     """Let each new diagnosis of a referred patient name the one that it continues, if any.
 
@@ -225,7 +225,7 @@ async def _with_origins(
 
 
 async def decide_entry[ContentsT](
-    node: Records,
+    node: RecordAccess,
     patient: bytes,
     contents: ContentsT,
     *,
@@ -256,7 +256,7 @@ def _as_it_is(resource: Resource) -> Resource:
 
 
 async def _stored_sources(
-    node: Records, resources: Sequence[Resource]
+    node: RecordAccess, resources: Sequence[Resource]
 ) -> dict[bytes, Category | None]:
     """The category of each stored record that a finding refers to, by its id in hex."""
     findings = (each.raw for each in resources if each.type in FINDINGS)
@@ -284,7 +284,7 @@ def must_be_decided(resource: Resource, *, always: bool = False) -> None:
 
 
 def record_sealer(
-    node: Records, patient: bytes, ring: KeyRing | None = None, *, moves_stock: bool = False
+    node: RecordAccess, patient: bytes, ring: KeyRing | None = None, *, moves_stock: bool = False
 ) -> Callable[[Resource], RecordDraft]:
     """Return a function that encrypts categorised resources for a patient's record.
 

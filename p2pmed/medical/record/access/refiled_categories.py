@@ -47,24 +47,24 @@ from p2pmed.medical.record.unlinkable_notes import NOTE
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Receipt
     from p2pmed.functions.ports import Ledger
-    from p2pmed.medical.context import Records
+    from p2pmed.functions.receipts import Receipt
+    from p2pmed.medical.access_context import RecordAccess
 
 
-def refilings(node: Records, records: Iterable[bytes]) -> list[Entry]:
+def refilings(node: RecordAccess, records: Iterable[bytes]) -> list[Entry]:
     """The versions by which these records were closed or opened by hand, the oldest first."""
     later = (each for one in records for each in later_versions(node.state(), one)[1:])
     found = (each for each in map(node.find, later) if each and _is_refiling(node, each))
     return sorted(found, key=lambda each: (each.envelope.hlc, each.id))
 
 
-def _is_refiling(node: Records, entry: Entry) -> bool:
+def _is_refiling(node: RecordAccess, entry: Entry) -> bool:
     body = node.body(entry) if entry.kind == "record.amend" else None
     return isinstance(body, RecordAmend) and body.reason == REFILED
 
 
-def as_refiled(node: Records, record: bytes) -> bytes:
+def as_refiled(node: RecordAccess, record: bytes) -> bytes:
     """The version to amend in place of ``record``. Closing or opening a record gives it a new id,
     and a page or a command may still hold the old one.
     """
@@ -76,7 +76,7 @@ def as_refiled(node: Records, record: bytes) -> bytes:
     return record
 
 
-def current_category(node: Records, record: bytes) -> Category | None:
+def current_category(node: RecordAccess, record: bytes) -> Category | None:
     """A record's category; that of a newest version, if one is closed. Two devices can each write
     one. A record that was closed with a key that this device lacks counts as closed.
     """
@@ -92,7 +92,7 @@ def current_category(node: Records, record: bytes) -> Category | None:
     return lookups.category_of(node, node.find(record))
 
 
-def writers(node: Records, record: bytes) -> set[bytes]:
+def writers(node: RecordAccess, record: bytes) -> set[bytes]:
     """The people who wrote a record's versions; closing or opening it does not count."""
     versions = filter(None, map(node.find, all_versions(node.state(), record)))
     return {each.envelope.actor for each in versions if not _is_refiling(node, each)}
@@ -130,7 +130,7 @@ def _skipping(node: Ledger, record: bytes, skips: Callable[[str], bool]) -> Entr
     return entry
 
 
-def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> list[bool]:
+def closed_since(node: RecordAccess, patient: bytes, copy: Entry, since_ms: int) -> list[bool]:
     """For each record that was closed after ``copy``: whether this device still reads it.
 
     Only records count that the copy's place wrote from ``since_ms`` until the copy was made.
@@ -147,14 +147,16 @@ def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> l
     return found
 
 
-def _naming_keys(node: Records, patient: bytes) -> Iterator[tuple[NameUse, CategoryKey]]:
+def _naming_keys(node: RecordAccess, patient: bytes) -> Iterator[tuple[NameUse, CategoryKey]]:
     for key in medicine_keys(node, patient):
         yield from ((NameUse.PRESCRIPTION, key), (NameUse.PACK, key))
     for use in (NameUse.APPOINTMENT, NameUse.TRIAL, NameUse.REACTION):
         yield from ((use, key) for key in open_category_keys(node, patient, use.category))
 
 
-def key_of_name(node: Records, patient: bytes, name: bytes) -> tuple[Category, CategoryKey] | None:
+def key_of_name(
+    node: RecordAccess, patient: bytes, name: bytes
+) -> tuple[Category, CategoryKey] | None:
     """The usual category of what stands under ``name``, and the key of which that was made."""
     for use, key in _naming_keys(node, patient):
         if any(
@@ -165,7 +167,7 @@ def key_of_name(node: Records, patient: bytes, name: bytes) -> tuple[Category, C
     return None
 
 
-def first_of(node: Records, entry: Entry) -> Entry:
+def first_of(node: RecordAccess, entry: Entry) -> Entry:
     """The prescription of what was given for it, or the first report of a reaction that was sent
     again; else the entry itself.
     """
@@ -176,14 +178,14 @@ def first_of(node: Records, entry: Entry) -> Entry:
     return (node.find(named_by) if named_by else None) or entry
 
 
-def _repeats(node: Records, report: Entry, other: Entry) -> bool:
+def _repeats(node: RecordAccess, report: Entry, other: Entry) -> bool:
     """Devices that were cut off can give reports about different doses one name."""
     sealed = (getattr(node.body(each), "sealed", None) for each in (report, other))
     doses = {getattr(each, "key_id", None) for each in sealed}
     return len(doses) == 1 and _same_place(node, report, other)
 
 
-def filing_of(node: Records, patient: bytes, entry: Entry) -> Filing | None:
+def filing_of(node: RecordAccess, patient: bytes, entry: Entry) -> Filing | None:
     """What the place that wrote it said last; ``None`` if it is filed as it was written."""
     name = entry.envelope.subject
     said = [e for e in node.desk.about(name) if e.kind == REFILE] if name != patient else []
@@ -203,7 +205,7 @@ _LAST: WeakKeyDictionary[object, tuple[bytes, int, list[bytes]]] = WeakKeyDictio
 """By a node's opener: the patient, the size of the logs, the answer of ``_under_pseudonym``."""
 
 
-def _under_pseudonym(node: Records, patient: bytes) -> list[Entry]:
+def _under_pseudonym(node: RecordAccess, patient: bytes) -> list[Entry]:
     """The refilings that name the patient. A timeline asks for each of its nameless entries."""
     logs, last = node.desk.logs, _LAST.get(node.opener)
     if last is None or last[:2] != (patient, logs.grown):
@@ -213,7 +215,7 @@ def _under_pseudonym(node: Records, patient: bytes) -> list[Entry]:
 
 
 async def file_for_this_place(
-    node: Records, patient: bytes, record: bytes, to: Category
+    node: RecordAccess, patient: bytes, record: bytes, to: Category
 ) -> Receipt:
     """Restrict another facility's entry for this facility's pages and papers, or end that.
 
@@ -231,7 +233,9 @@ async def file_for_this_place(
     return (await node.submit_drafts([draft]))[0]
 
 
-def own_filings(node: Records, patient: bytes, records: Iterable[bytes]) -> Iterator[OwnFiling]:
+def own_filings(
+    node: RecordAccess, patient: bytes, records: Iterable[bytes]
+) -> Iterator[OwnFiling]:
     """What this facility's refilings among ``records`` say of others' entries, the oldest first."""
     entries = sorted(filter(None, map(node.find, records)), key=lambda e: (e.envelope.hlc, e.id))
     keys = list(closed_keys(node, patient)) if entries else []
@@ -243,7 +247,7 @@ def own_filings(node: Records, patient: bytes, records: Iterable[bytes]) -> Iter
                 yield open_own_filing(body, key, patient)
 
 
-def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:
+def is_shut(node: RecordAccess, patient: bytes, entry: Entry) -> bool:
     """Whether it was closed to this device; the place that wrote it reads it until her no."""
     if entry.kind == NOTE:  # how a prescription was stopped repeats its medicine
         about = (each for each in map(node.find, entry.envelope.refs) if each and each.kind != NOTE)
@@ -256,7 +260,7 @@ def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:
     return not is_ours and not any(open_category_keys(node, patient, filing.category))
 
 
-def is_closed_now(node: Records, entry: Entry, patients: Collection[bytes]) -> bool:
+def is_closed_now(node: RecordAccess, entry: Entry, patients: Collection[bytes]) -> bool:
     """Whether an entry of one of these patients, which this device could read, is closed to it."""
     if entry.envelope.subject not in patients:
         return any(is_shut(node, patient, entry) for patient in patients)
@@ -264,13 +268,13 @@ def is_closed_now(node: Records, entry: Entry, patients: Collection[bytes]) -> b
     return bool(later) and lookups.category_of(node, node.find(later[-1])) is None
 
 
-def opening_key(node: Records, patient: bytes, entry: Entry) -> bytes | None:
+def opening_key(node: RecordAccess, patient: bytes, entry: Entry) -> bytes | None:
     """The key of one that was sealed as a secret, and opened to all readers since."""
     filing = filing_of(node, patient, entry)
     return (filing.key or None) if filing else None
 
 
-def _same_place(node: Records, one: Entry, other: Entry) -> bool:
+def _same_place(node: RecordAccess, one: Entry, other: Entry) -> bool:
     members = (member(node.state(), each.author) for each in (one, other))
     places = {each.place if each else "" for each in members}
     return one.author == other.author or (len(places) == 1 and "" not in places)

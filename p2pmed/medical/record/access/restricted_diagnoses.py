@@ -43,7 +43,7 @@ from p2pmed.request import running_call
 from p2pmed.values import Mutable, field, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.medical.fhir.category import Category
     from p2pmed.medical.record.keys.keyring import KeyRing
 
@@ -81,7 +81,7 @@ class _Search(Mutable):
 class RestrictedDiagnoses:
     """Finds a patient's diagnoses marked confidential, to protect new records that mention them."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._searches: OrderedDict[bytes, _Search] = OrderedDict()
         self._logs: object = None

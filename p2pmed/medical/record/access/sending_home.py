@@ -14,7 +14,7 @@ from p2pmed.kinds.concerns import inbox_topic
 from p2pmed.medical.record.patients import patient_row
 
 if TYPE_CHECKING:
-    from p2pmed.functions.desk import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
 
 

@@ -11,13 +11,13 @@ from p2pmed.medical.record.keys.colleague_keys import ColleagueKey, wraps_envelo
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 
 class SharedWraps:
     """Collects the wraps' secrets that colleagues have shared, for one session."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._keys: dict[bytes, ColleagueKey] = {}
         self._opened: set[bytes] = set()

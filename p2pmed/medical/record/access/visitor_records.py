@@ -20,6 +20,7 @@ from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AsOf
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
 from p2pmed.functions.local import LocalTable
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.record.access.lookups import category_of
 from p2pmed.medical.record.access.medicine_names import (
     LOOK_ROUNDS_MAX,
@@ -34,12 +35,11 @@ from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.named_things import names_for
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.visitors import VISITOR, visited_places
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.values import Redacted, replace
 from p2pmed.wire.typed_codes import read_hex
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.node.desk import NodeDesk
 
 
@@ -56,13 +56,13 @@ class Awaited(Redacted):
     issuer: bytes
 
 
-def awaited(node: Records) -> list[Awaited]:
+def awaited(node: RecordAccess) -> list[Awaited]:
     """All visits that wait for a card's record."""
     rows = AWAITED.rows(node.desk.disk)
     return [Awaited(visit, raw[:16], raw[16:32], raw[32:]) for visit, raw in rows]
 
 
-def must_be_known(node: Records, patient: bytes) -> None:
+def must_be_known(node: RecordAccess, patient: bytes) -> None:
     """Raise ``NotFound`` unless a pseudonym is registered, or its record is on its way here."""
     if patient_row(node.state(), patient) or node.desk.asking.awaits_records:
         return
@@ -87,7 +87,7 @@ ShownCard: TypeAlias = Annotated[Any, Says(form="card", find=_shown)]
 """A ``Card``, or an ``UncheckedCard``."""
 
 
-def visit_named(node: Records, text: str) -> bytes | None:
+def visit_named(node: RecordAccess, text: str) -> bytes | None:
     """The waiting visit of the card that ``text`` names, unless the card's record is open here."""
     for each in awaited(node):
         card = UncheckedCard(
@@ -98,20 +98,20 @@ def visit_named(node: Records, text: str) -> bytes | None:
     return None
 
 
-def card_holder(node: Records, patient: bytes) -> bytes:
+def card_holder(node: RecordAccess, patient: bytes) -> bytes:
     """The pseudonym on the card by which a visit began; any other patient's own."""
     links = (each.row for each in links_of(node.state(), patient) if each.in_force)
     joined = (row.other for row in links if row.reason == VISIT and row.one == patient)
     return next(joined, None) or (AWAITED.get(node.desk.disk, patient) or patient)[:16]
 
 
-def visits_of(node: Records, holder: bytes) -> list[bytes]:
+def visits_of(node: RecordAccess, holder: bytes) -> list[bytes]:
     """The visits that have joined a card's record."""
     links = (each.row for each in links_of(node.state(), holder) if each.in_force)
     return [row.one for row in links if row.reason == VISIT and row.other == holder]
 
 
-def listed_as(node: Records, patient: bytes) -> bytes:
+def listed_as(node: RecordAccess, patient: bytes) -> bytes:
     """The one registration under which lists show a person whose visits have joined her record.
 
     It is her card's, unless this device can read only a visit's.
@@ -156,7 +156,7 @@ def _is_visit_of_own_patient(desk: NodeDesk, patient: bytes) -> bool:
     return is_ours and desk.syncs_by_need and desk.scope.follows(patient)
 
 
-def names_thing(node: Records, record: Thing, *, ahead: bool = False) -> Thing | None:
+def names_thing(node: RecordAccess, record: Thing, *, ahead: bool = False) -> Thing | None:
     """``None`` while none of her keys is open here. ``ahead``: also those that today may use."""
     patient, names = record.subject, list[bytes]()
     for use, key in naming_keys(node, patient):
@@ -165,7 +165,7 @@ def names_thing(node: Records, record: Thing, *, ahead: bool = False) -> Thing |
     return replace(record, topic="names", arguments=tuple(sorted(names))) if names else None
 
 
-def _from_elsewhere(node: Records, patient: bytes) -> list[Thing]:
+def _from_elsewhere(node: RecordAccess, patient: bytes) -> list[Thing]:
     """The person's registrations that another place keeps."""
     desk, state = node.desk, node.state()
     living = (each for each in linked_pseudonyms(state, patient) if not is_erased(state, each))
@@ -192,7 +192,7 @@ async def fetch_ward(desk: NodeDesk, card: UnlockedKeys | UncheckedCard, text: s
         await desk.asking.ask(thing)
 
 
-async def refresh(node: Records, patient: bytes) -> None:
+async def refresh(node: RecordAccess, patient: bytes) -> None:
     """Ask for all that other places have of a person, unless that was done in the last minute."""
     if not node.desk.asking.has_county:
         return
@@ -210,7 +210,7 @@ async def refresh(node: Records, patient: bytes) -> None:
         await node.desk.asking.ask_for_news(_other_readers(node, patient))
 
 
-def _other_readers(node: Records, patient: bytes) -> list[str]:
+def _other_readers(node: RecordAccess, patient: bytes) -> list[str]:
     """The other places at which this village's own patient may be treated now."""
     desk = node.desk
     records = (patient, *visits_of(node, patient)) if desk.syncs_by_need else ()
@@ -220,7 +220,7 @@ def _other_readers(node: Records, patient: bytes) -> list[str]:
     return others if is_ours else []
 
 
-def may_ask(node: Records, patient: bytes) -> bool:
+def may_ask(node: RecordAccess, patient: bytes) -> bool:
     """Once sharing has ended, only the patient herself or an emergency fetches more.
 
     A place that she has visited by card has her record only from such answers, and learns by them
@@ -234,12 +234,12 @@ def may_ask(node: Records, patient: bytes) -> bool:
     return is_opened or not node.desk.scope.has_sharing_ended(patient)
 
 
-async def _fetch_with_names(node: Records, thing: Thing) -> None:
+async def _fetch_with_names(node: RecordAccess, thing: Thing) -> None:
     await fetch_record(node.desk, thing)
     await fetch_names(node, thing)
 
 
-async def fetch_names(node: Records, thing: Thing) -> None:
+async def fetch_names(node: RecordAccess, thing: Thing) -> None:
     """Ask for what stands under the names that the open keys of a record give."""
     for _ in range(LOOK_ROUNDS_MAX):  # names that were used lead to further ones
         names = names_thing(node, thing)
@@ -249,7 +249,7 @@ async def fetch_names(node: Records, thing: Thing) -> None:
             break
 
 
-def as_of(node: Records, patient: bytes) -> AsOf:
+def as_of(node: RecordAccess, patient: bytes) -> AsOf:
     """Whose word a person's record is here, and of which date."""
     asking, dated = node.desk.asking, _as_of_others(node, patient)
     if dated.source == "own" and not dated.place:
@@ -259,7 +259,7 @@ def as_of(node: Records, patient: bytes) -> AsOf:
     return asking.with_absent(dated)
 
 
-def awaits_news(node: Records, patient: bytes) -> bool:
+def awaits_news(node: RecordAccess, patient: bytes) -> bool:
     """Whether another place's news of a person is old or has not come, gaps apart.
 
     Waiting helps then. It does not close a gap, so work goes on by what is recorded.
@@ -271,7 +271,7 @@ def awaits_news(node: Records, patient: bytes) -> bool:
     return any(now - e.time > OLD_MS for e in dated.news if (e.place, e.time) not in starts)
 
 
-def _as_of_others(node: Records, patient: bytes) -> AsOf:
+def _as_of_others(node: RecordAccess, patient: bytes) -> AsOf:
     asking = node.desk.asking
     if not asking.has_county:
         is_county = node.ledger in node.desk.counties

@@ -30,7 +30,7 @@ from p2pmed.mesh.copies import WANTED_MAX, EntryWant
 from p2pmed.world import Disk
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
     from p2pmed.node.lifecycle.news import Unread
 
 WANTED: Final = LocalTable(b"wanted names.", erased="patient")
@@ -51,7 +51,7 @@ log = logging.getLogger("p2pmed.node")
 
 
 def _by_key(
-    node: Records, patient: bytes
+    node: RecordAccess, patient: bytes
 ) -> Iterator[tuple[NameUse, list[tuple[bytes, list[Entry]]]]]:
     for use, key in naming_keys(node, patient):
         names = list(entries_under_names(node, key, patient, partial(names_for, use)))
@@ -76,7 +76,7 @@ def patient_with(disk: Disk, name: bytes) -> bytes:
     return next((patient for patient, names in WANTED.rows(disk) if name in names), b"")
 
 
-def names_to_want(node: Records, patient: bytes) -> set[bytes]:
+def names_to_want(node: RecordAccess, patient: bytes) -> set[bytes]:
     """Each name that a patient's open keys give, and at least a round of unused ones."""
     found = {*node.hooks.insurance_topics(patient)[0]}
     for use, names in _by_key(node, patient):
@@ -93,7 +93,7 @@ def names_to_want(node: Records, patient: bytes) -> set[bytes]:
 class WantedNames:
     """Keeps the wants of one device up to date while it is unlocked."""
 
-    def __init__(self, node: Records) -> None:
+    def __init__(self, node: RecordAccess) -> None:
         self._node = node
         self._patients: dict[bytes, bytes] = {}
         """By wanted name: whose it is."""

@@ -15,7 +15,7 @@ from p2pmed.medical.record.access.medicine_names import entries_under_names, nam
 from p2pmed.medical.record.named_things import NameUse, names_for
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
     from p2pmed.medical.runtime.views.store import Store
 
 SCHEMA: Final = (

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
 
 FILES: Final = (
     "names-*.index",

@@ -62,7 +62,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
 
 LACKING: Final = """CREATE TABLE IF NOT EXISTS lacking (place BLOB, view TEXT, patient BLOB,
     PRIMARY KEY (place, view, patient)) WITHOUT ROWID"""
@@ -383,7 +383,7 @@ class Follower:
         if entry.kind.startswith((*LINKS, "access.")):
             self._check_linked(patient)
         if entry.kind in (REFILE, NOTE):
-            is_named = self._node.patients.is_known(patient)
+            is_named = patient_row(self._node.state(), patient) is not None
             self.reset([patient] if is_named else self._holding(entry))
             return
         known = self.store.sql.execute(

@@ -46,7 +46,7 @@ from p2pmed.wire import codec
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
 
 log = logging.getLogger("p2pmed.node")
 

@@ -17,7 +17,7 @@ from p2pmed.ledger.stored_blocks import DurableState
 from p2pmed.medical.runtime.views.store import Store
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
 
 SCHEMA: Final = (
     """CREATE TABLE source (view TEXT, key BLOB, hash BLOB, PRIMARY KEY (view, key))

@@ -14,7 +14,7 @@ from p2pmed.medical.runtime.views.store import Store
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
 
 SCHEMA: Final = (
     """CREATE TABLE followed (log BLOB, view TEXT, next INT, last BLOB, PRIMARY KEY (log, view))

@@ -43,7 +43,7 @@ from p2pmed.medical.runtime.views.log_follower import Follower, is_ours, permiss
 from p2pmed.mesh.departures import is_beyond_point
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Viewed
+    from p2pmed.medical.access_context import Viewed
 
 log = logging.getLogger("p2pmed.node")
 

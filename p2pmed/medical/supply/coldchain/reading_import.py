@@ -10,8 +10,9 @@ import msgspec
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.columns import minute_text
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.importing.choices import Summary
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.countries.adoption import adopted

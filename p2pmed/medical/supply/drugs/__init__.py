@@ -48,7 +48,7 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.drugs.pack_trace import lot_standing, lots_on, patient_of
     from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
     from p2pmed.medical.supply.drugs.queries import UnitStatus, holders_of_lot, pedigree, shelf_of
-    from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code, typed_code
+    from p2pmed.medical.supply.drugs.questions import pack_shown, pack_thing, read_code
     from p2pmed.medical.supply.drugs.rows import (
         LOT_UNITS,
         LOTS,
@@ -139,7 +139,6 @@ __all__ = [
     "shipped_again",
     "take_from_shelf",
     "to_order",
-    "typed_code",
     "typed_expiry",
     "unit_key",
 ]

@@ -14,14 +14,15 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.supply.drugs.box_rules import PackBox, UnpackBox
 from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
 from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX
-from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code, typed_code
+from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
 from p2pmed.medical.supply.products import product_of
-from p2pmed.mesh.county_requests import Thing
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import join_sentences, say, say_count
 from p2pmed.values import Value, replace
 

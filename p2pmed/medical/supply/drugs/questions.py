@@ -16,6 +16,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import SET_82
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.countries import national_pack
 from p2pmed.medical.supply.drugs.codes import (
@@ -36,10 +37,9 @@ from p2pmed.medical.supply.drugs.rows import (
     lot_key,
     unit_key,
 )
-from p2pmed.mesh.county_requests import Thing
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say
 from p2pmed.values import replace
-from p2pmed.wire.keyboards import ascii_form
 
 GTIN_DIGITS: Final = 14
 """What is longer is no GTIN, but all that a scanner read."""
@@ -118,34 +118,6 @@ def pack_thing(desk: Desk, code: PackCode) -> Thing:
         keys=(PEDIGREE.key(key, b"\0"),),
         kept_at=place,
     )
-
-
-def typed_code(text: str) -> str:
-    """A lot or serial as it was typed, without the spaces around it and in ASCII's own digits.
-
-    Raises ``Invalid`` if no code can be so; packs are printed with spaces, which none has.
-    """
-    code = ascii_form(text).strip()
-    together = "".join(code.split())
-    if code != together and re.match(SET_82, together):
-        raise Invalid(
-            say(
-                "lot and serial numbers have no spaces: by {0}, did you mean {1}?",
-                repr(code),
-                repr(together),
-            ),
-            hint="type it without spaces; use spaces only between different serial numbers",
-        )
-    if code and not re.match(SET_82, code):
-        raise Invalid(
-            say(
-                "{0} is not a valid lot or serial number: use at most 20 characters (letters "
-                "without accents, digits and punctuation)",
-                repr(code[:40]),
-            ),
-            hint="are the keyboard and the scanner set to different languages?",
-        )
-    return code
 
 
 def _one(state: Readable, found: Sequence[PackCode], typed: dict[str, str]) -> PackCode:

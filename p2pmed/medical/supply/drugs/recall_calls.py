@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import STOCK
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.ledger.transaction import Entry
@@ -32,7 +32,7 @@ from p2pmed.medical.supply.drugs.answers import LotAccount, LotPatients, PackPat
 from p2pmed.medical.supply.drugs.argument_types import LotNumber, ScannedOrNamed
 from p2pmed.medical.supply.drugs.pack_trace import patient_of, shown_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
-from p2pmed.medical.supply.drugs.questions import read_code, typed_code
+from p2pmed.medical.supply.drugs.questions import read_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
 from p2pmed.medical.supply.drugs.sales import is_sale
 from p2pmed.medical.supply.drugs.unbooked_packs import late_hand_overs
@@ -40,6 +40,7 @@ from p2pmed.medical.supply.drugs.unlinkable_dispense import tell_patient, told_p
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.lots.recalls import code_on_label, is_a_name
 from p2pmed.medical.supply.stockbook import LotAccounts
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 

@@ -15,9 +15,9 @@ from p2pmed.aio.write_locks import hold_resource
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Card, Customer, DeviceKey, ReasonCode, Record
 from p2pmed.functions.as_of import OWN
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, COUNTER, PRESCRIBER, STOCK
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.kinds.fields import DAY_MS
@@ -89,7 +89,6 @@ from p2pmed.medical.supply.drugs.questions import (
     packs_apart,
     read_code,
     traced_thing,
-    typed_code,
 )
 from p2pmed.medical.supply.drugs.recall_calls import RecallCalls
 from p2pmed.medical.supply.drugs.rows import OPENED, SHIPMENTS, UNITS, Pack, unit_key
@@ -115,6 +114,7 @@ from p2pmed.medical.supply.stockbook import (
     read_some_notes,
     without_opened,
 )
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualification_fault
 from p2pmed.sentences import say

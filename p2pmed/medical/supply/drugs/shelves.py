@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import ReasonCode, When
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.kinds.fields import check_body
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.supply.drugs import shelf_formatters as words
 from p2pmed.medical.supply.drugs.argument_types import (
     Full,
@@ -33,13 +34,7 @@ from p2pmed.medical.supply.drugs.pack_disposal import (
 )
 from p2pmed.medical.supply.drugs.pack_trace import lots_on
 from p2pmed.medical.supply.drugs.queries import left_in, shelf_of, stock
-from p2pmed.medical.supply.drugs.questions import (
-    ask_which_pack,
-    full_size,
-    pack_thing,
-    read_code,
-    typed_code,
-)
+from p2pmed.medical.supply.drugs.questions import ask_which_pack, full_size, pack_thing, read_code
 from p2pmed.medical.supply.drugs.rows import OPENED, UNITS, Pack, UnitState, unit_key
 from p2pmed.medical.supply.drugs.shelf_answers import (
     CountedShelf,
@@ -53,7 +48,7 @@ from p2pmed.medical.supply.drugs.stock_lists import handed_over, picks
 from p2pmed.medical.supply.medicines.shared_answers import units_in_pack
 from p2pmed.medical.supply.stale_figures import is_behind
 from p2pmed.medical.supply.stockbook import Orders, PackLoss, expiring_here, without_opened
-from p2pmed.mesh.county_requests import Thing
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

@@ -7,13 +7,15 @@ from typing import Annotated, Any, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.medical.supply.drugs import pack_readings, typed_code
+from p2pmed.kinds.shown_things import Thing
+from p2pmed.medical.supply.drugs import pack_readings
 from p2pmed.medical.supply.equipment import formatters
 from p2pmed.medical.supply.equipment.answers import (
     Device,
@@ -45,7 +47,7 @@ from p2pmed.medical.supply.equipment.rules import (
     recalls_of,
 )
 from p2pmed.medical.supply.stockbook import norm, own_place, write
-from p2pmed.mesh.county_requests import Thing
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say

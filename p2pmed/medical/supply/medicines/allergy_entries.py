@@ -21,7 +21,7 @@ from p2pmed.medical.supply.medicines.starter import antigens
 from p2pmed.values import Redacted
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.supply.medicines.context import MedicinesContext
 
 NONE: Final = Coding(NONE_KNOWN, SNOMED_CT, "No known allergy")

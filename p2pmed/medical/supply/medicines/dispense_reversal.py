@@ -21,7 +21,7 @@ from p2pmed.medical.supply.medicines.lots.stock_deductions import Rows
 from p2pmed.medical.supply.medicines.stored_medication import order_in
 
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import Receipt
+    from p2pmed.functions.receipts import Receipt
     from p2pmed.medical.context import Records
     from p2pmed.medical.patient.chart import SourceRecord
     from p2pmed.medical.supply.medicines.context import MedicinesContext

@@ -18,7 +18,6 @@ from typing import Final, TypeAlias
 
 from p2pmed.errors import INPUT_ERRORS, InvalidArgument
 from p2pmed.medical.fhir.display.parts import one_line
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.dosing.notations import (
     NUMBER_WORDS,
@@ -81,6 +80,7 @@ from p2pmed.medical.supply.medicines.wishes import (
     unread_in,
     unread_of,
 )
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say
 from p2pmed.values import replace
 

@@ -19,9 +19,9 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Card, Patient, ReasonCode, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import verdict_lines
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import Says, act, counts_as
 from p2pmed.functions.lock_modes import TurnMode
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, COUNTER, PRESCRIBER, STOCK
 from p2pmed.functions.wide_parameters import OneOrMore
 from p2pmed.identity.persons import Countersignature, Signer

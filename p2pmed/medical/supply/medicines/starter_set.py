@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Invalid
-from p2pmed.functions.desk import Receipt
 from p2pmed.functions.function import CLINICS
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.medical.countries import country_at
 from p2pmed.medical.countries.adoption import Adopted

@@ -18,6 +18,7 @@ from p2pmed.functions.sheet_tables import LIST_CHARS_MAX
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.functions.typed_numbers import minor_units
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.medical.countries import country_of
 from p2pmed.medical.supply.drugs import look_up_pack, pack_thing, pedigree, read_code
 from p2pmed.medical.supply.medicines import shared_answers
@@ -59,7 +60,6 @@ from p2pmed.medical.supply.prices.rules import (
 from p2pmed.medical.supply.prices.services import FEE_CODE, service_code
 from p2pmed.medical.supply.prices.table_file import SHEET, loose_gtin, named_in, read_prices
 from p2pmed.medical.supply.products import product_of
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import Lookup
 from p2pmed.sentences import say, say_amount, say_check, say_count

@@ -10,7 +10,6 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_at, day_text
 from p2pmed.medical.supply.coldchain import Stay, holds_of
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.shops import facility_of, store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots
@@ -22,6 +21,7 @@ from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.rules import SHELVES, EndKind, MovementEnd
 from p2pmed.medical.supply.stockbook.stock_lookup import Goods as Typed
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import error_text, say, say_check
 
 Goods: TypeAlias = tuple[str, str]

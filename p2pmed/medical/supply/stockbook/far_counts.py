@@ -8,11 +8,11 @@ from typing import Annotated, Final
 from p2pmed.errors import Conflict
 from p2pmed.functions.function import Says
 from p2pmed.functions.importing.choices import how_to_answer
+from p2pmed.functions.importing.loads import running_load
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import StockItem
-from p2pmed.request import current_request
 from p2pmed.sentences import say
 
 FAR_TIMES: Final = 4
@@ -52,7 +52,7 @@ def ask_about_far_lots(lots: Sequence[str]) -> None:
         return
     named = join_parts(" · ", lots[:NAMED_MAX])
     asked = say("{0}. Are the numbers right? (lots affected: {1})", named, len(lots))
-    if (run := current_request().load) is None:
+    if (run := running_load()) is None:
         raise _far(asked)
     if not run.choices.ask("/far", asked, ("yes",), holds_for="file"):
         hint = how_to_answer("/far", ("yes",))

@@ -20,7 +20,7 @@ from p2pmed.functions.columns import verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.cells import Cells, read_each
-from p2pmed.functions.importing.loads import begin
+from p2pmed.functions.importing.loads import begin, running_load
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.functions.roles import STOCK
@@ -67,7 +67,6 @@ from p2pmed.medical.supply.stockbook.rules import (
 from p2pmed.medical.supply.stockbook.sent_goods import came_without_note, on_its_way, was_sent
 from p2pmed.medical.supply.stockbook.table_lines import StockTableLine, StockTableLines, stock_sheet
 from p2pmed.medical.supply.stockbook.views import moves_of_lot
-from p2pmed.request import current_request
 from p2pmed.sentences import say, say_check
 from p2pmed.values import Value, replace
 
@@ -354,7 +353,7 @@ def _ask_about_dates(desk: Desk, lots: _Lots, new: Sequence[_Goods]) -> None:
         join_parts(" ", named),
         len(found),
     )
-    if (run := current_request().load) is None:
+    if (run := running_load()) is None:
         hint = "correct the file, or say that its dates are right (--sure)"
         raise ExpiryInDoubt(asked, hint=hint)
     run.choices.ask("/expiry", asked, ("yes",), holds_for="file")
@@ -529,7 +528,7 @@ class MonthlyTables:
     async def _lots(
         self, sheet: Sheet, table: str, *, may_be_sent: bool = True
     ) -> tuple[_Lots, IgnoredContent]:
-        is_asked = current_request().load is not None
+        is_asked = running_load() is not None
         read = partial(
             _read,
             sheet=sheet,
@@ -651,7 +650,7 @@ class MonthlyTables:
         is_fact = day < desk.days.this_day()  # that shelf cannot be counted again
         if not (sure or is_fact):
             ask_about_far_lots([*_far_from_book(lots, await desk.reading(table, compare))])
-        if (run := current_request().load) is None or run.writes:
+        if (run := running_load()) is None or run.writes:
             note_saved_so_far(say("what patients got today"), say("load the table again"))
             for code in sorted(lots.items.keys() & {item for _, item, _ in unbooked(desk)}):
                 await self._node.medicines.loose.book(item=code)

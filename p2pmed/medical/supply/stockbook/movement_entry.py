@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from p2pmed.errors import Conflict, Invalid
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import day_text, validated_body
 from p2pmed.medical.fhir.display import parts
 from p2pmed.medical.supply.shops import store_place

@@ -8,9 +8,10 @@ from typing import Annotated, Any, Final
 from p2pmed.errors import Invalid
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, verdict_lines
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.importing.published_loads import write_table
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY
 from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.functions.table_files import IgnoredContent, left_out_lines

@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Day, Patient
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far, saving, undone
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, STOCK
 from p2pmed.functions.typed_lookups import find_one, own_place, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate

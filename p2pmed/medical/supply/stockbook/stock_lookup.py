@@ -12,7 +12,7 @@ from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.medical.countries import national_pack
-from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typed_expiry
+from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_expiry
 from p2pmed.medical.supply.medicines.earlier.old_items import code_for
 from p2pmed.medical.supply.medicines.formulary import medicines_at
 from p2pmed.medical.supply.shops import facility_of, shop_of, shops_at
@@ -22,6 +22,7 @@ from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
 from p2pmed.medical.supply.stockbook.reasons import MovementReason
 from p2pmed.medical.supply.stockbook.rules import EndKind, MovementEnd, StockItem
 from p2pmed.medical.supply.stockbook.short_names import NAME_CHARS_MAX
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 

@@ -22,7 +22,7 @@ from p2pmed.functions.sheet_files import csv_of
 from p2pmed.functions.sheet_tables import LIST_LINES_MAX, Sheet
 from p2pmed.functions.typed_lookups import day_text, own_place, validated_body
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.supply.drugs import typed_code, typed_expiry
+from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.medicines import formulary, shared_answers
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit as MedicineUnit
 from p2pmed.medical.supply.medicines.dosing.quantities import unit_in
@@ -53,6 +53,7 @@ from p2pmed.medical.supply.stockbook.quantities import (
 from p2pmed.medical.supply.stockbook.queries import item_of, stock_items
 from p2pmed.medical.supply.stockbook.rules import EndKind, StockItem, StockPacks, Unit
 from p2pmed.medical.supply.stockbook.stock_lists import prepare
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Wire

@@ -12,8 +12,9 @@ from typing import Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import Day
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.typed_lookups import find_one, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate

@@ -7,14 +7,15 @@ from typing import Annotated, Final
 
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.argument_types import When
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import ANYBODY, STOCK
 from p2pmed.functions.typed_lookups import find_one, moment_text, validated_body
 from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore
 from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, write
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.medical.supply.waste import formatters
 from p2pmed.medical.supply.waste.answers import Bags, HandedOver, Sealed, Treated
 from p2pmed.medical.supply.waste.rules import (

@@ -22,10 +22,10 @@ from p2pmed.engine import Instant
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.scopes import NO_END
 from p2pmed.identity.credentials import place_covers
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.copies import TAKE, has_copies
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.questions import Lookup

@@ -11,10 +11,10 @@ from itertools import islice
 from typing import Final
 
 from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.lost_work import revived_from
 from p2pmed.mesh.postponed_steps import is_postponed
 from p2pmed.mesh.questions import RESULT, Lookup

@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import CorruptRow, DecodeError
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.revisions import add_revision
 from p2pmed.ledger.state import Layer, Readable, Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.mesh.copies import forget_copy
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.questions import question_of
 from p2pmed.replica.basics import NodeBasics

@@ -15,8 +15,8 @@ import msgspec
 from p2pmed.engine import Instant, earliest
 from p2pmed.errors import DecodeError
 from p2pmed.gossip.engine import GossipEngine
+from p2pmed.kinds.shown_things import Thing
 from p2pmed.limits import BATCH_BYTES_MAX
-from p2pmed.mesh.county_requests import Thing
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import Conflict, NotFound
 from p2pmed.functions.answers import Written
 from p2pmed.functions.argument_types import Record
 from p2pmed.functions.function import act
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import day_of
 from p2pmed.medical.care.visits import formatters

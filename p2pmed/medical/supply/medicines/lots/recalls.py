@@ -6,10 +6,10 @@ from functools import partial
 from typing import Final
 
 from p2pmed.errors import NotFound
-from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.receipts import Receipt
 from p2pmed.functions.typed_lookups import validated_body
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls, doubt_text
 from p2pmed.medical.supply.medicines.names import OTHER
@@ -25,6 +25,7 @@ from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import SHELVES, EndKind, balances_at, find_goods
 from p2pmed.medical.supply.stockbook.lot_names import lot_number
 from p2pmed.medical.supply.stockbook.rules import Held
+from p2pmed.medical.supply.typed_lots import typed_code
 from p2pmed.mesh.membership import member
 from p2pmed.request import running_call
 from p2pmed.sentences import join_sentences, say

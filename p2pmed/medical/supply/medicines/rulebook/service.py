@@ -12,6 +12,7 @@ import msgspec
 from p2pmed.errors import Conflict, Invalid, NotFound
 from p2pmed.functions.answers import plain
 from p2pmed.functions.importing.choices import Summary
+from p2pmed.functions.importing.loads import running_load
 from p2pmed.functions.importing.published_loads import write_table
 from p2pmed.functions.roles import ADMINISTRATOR, PRESCRIBER, StaffRole
 from p2pmed.functions.sheet_files import file_of
@@ -55,7 +56,6 @@ from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.table_file import facts_in_transactions
 from p2pmed.medical.supply.medicines.tables import MedicineFacts, Substance, substances
 from p2pmed.mesh.membership import member
-from p2pmed.request import current_request
 from p2pmed.sentences import say
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import replace
@@ -193,7 +193,7 @@ class RuleKeeper:
         by = starter.confirmed_by(state, self._place, StarterPart.MEDICINES) or ""
         after = book_of([*stays, *new], by, country_at(state, self._place).code)
         changes = tuple(changes_between(self._owned.rules, after.rules))
-        if (run := current_request().load) is not None:
+        if (run := running_load()) is not None:
             summary = run.summary or Summary(lines=len(changes))
             run.summary = replace(summary, told=(*change_lines(plain(changes)), *summary.told))
         return changes

@@ -19,6 +19,7 @@ from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.functions.importing.choices import fingerprint
 from p2pmed.functions.importing.column_mapping import MappedSheet, Row
 from p2pmed.functions.importing.fields import SKIP, folded_name
+from p2pmed.functions.importing.loads import running_load
 from p2pmed.functions.typed_numbers import typed_number, whole_number
 from p2pmed.medical.catalogue import ConceptRow
 from p2pmed.medical.supply.medicines import formulary
@@ -63,7 +64,6 @@ from p2pmed.medical.supply.stockbook.quantities import (
 )
 from p2pmed.medical.supply.stockbook.rules import StockItem
 from p2pmed.medical.supply.stockbook.rules import Unit as PackUnit
-from p2pmed.request import current_request
 from p2pmed.sentences import join_sentences, say, say_amount
 from p2pmed.values import Mutable, Value, replace
 
@@ -196,7 +196,7 @@ class LineKind(Mutable, kw_only=True):
 
 def decided() -> Decided:
     """What the step has decided for the running load; nothing if the call is a direct one."""
-    run = current_request().load
+    run = running_load()
     found = run.choices.decided if run else None
     return found if isinstance(found, Decided) else Decided({}, {}, [], set())
 
