@@ -64,6 +64,7 @@ from p2pmed.medical.care.consultations.rules import (
 )
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE, Files, attached, write_attached
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,
@@ -72,7 +73,6 @@ from p2pmed.medical.record.access.case_texts import (
     sealed_drafts,
 )
 from p2pmed.medical.record.access.ended_access import is_stopped
-from p2pmed.medical.record.access.files import FHIR_TYPE, Files, attached, write_attached
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.parties import refuse_leaver
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys

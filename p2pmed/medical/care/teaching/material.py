@@ -21,8 +21,8 @@ from p2pmed.medical.fhir.display import resource_description
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 from p2pmed.medical.fhir.json import parse_json
 from p2pmed.medical.patient.attachments import BYTES_MAX
+from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE
 from p2pmed.medical.patient.chart import spoken_age
-from p2pmed.medical.record.access.files import FHIR_TYPE
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.access.refiled_categories import refilings
 from p2pmed.medical.record.attachments import Link, attached_in

@@ -59,8 +59,8 @@ from p2pmed.medical.care.teaching.rules import (
     is_person_erased,
 )
 from p2pmed.medical.fhir.labels import NARROWEST
+from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE, SHORT_BYTES_MAX, write_attached
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
-from p2pmed.medical.record.access.files import FHIR_TYPE, SHORT_BYTES_MAX, write_attached
 from p2pmed.medical.record.access.patient_keys import speaking_for
 from p2pmed.medical.record.attachments import DICOM, attached_in
 from p2pmed.medical.record.erasure_rules import ShredReason

@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import Invalid
-from p2pmed.medical.record.access import files
-from p2pmed.medical.record.access.files import FHIR_TYPE, attached, write_attached
+from p2pmed.medical.patient.attachments import case_files
+from p2pmed.medical.patient.attachments.case_files import FHIR_TYPE, attached, write_attached
 from p2pmed.medical.record.keys.case_keys import Attachment
 
 
 async def test_short_files_go_inside_and_long_ones_beside_the_case(shared, tmp_path, monkeypatch):
     """Whoever lacks a long one is told its name. No name leaves the folder."""
     clinic, hospital, patient, _ = shared
-    monkeypatch.setattr(files, "SHORT_BYTES_MAX", 4)
+    monkeypatch.setattr(case_files, "SHORT_BYTES_MAX", 4)
     short, long, here, there = (tmp_path / each for each in ("a.txt", "b.txt", "here", "there"))
     short.write_bytes(b"four")
     long.write_bytes(b"five.")
