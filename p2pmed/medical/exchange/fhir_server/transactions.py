@@ -35,7 +35,6 @@ from p2pmed.medical.fhir.rest.reference_names import THINGS
 from p2pmed.medical.fhir.rest.served_resources import CHOSEN, instant, led_to, references
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_withdrawn
-from p2pmed.medical.patient.closing.findings import Arriving
 from p2pmed.medical.patient.importing.filed_records import (
     FiledRecord,
     filed_rows,
@@ -48,6 +47,7 @@ from p2pmed.medical.patient.importing.subjects import check_days, check_entries
 from p2pmed.medical.patient.importing.way_back import Said, lacks_keys, lasting_id, self_contained
 from p2pmed.medical.record.access.record_category import decide_each, record_sealer
 from p2pmed.medical.record.access.returned_records import going_back, result_drafts, sealed_result
+from p2pmed.medical.record.arriving_resources import Arriving
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keys.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft

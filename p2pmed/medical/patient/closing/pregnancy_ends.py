@@ -25,8 +25,8 @@ from p2pmed.medical.record.policy import SENSITIVE
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.closing.context import ClosingContext
-    from p2pmed.medical.patient.closing.findings import Arriving
-    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.patient.timelines.items import TimelineItem
+    from p2pmed.medical.record.arriving_resources import Arriving
 
 type Ending = tuple[bytes, Category]
 """The FHIR that ends a pregnancy, and its restricted category."""
