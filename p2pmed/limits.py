@@ -66,20 +66,20 @@ assert BLOCK_TIPS_MAX * 96 < BLOCK_CONTENT_BYTES_MAX < FRAME_BYTES_MAX - 16 * 10
 VALIDATORS_MAX: Final = 20
 """Seats in one mesh; the certificate's bitmap and the message count are sized for it."""
 
-LANES_MAX: Final = 65_536
+AUTHOR_LOGS_MAX: Final = 65_536
 """Author logs one node keeps."""
 
 INCARNATIONS_MAX: Final = 64
 """Logs of one device: each restored backup opens one more. Else one member fills the table."""
 
-assert LANES_MAX > INCARNATIONS_MAX
+assert AUTHOR_LOGS_MAX > INCARNATIONS_MAX
 
 VILLAGES_MAX: Final = 2_048
 """Ledgers of others that one node keeps, unless the setting ``mesh.villages_max`` says more."""
 LEDGERS_MAX: Final = 16_384
 """The most that this setting allows: four devices each fill the table of logs."""
 
-assert VILLAGES_MAX <= LEDGERS_MAX < LANES_MAX
+assert VILLAGES_MAX <= LEDGERS_MAX < AUTHOR_LOGS_MAX
 
 CREDENTIAL_CHAIN_MAX: Final = 3
 """Authority, county, clinic."""

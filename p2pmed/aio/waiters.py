@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable
 
 from p2pmed.aio.write_locks import out_of_turn
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.request import current_request
 from p2pmed.values import Value
 
@@ -28,7 +28,7 @@ class Waiters:
     """
 
     def __init__(self) -> None:
-        self._waiting: dict[tuple[LaneKey, bool], dict[asyncio.Future[None], _Wait]] = {}
+        self._waiting: dict[tuple[LogKey, bool], dict[asyncio.Future[None], _Wait]] = {}
         self._failed: BaseException | None = None
 
     async def until(
@@ -48,7 +48,7 @@ class Waiters:
         if self._failed is not None:
             raise self._failed  # nothing moves any more
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        key = entry.lane, copies
+        key = entry.log_key, copies
         waiting = self._waiting.setdefault(key, {})
         waiting[future] = _Wait(entry.seq, answered)
         try:
@@ -64,16 +64,16 @@ class Waiters:
             if not waiting:
                 del self._waiting[key]
 
-    def moved(self, lane: LaneKey, next_seq: int, *, copies: bool = False) -> None:
+    def moved(self, log_key: LogKey, next_seq: int, *, copies: bool = False) -> None:
         """A ledger has ordered this log below ``next_seq``, or with ``copies`` a peer holds it."""
-        for future, wait in self._waiting.get((lane, copies), {}).items():
+        for future, wait in self._waiting.get((log_key, copies), {}).items():
             if wait.seq < next_seq and not future.done() and wait.answered():
                 future.set_result(None)
 
     def moved_all(self) -> None:
         """Anything may have changed."""
-        for lane, copies in self._waiting:
-            self.moved(lane, sys.maxsize, copies=copies)
+        for log_key, copies in self._waiting:
+            self.moved(log_key, sys.maxsize, copies=copies)
 
     def fail(self, error: BaseException) -> None:
         """The node stops: everybody who waits is told, and whoever will."""

@@ -214,7 +214,7 @@ class Core:
         )
         yield writer.header()
         seq, told = self._told
-        yield from writer.lane(node.own_log, seq, self.news().entries)
+        yield from writer.author_log(node.own_log, seq, self.news().entries)
         yield writer.ledger(codec.encode(home.founding))
         for height in range(told + 1, home.chain.height + 1):
             stored = home.chain.block_at(height)

@@ -166,7 +166,7 @@ async def _settled(node: Node, pending_max: int) -> None:
     assert home is not None
     while True:
         ordered = home.chain.ordered_next
-        if sum(end - ordered(lane) for lane, end in logs.frontier()) <= pending_max:
+        if sum(end - ordered(log_key) for log_key, end in logs.frontier()) <= pending_max:
             return
         await asyncio.sleep(0.005)
 
@@ -189,8 +189,8 @@ def _spread(node: Node) -> Iterator[Entry]:
     """Entries from all over the logs."""
     logs = node.inner.core.logs
     for part in range(LOOKS):
-        for lane, end in logs.frontier():
-            entry = logs.entry(lane, end * part // LOOKS)
+        for log_key, end in logs.frontier():
+            entry = logs.entry(log_key, end * part // LOOKS)
             if entry is not None:
                 yield entry
 

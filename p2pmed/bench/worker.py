@@ -89,7 +89,7 @@ class Worker:
         """How many entries are here, and how many of them are final."""
         core = self._node.inner.core
         home, logs = core.home, core.logs.frontier()
-        final = sum(home.chain.ordered_next(lane) for lane, _ in logs) if home else 0
+        final = sum(home.chain.ordered_next(log_key) for log_key, _ in logs) if home else 0
         return {"entries": _entries(self._node), "final": final}
 
     async def written(self) -> dict[str, Any]:

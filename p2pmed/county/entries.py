@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from p2pmed.county.database import Sql, fetch_rows
 from p2pmed.county.months import month_of, open_months
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey
 from p2pmed.wire import cose
 
 COPY: Final = (
@@ -55,21 +55,23 @@ def without_key(entry: Entry) -> bytes:
     return cose.with_loose(entry.raw) if entry.loose else entry.raw
 
 
-async def ends(sql: Sql, lanes: Iterable[LaneKey] | None, lock: str = "") -> dict[LaneKey, End]:
+async def ends(sql: Sql, author_logs: Iterable[LogKey] | None, lock: str = "") -> dict[LogKey, End]:
     """Where these logs end, or all; unknown ones are left out."""
     query, values = "SELECT key, number, next_seq, head FROM p2pmed.log", None
-    if lanes is not None:
+    if author_logs is not None:
         query += f" WHERE key = ANY(%s) ORDER BY key {lock}"
-        values = ([lane.to_bytes() for lane in lanes],)
+        values = ([log_key.to_bytes() for log_key in author_logs],)
     return {
-        LaneKey.from_bytes(key): End(*rest) for key, *rest in await fetch_rows(sql, query, values)
+        LogKey.from_bytes(key): End(*rest) for key, *rest in await fetch_rows(sql, query, values)
     }
 
 
-async def append(sql: Sql, runs: Mapping[LaneKey, Sequence[Place]]) -> dict[LaneKey, End]:
+async def append(sql: Sql, runs: Mapping[LogKey, Sequence[Place]]) -> dict[LogKey, End]:
     """Append what continues each log; where the known ones end then."""
     months = await _months(sql, (place.entry for run in runs.values() for place in run))
-    if new := sorted(lane.to_bytes() for lane, run in runs.items() if run and run[0].seq == 0):
+    if new := sorted(
+        log_key.to_bytes() for log_key, run in runs.items() if run and run[0].seq == 0
+    ):
         await sql.execute(
             "INSERT INTO p2pmed.log (key, head) SELECT unnest(%s::bytea[]), %s"
             " ON CONFLICT DO NOTHING",
@@ -78,14 +80,14 @@ async def append(sql: Sql, runs: Mapping[LaneKey, Sequence[Place]]) -> dict[Lane
     found = await ends(sql, runs, "FOR UPDATE")
     taken: list[tuple[int, Place]] = []
     grown = []
-    for lane, (number, next_seq, head) in found.items():
-        for place in runs[lane]:
+    for log_key, (number, next_seq, head) in found.items():
+        for place in runs[log_key]:
             if (place.seq, place.prev) == (next_seq, head):
                 taken.append((number, place))
                 next_seq, head = place.seq + 1, place.id
-        if next_seq > found[lane].next_seq:
-            found[lane] = End(number, next_seq, head)
-            grown.append(found[lane])
+        if next_seq > found[log_key].next_seq:
+            found[log_key] = End(number, next_seq, head)
+            grown.append(found[log_key])
     if not taken:
         return found
     await _copy(sql, months, [(log, place.entry) for log, place in taken if place.entry])

@@ -15,7 +15,7 @@ from p2pmed.county.database import Sql, fetch_rows
 from p2pmed.county.months import must_be_closed
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, proof_of
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.transfer.bundle import BundleWriter, bundle_external
 from p2pmed.wire import codec, cose
 
@@ -47,13 +47,15 @@ async def export(
     counts = {"entries": 0, "blocks": 0}
     await write(writer.header())
     for number, key in await fetch_rows(sql, "SELECT number, key FROM p2pmed.log ORDER BY key"):
-        lane = LaneKey.from_bytes(key)
+        log_key = LogKey.from_bytes(key)
         async for page in _pages(sql, "entry", "log", "seq", number, month):
             counts["entries"] += len(page)
-            await write(b"".join(p for run in _runs(page) for p in writer.lane(lane, *run)))
+            await write(
+                b"".join(p for run in _runs(page) for p in writer.author_log(log_key, *run))
+            )
         query = "SELECT seq, raw FROM p2pmed.fork WHERE log = %s ORDER BY seq, id"
         for seq, raw in await fetch_rows(sql, query, (number,)) if month is None else ():
-            await write(b"".join(writer.lane(lane, seq, [raw])))
+            await write(b"".join(writer.author_log(log_key, seq, [raw])))
     query = "SELECT number, id, founding FROM p2pmed.ledger ORDER BY is_county, number"
     for number, ledger, founding in await fetch_rows(sql, query):
         await write(writer.ledger(founding))

@@ -29,7 +29,7 @@ from p2pmed.county.database import Database, DatabaseError, Sql, as_trouble, fet
 from p2pmed.county.entries import NOWHERE, End, Place
 from p2pmed.county.months import month_of, open_months
 from p2pmed.ledger.block import decode_body
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import anchored_height, closed_into
 from p2pmed.mesh.seats import nodes_of
@@ -59,7 +59,7 @@ class Feeder:
 
     def __init__(self, node: Node, database: Database) -> None:
         self._node, self._database = node, database
-        self._grown: dict[LaneKey, None] = {}
+        self._grown: dict[LogKey, None] = {}
         self._wake = asyncio.Event()
         self._waiting: list[asyncio.Future[None]] = []
         self._is_writing = False
@@ -81,7 +81,7 @@ class Feeder:
 
     def heard(self, stored: Sequence[Entry]) -> None:
         """Entries became durable at the seat."""
-        self._grown |= dict.fromkeys(entry.lane for entry in stored)
+        self._grown |= dict.fromkeys(entry.log_key for entry in stored)
         self._wake.set()
 
     async def committed(self) -> None:
@@ -118,11 +118,11 @@ class Feeder:
             if is_due:
                 await self._look(now)
             grown, self._grown = self._grown, {}
-            wanted = {lane: self._core.logs.next_seq(lane) for lane in grown}
+            wanted = {log_key: self._core.logs.next_seq(log_key) for log_key in grown}
             while wanted:
                 some = dict(islice(wanted.items(), LOGS_AT_ONCE))
-                for lane in await self._database.run(partial(self._write_entries, some)):
-                    del wanted[lane]
+                for log_key in await self._database.run(partial(self._write_entries, some)):
+                    del wanted[log_key]
             self._is_writing = False
             while waiting:
                 if not (each := waiting.pop()).done():
@@ -173,11 +173,11 @@ class Feeder:
 
     async def _compare(self, sql: Sql) -> None:
         logs, found = self._core.logs, await entries.ends(sql, None)
-        for lane in logs:
-            end = found.get(lane.key, NOWHERE)
-            differs = end.next_seq == lane.next_seq and end.head != lane.head
-            if end.next_seq < lane.durable_next or differs or lane.frozen:
-                self._grown[lane.key] = None
+        for author_log in logs:
+            end = found.get(author_log.key, NOWHERE)
+            differs = end.next_seq == author_log.next_seq and end.head != author_log.head
+            if end.next_seq < author_log.durable_next or differs or author_log.frozen:
+                self._grown[author_log.key] = None
         rows = await fetch_rows(sql, "SELECT id, height, anchored FROM p2pmed.ledger")
         self._ledgers = {ledger: (height, anchored) for ledger, height, anchored in rows}
 
@@ -188,62 +188,65 @@ class Feeder:
         rows = await fetch_rows(sql, query, (*self._missing_from, ENTRIES_AT_ONCE))
         self._missing_from = rows[-1][:2] if len(rows) == ENTRIES_AT_ONCE else (0, 0)
         logs = self._core.logs
-        came = [(n, e) for n, seq, key in rows if (e := logs.entry(LaneKey.from_bytes(key), seq))]
+        came = [(n, e) for n, seq, key in rows if (e := logs.entry(LogKey.from_bytes(key), seq))]
         if came:
             await entries.fill(sql, came)
 
     # --- entries ------------------------------------------------------------------------------
 
-    async def _write_entries(self, wanted: dict[LaneKey, int], sql: Sql) -> list[LaneKey]:
+    async def _write_entries(self, wanted: dict[LogKey, int], sql: Sql) -> list[LogKey]:
         """Write a batch of the logs up to their ``wanted`` ends; those that are done."""
         logs, found = self._core.logs, await entries.ends(sql, wanted)
-        runs: dict[LaneKey, list[Place]] = {}
-        done: list[LaneKey] = []
+        runs: dict[LogKey, list[Place]] = {}
+        done: list[LogKey] = []
         count = size = 0
-        for lane, next_seq in wanted.items():
-            end, held = found.get(lane, NOWHERE), logs.lane(lane)
+        for log_key, next_seq in wanted.items():
+            end, held = found.get(log_key, NOWHERE), logs.author_log(log_key)
             is_ours = (
-                not 0 < end.next_seq <= next_seq or logs.id_at(lane, end.next_seq - 1) == end.head
+                not 0 < end.next_seq <= next_seq
+                or logs.id_at(log_key, end.next_seq - 1) == end.head
             )
             if not is_ours and held is not None and not held.frozen:
-                await self._cut_back(sql, lane, end)
+                await self._cut_back(sql, log_key, end)
                 return done
             if not is_ours or end.next_seq >= next_seq:
                 if held is not None and held.frozen:
-                    await entries.keep_forks(sql, end.number, self._evidence(lane))
-                done.append(lane)
+                    await entries.keep_forks(sql, end.number, self._evidence(log_key))
+                done.append(log_key)
                 continue
             head = end.head
             for seq in range(end.next_seq, next_seq):
                 if count >= ENTRIES_AT_ONCE or size >= BYTES_AT_ONCE:
                     break
-                entry = logs.entry(lane, seq)
-                place = Place(seq, head, entry.id if entry else logs.id_at(lane, seq) or b"", entry)
-                runs.setdefault(lane, []).append(place)
+                entry = logs.entry(log_key, seq)
+                place = Place(
+                    seq, head, entry.id if entry else logs.id_at(log_key, seq) or b"", entry
+                )
+                runs.setdefault(log_key, []).append(place)
                 head, count, size = place.id, count + 1, size + len(entry.raw if entry else b"")
-        for lane, end in (await entries.append(sql, runs) if runs else {}).items():
-            held = logs.lane(lane)
-            is_whole = end.next_seq >= wanted[lane] and end.head == runs[lane][-1].id
+        for log_key, end in (await entries.append(sql, runs) if runs else {}).items():
+            held = logs.author_log(log_key)
+            is_whole = end.next_seq >= wanted[log_key] and end.head == runs[log_key][-1].id
             if is_whole and not (held and held.frozen):
-                done.append(lane)
+                done.append(log_key)
         return done
 
-    def _evidence(self, lane: LaneKey) -> Iterator[Entry]:
+    def _evidence(self, log_key: LogKey) -> Iterator[Entry]:
         """Both entries of each place at which a log has forked."""
         logs = self._core.logs
-        for raw in logs.forks(lane):
+        for raw in logs.forks(log_key):
             yield (other := open_entry(raw, network=self._node.network))
-            yield from logs.entries(lane, other.seq, other.seq + 1)
+            yield from logs.entries(log_key, other.seq, other.seq + 1)
 
-    async def _cut_back(self, sql: Sql, lane: LaneKey, end: End) -> None:
+    async def _cut_back(self, sql: Sql, log_key: LogKey, end: End) -> None:
         """Take another branch than the seat's out of a log."""
         logs = self._core.logs
         query = """SELECT seq, id FROM p2pmed.entry WHERE log = %s AND seq < %s
             ORDER BY seq DESC LIMIT %s"""
         rows = await fetch_rows(sql, query, (end.number, end.next_seq, ENTRIES_AT_ONCE))
-        other = [seq for seq, name in rows if logs.id_at(lane, seq) != name]
+        other = [seq for seq, name in rows if logs.id_at(log_key, seq) != name]
         next_seq = min(other, default=end.next_seq - 1)
-        head = logs.id_at(lane, next_seq - 1) or GENESIS_PREV
+        head = logs.id_at(log_key, next_seq - 1) or GENESIS_PREV
         if len(other) == ENTRIES_AT_ONCE:  # it goes further down: the next pass sees that
             head = bytes(len(head))
         await entries.cut_back(sql, end.number, next_seq, head)

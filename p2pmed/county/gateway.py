@@ -52,12 +52,12 @@ from p2pmed.gossip.overlay_messages import Relay as Relayed
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Registry
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.mesh.membership import KINDS, CredentialOpener, LogOpen
 from p2pmed.node.home.config import DEFAULT_PORT, Config, read_config
 from p2pmed.node.home.setup import read_chain
 from p2pmed.replica.network.messages import decode_message
-from p2pmed.replica.transfer.bundle import BundleReader, LaneFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BundleReader
 from p2pmed.sentences import say
 from p2pmed.storage.files import GATEWAY, replace_file
 from p2pmed.storage.home import DATABASE, HomeFile, read_home
@@ -208,8 +208,10 @@ class Gateway:
         """What finds the queue full is lost, as between any two nodes: gossip repairs it."""
         while True:
             message = await relay.receive()
-            lane = message[:1]
-            self.links.send(peer, message[1:], control=lane == wire.CONTROL, idle=lane == wire.IDLE)
+            log_key = message[:1]
+            self.links.send(
+                peer, message[1:], control=log_key == wire.CONTROL, idle=log_key == wire.IDLE
+            )
 
     # --- bundles ------------------------------------------------------------------------------
 
@@ -225,9 +227,11 @@ class Gateway:
                     size += len(chunk)
                     if size > BUNDLE_BYTES_MAX:
                         raise too_large()
-                    lanes = (each for each in reader.feed(chunk) if isinstance(each, LaneFrame))
+                    author_logs = (
+                        each for each in reader.feed(chunk) if isinstance(each, AuthorLogFrame)
+                    )
                     with contextlib.suppress(DecodeError):  # the seat names it in the answer
-                        await self._commit([raw for each in lanes for raw in each.entries])
+                        await self._commit([raw for each in author_logs for raw in each.entries])
                     await relay.send(wire.MORE + chunk)
                 await relay.send(wire.LAST)
                 raw = b""
@@ -249,10 +253,10 @@ class Gateway:
         opened = [open_entry(raw, network=self.network) for raw in raws]
         if not await asyncio.to_thread(_are_signed, opened):
             raise DecodeError("a signature that does not hold")
-        runs: dict[LaneKey, list[Place]] = {}
+        runs: dict[LogKey, list[Place]] = {}
         for entry in opened:
             if entry.seq or self._opens_log(entry):
-                runs.setdefault(entry.lane, []).append(entries.place_of(entry))
+                runs.setdefault(entry.log_key, []).append(entries.place_of(entry))
         for left in reversed(range(TRIES)):
             try:
                 await self.database.run(partial(self._append, runs))
@@ -270,7 +274,7 @@ class Gateway:
         body = self._registry.body(entry)
         return isinstance(body, LogOpen) and self._opener(body.chain, entry.author) is not None
 
-    async def _append(self, runs: dict[LaneKey, list[Place]], sql: Sql) -> None:
+    async def _append(self, runs: dict[LogKey, list[Place]], sql: Sql) -> None:
         await schema.check(sql, self.network)
         await entries.append(sql, runs)
 

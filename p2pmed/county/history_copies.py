@@ -27,11 +27,11 @@ from p2pmed.county.store import Store, Unreadable, read_access
 from p2pmed.county.store_pieces import Piece, read_piece
 from p2pmed.errors import DecodeError, OutOfReach, StorageError
 from p2pmed.extras import Extra
-from p2pmed.ledger.author_log import LaneRow
+from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.history import KEY_BYTES, RUN, Rows, Run, hash_of, key_in, runs_of
 from p2pmed.ledger.spans import rows_in
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
-from p2pmed.limits import LANES_MAX
+from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.storage.home import DATABASE
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.wire import codec
@@ -126,8 +126,10 @@ class Copies:
         if name[0] == Space.BLOCK:
             return name[1:-8]
         if name[1:-8] not in self._logs:
-            rows = near.scan(Space.LANE, b"", b"\xff" * 49, limit=LANES_MAX)
-            self._logs = {codec.decode(raw, LaneRow).number.to_bytes(4): key for key, raw in rows}
+            rows = near.scan(Space.LANE, b"", b"\xff" * 49, limit=AUTHOR_LOGS_MAX)
+            self._logs = {
+                codec.decode(raw, AuthorLogRow).number.to_bytes(4): key for key, raw in rows
+            }
         return self._logs.get(name[1:-8], b"")
 
     def read(self, near: Rows, name: bytes, run: Run) -> Found:

@@ -51,7 +51,7 @@ from p2pmed.county.store_pieces import Holds, put_piece, read_piece
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.traits import Trait
-from p2pmed.ledger.author_log import Lane, place_of
+from p2pmed.ledger.author_log import AuthorLog, place_of
 from p2pmed.ledger.history import RUN, Run, key_in, run_at, run_name, runs_of
 from p2pmed.ledger.spans import rows_in, spans_of
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, newest_time_ms, next_epoch
@@ -148,14 +148,18 @@ class HistoryKeeper:
             return
         before_ms = self._node.desk.clock.wall_ms() - days * DAY_MS
         owners = [
-            *((Space.ENTRY, lane.number.to_bytes(4), lane) for lane in core.logs),
+            *((Space.ENTRY, log_key.number.to_bytes(4), log_key) for log_key in core.logs),
             *((Space.BLOCK, ledger, None) for ledger in core.chains.ledgers),
         ]
-        for space, owner, lane in owners:
+        for space, owner, log_key in owners:
             last = next(runs_of(self._near, space, owner, owner + b"\xff", reverse=True), None)
             end = int.from_bytes(last[0][-8:]) + 2 * RUN if last else RUN
             while self._is_steady(home) and bytes([space]) + owner not in lacking:
-                ms = self._ordered_ms(home, lane, end) if lane else self._block_ms(home, owner, end)
+                ms = (
+                    self._ordered_ms(home, log_key, end)
+                    if log_key
+                    else self._block_ms(home, owner, end)
+                )
                 if ms is None or (days and ms > before_ms):
                     break
                 yield run_name(space, owner + (end - 1).to_bytes(8))
@@ -166,14 +170,14 @@ class HistoryKeeper:
         core = self._node.inner.core
         return core.home is home and not (home.halted or core.is_placing)
 
-    def _ordered_ms(self, home: LocalLedger, lane: Lane, end: int) -> int | None:
+    def _ordered_ms(self, home: LocalLedger, author_log: AuthorLog, end: int) -> int | None:
         """When the county ordered a log beyond ``end``; ``None`` if not, or not anchored."""
         core = self._node.inner.core
-        if lane.frozen or lane.key in core.gaps.holes:
+        if author_log.frozen or author_log.key in core.gaps.holes:
             return None
-        if min(lane.durable_next, home.chain.ordered_next(lane.key)) <= end:
+        if min(author_log.durable_next, home.chain.ordered_next(author_log.key)) <= end:
             return None
-        raw = self._near.get(Space.ENTRY, place_of(lane.number, end - 1))
+        raw = self._near.get(Space.ENTRY, place_of(author_log.number, end - 1))
         if raw is not None and stub_id(raw) is None:
             last = open_entry(raw, network=self._node.network)
             if (ledger := last.envelope.ledger) not in (b"", *self._line(home)):
@@ -181,7 +185,7 @@ class HistoryKeeper:
                 if height > anchored_height(home.chain.state, ledger):
                     return None
         for ledger in self._line(home):  # what a successor inherited has the height 0 there
-            log = ledger + lane.key.to_bytes()
+            log = ledger + author_log.key.to_bytes()
             rows = self._near.scan(Space.TIP, log + (end - 1).to_bytes(8), log + b"\xff", limit=1)
             if rows and (height := int.from_bytes(rows[0][1])):
                 is_durable = ledger != home.ledger or height <= home.durable_height
@@ -329,12 +333,16 @@ class HistoryKeeper:
         query = (
             "SELECT seq, raw FROM p2pmed.entry WHERE log = %s AND seq >= %s ORDER BY seq LIMIT %s"
         )
-        for lane, end in (await self._database.run(partial(entries.ends, lanes=None))).items():
-            while (seq := node.desk.logs.next_seq(lane)) < end.next_seq:
+        for log_key, end in (
+            await self._database.run(partial(entries.ends, author_logs=None))
+        ).items():
+            while (seq := node.desk.logs.next_seq(log_key)) < end.next_seq:
                 with suppress(DecodeError):
                     found = await rows(query, (end.number, seq, BATCH))
                     await node.import_entries([raw for _, raw in found])
-                if node.desk.logs.next_seq(lane) == seq:  # a gap, or not genuine: peers may have it
+                if (
+                    node.desk.logs.next_seq(log_key) == seq
+                ):  # a gap, or not genuine: peers may have it
                     break
         query = """SELECT raw FROM p2pmed.block WHERE ledger = %s AND height > %s
             ORDER BY height LIMIT %s"""

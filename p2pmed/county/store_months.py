@@ -38,7 +38,7 @@ from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.replica.transfer.bundle import BlockFrame, BundleReader, BundleStatus, LaneFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame, BundleReader, BundleStatus
 from p2pmed.sentences import say
 from p2pmed.wire import codec
 
@@ -183,7 +183,7 @@ async def _read_bundle(sql: Sql, store: Store, name: str, network: bytes) -> Non
     reader, pieces = BundleReader(network), store.opened(name)
     while (piece := await in_thread(next, pieces, None)) is not None:
         for frame in reader.feed(piece):
-            if isinstance(frame, LaneFrame):
+            if isinstance(frame, AuthorLogFrame):
                 await _copy(
                     sql, (_entry_row(open_entry(e, network=network)) for e in frame.entries)
                 )
@@ -194,7 +194,7 @@ async def _read_bundle(sql: Sql, store: Store, name: str, network: bytes) -> Non
 
 
 def _entry_row(e: Entry) -> tuple[Any, ...]:
-    return "entries", e.lane.to_bytes(), e.seq, e.envelope.wall, e.id, e.kind, e.raw
+    return "entries", e.log_key.to_bytes(), e.seq, e.envelope.wall, e.id, e.kind, e.raw
 
 
 def _block_row(frame: BlockFrame) -> tuple[bytes, int, int, int, bytes]:

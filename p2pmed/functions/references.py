@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from p2pmed.kinds.registry import nothing
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ async def references(
 
 def _latest(entries: Iterable[Entry]) -> list[Entry]:
     """The last one of each log: it has the earlier ones before it anyway."""
-    last: dict[LaneKey, Entry] = {}
+    last: dict[LogKey, Entry] = {}
     for entry in sorted(entries, key=lambda each: each.seq):
-        last[entry.lane] = entry
+        last[entry.log_key] = entry
     return list(last.values())

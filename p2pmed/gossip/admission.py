@@ -62,7 +62,7 @@ _COST: Final[dict[type[Any], Callable[[Any], int]]] = {
     Ping: lambda _: 256,
     Pong: lambda _: 4,
     Push: lambda m: 1 + sum(1 + (len(raw) >> 10) for raw in m.entries),
-    Have: lambda m: 4 + len(m.lanes) // 4,
+    Have: lambda m: 4 + len(m.author_logs) // 4,
     HaveAt: lambda m: 4 + len(m.ends) // 4,
     # A page is sorted and sent for one ask; it costs its size, and names cost a look at all lanes.
     AskEnds: lambda _: 256,
@@ -71,7 +71,7 @@ _COST: Final[dict[type[Any], Callable[[Any], int]]] = {
     Resume: lambda m: READ_UNITS + (m.bytes_max >> 10),
     More: lambda m: READ_UNITS + (m.bytes_max >> 10),
     # Answers are bounded by what we asked; unasked ones are forgotten unread.
-    Frontier: lambda m: 1 if m.request else 4 + len(m.lanes) // 4,
+    Frontier: lambda m: 1 if m.request else 4 + len(m.author_logs) // 4,
     Ends: lambda _: 1,
     Entries: lambda _: 1,
     Relay: lambda m: 1 + sum(1 + (len(raw) >> 10) for raw in m.entries),

@@ -20,7 +20,7 @@ A mirror ahead of our table makes wants (``wants.py``). News of a connected auth
 moment to arrive by push first; of an absent author's, and what a page shows, is asked for at
 once.
 
-Rule: nothing a peer claims costs more than ``FOREIGN_LANES_MAX`` lanes, one ask per pause and
+Rule: nothing a peer claims costs more than ``FOREIGN_LOGS_MAX`` lanes, one ask per pause and
 one request in flight.
 """
 
@@ -33,11 +33,11 @@ from typing import Final
 from p2pmed.engine import Instant, earliest
 from p2pmed.gossip.duty import Duty
 from p2pmed.gossip.events import DropPeer, GossipEffect, Holds, LogStore, SendMessage
-from p2pmed.gossip.frontier import LaneTable, Mirror
+from p2pmed.gossip.frontier import LogTable, Mirror
 from p2pmed.gossip.messages import (
     BUCKET_PREFIX_BYTES,
     BUCKETS,
-    PAGE_LANES_MAX,
+    PAGE_LOGS_MAX,
     SET_NAME_BYTES,
     AskEnds,
     AskFrontier,
@@ -48,11 +48,11 @@ from p2pmed.gossip.messages import (
     Mark,
     mark,
 )
-from p2pmed.gossip.places import Places, Wording, answer, group_names, groups_of, lanes_meant, named
+from p2pmed.gossip.places import Places, Wording, answer, group_names, groups_of, logs_meant, named
 from p2pmed.gossip.progress import Progress
 from p2pmed.gossip.scopes import NO_END, Scopes
 from p2pmed.gossip.wants import Wants
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import PING_MS
 from p2pmed.values import Mutable
 
@@ -79,7 +79,7 @@ class _Ask(Mutable):
     """Our own table when asked, if ``known`` was made from it."""
     after: bytes = b""
     """The lane above which the page is to begin."""
-    lanes: Sequence[LaneKey] = ()
+    author_logs: Sequence[LogKey] = ()
     """Our own lanes when asked, if they were named."""
 
 
@@ -99,10 +99,10 @@ class AntiEntropy:
     """Our table, the peers' mirrors, and the two kinds of question."""
 
     def __init__(
-        self, store: LogStore, arriving: Callable[[LaneKey], int] = lambda lane: 0
+        self, store: LogStore, arriving: Callable[[LogKey], int] = lambda log_key: 0
     ) -> None:
         self._store = store
-        self.table = LaneTable(store.frontier())
+        self.table = LogTable(store.frontier())
         self.mirrors: dict[bytes, Mirror] = {}
         self._talks: dict[bytes, _Talk] = {}
         self._asks: dict[bytes, _Ask] = {}
@@ -129,23 +129,23 @@ class AntiEntropy:
         self.scopes.down(peer)
         self.wants.down(peer, mirror.foreign() if mirror else [], now)
 
-    def holds(self, peer: bytes, lane: LaneKey) -> int:
-        """How far ``peer`` said that it holds ``lane``; 0 if it is not connected."""
+    def holds(self, peer: bytes, log_key: LogKey) -> int:
+        """How far ``peer`` said that it holds ``log_key``; 0 if it is not connected."""
         mirror = self.mirrors.get(peer)
-        return mirror.get(lane) if mirror else 0
+        return mirror.get(log_key) if mirror else 0
 
-    def owed(self, peer: bytes) -> list[tuple[LaneKey, int]]:
+    def owed(self, peer: bytes) -> list[tuple[LogKey, int]]:
         """Logs of which ``peer`` said to hold more than is here, and how much."""
         mirror = self.mirrors.get(peer)
         if mirror is None:
             return []
-        lanes = (*self.table.first(len(self.table)), *mirror.foreign())
-        told = [(lane, mirror.get(lane)) for lane in lanes]
-        return [(lane, end) for lane, end in told if end > self.table.get(lane)]
+        author_logs = (*self.table.first(len(self.table)), *mirror.foreign())
+        told = [(log_key, mirror.get(log_key)) for log_key in author_logs]
+        return [(log_key, end) for log_key, end in told if end > self.table.get(log_key)]
 
-    def reach(self, peer: bytes, lane: LaneKey) -> int:
+    def reach(self, peer: bytes, log_key: LogKey) -> int:
         """As ``holds``; beyond every end where the peer wants no more."""
-        return NO_END if lane in self.scopes.untold(peer) else self.holds(peer, lane)
+        return NO_END if log_key in self.scopes.untold(peer) else self.holds(peer, log_key)
 
     def lacks(self, peer: bytes) -> int:
         """Entries that are here, that ``peer`` wants, and that it has not said to hold."""
@@ -171,28 +171,28 @@ class AntiEntropy:
     # --- what grew -------------------------------------------------------------------------
 
     def grew(
-        self, lanes: Sequence[tuple[LaneKey, int]], source: bytes | None, now: Instant
+        self, author_logs: Sequence[tuple[LogKey, int]], source: bytes | None, now: Instant
     ) -> list[GossipEffect]:
         """These lanes became longer here."""
         effects: list[GossipEffect] = []
         came = 0
         if source in self.mirrors:
             self.duty.brought(source, now)
-        for lane, next_seq in lanes:
-            known = lane in self.table.numbers
-            before = self.table.grow(lane, next_seq)
-            self.scopes.grew(lane, now, new=not known)
+        for log_key, next_seq in author_logs:
+            known = log_key in self.table.numbers
+            before = self.table.grow(log_key, next_seq)
+            self.scopes.grew(log_key, now, new=not known)
             came += max(0, next_seq - before) if source else 0
             goal = 0
             for peer, mirror in self.mirrors.items():
                 if not known:
-                    mirror.settle(lane)
-                claimed = mirror.get(lane)
+                    mirror.settle(log_key)
+                claimed = mirror.get(log_key)
                 goal = max(goal, claimed)
                 if claimed > before:
                     self.duty.brought(peer, now)
-                    effects.append(Holds(peer, lane, min(claimed, next_seq)))
-            self.wants.grew(lane, goal, source, Instant(now + GRACE_MS))
+                    effects.append(Holds(peer, log_key, min(claimed, next_seq)))
+            self.wants.grew(log_key, goal, source, Instant(now + GRACE_MS))
         said = self.progress.came(came, now, lacking=bool(len(self.wants)), left=self.wants.missing)
         return [*effects, said] if said else effects
 
@@ -217,7 +217,9 @@ class AntiEntropy:
         self, peer: bytes, message: Have | HaveAt, now: Instant, relayed_ms: int
     ) -> list[GossipEffect]:
         """The peer tells what grew on its disk."""
-        marks = _told(message.lanes) if isinstance(message, Have) else self.places.heard(message)
+        marks = (
+            _told(message.author_logs) if isinstance(message, Have) else self.places.heard(message)
+        )
         if marks is None:
             return [DropPeer(peer, "places that no logs have")]
         return self.claims(peer, marks, now, relayed_ms=relayed_ms)
@@ -225,7 +227,7 @@ class AntiEntropy:
     def claims(
         self,
         peer: bytes,
-        marks: Iterable[tuple[LaneKey, int]],
+        marks: Iterable[tuple[LogKey, int]],
         now: Instant,
         *,
         grace_ms: int = GRACE_MS,
@@ -237,45 +239,45 @@ class AntiEntropy:
         """
         mirror = self.mirrors[peer]
         raised = []
-        for lane, next_seq in marks:
-            if next_seq > mirror.get(lane) and mirror.put(lane, next_seq):
-                raised.append((lane, next_seq))
-                if next_seq > self.table.get(lane):
+        for log_key, next_seq in marks:
+            if next_seq > mirror.get(log_key) and mirror.put(log_key, next_seq):
+                raised.append((log_key, next_seq))
+                if next_seq > self.table.get(log_key):
                     # The author's push is probably behind this word; a stranger's is not.
-                    grace = grace_ms if lane.author in self.mirrors else relayed_ms
-                    self.wants.lack(lane, Instant(now + grace))
+                    grace = grace_ms if log_key.author in self.mirrors else relayed_ms
+                    self.wants.lack(log_key, Instant(now + grace))
         return self._raised(peer, raised)
 
     def gap(
-        self, peer: bytes, lane: LaneKey, have_next: int, got_seq: int, now: Instant
+        self, peer: bytes, log_key: LogKey, have_next: int, got_seq: int, now: Instant
     ) -> list[GossipEffect]:
         """The peer sent an entry ahead of our log, so it holds all before it."""
         mirror = self.mirrors[peer]
-        if got_seq <= self._store.next_seq(lane):
+        if got_seq <= self._store.next_seq(log_key):
             return []  # what was missing came meanwhile; its Grew is on the way
         raised = []
-        if got_seq + 1 > mirror.get(lane) and mirror.put(lane, got_seq + 1):
-            raised.append((lane, got_seq + 1))
-        if mirror.get(lane) > self.table.get(lane):
+        if got_seq + 1 > mirror.get(log_key) and mirror.put(log_key, got_seq + 1):
+            raised.append((log_key, got_seq + 1))
+        if mirror.get(log_key) > self.table.get(log_key):
             # With entries still on their way to the disk, their flush decides where to go on.
-            flushing = have_next > self._store.next_seq(lane)
-            self.wants.lack(lane, Instant(now + GRACE_MS * flushing))
+            flushing = have_next > self._store.next_seq(log_key)
+            self.wants.lack(log_key, Instant(now + GRACE_MS * flushing))
         return self._raised(peer, raised)
 
     def page(self, peer: bytes, message: Frontier, now: Instant) -> list[GossipEffect]:
         """A page of the peer's frontier, or of its scope; other unasked ones are forgotten."""
         mirror = self.mirrors[peer]
         if message.request == 0:
-            self.wants.hasten((each.lane for each in message.lanes if message.more), now)
+            self.wants.hasten((each.log_key for each in message.author_logs if message.more), now)
             return self.scopes.heard(peer, message, mirror)
         ask = self._answered(peer, message.request)
         if ask is None:
             return []
-        effects = self.claims(peer, _told(message.lanes), now, grace_ms=0)
+        effects = self.claims(peer, _told(message.author_logs), now, grace_ms=0)
         if ask.snapshot is not None:
             effects += self._raised(peer, mirror.adopt(ask.snapshot, message.same))
-        if message.more and message.lanes and not mirror.full:
-            after = message.lanes[-1].lane.to_bytes()
+        if message.more and message.author_logs and not mirror.full:
+            after = message.author_logs[-1].log_key.to_bytes()
             if after <= ask.after:  # else it could repeat itself endlessly, as fast as we ask
                 return [*effects, DropPeer(peer, "a page of its frontier that leads backwards")]
             return [*effects, self._send(peer, ask.known, ask.snapshot, after, now)]
@@ -287,11 +289,11 @@ class AntiEntropy:
         ask = self._answered(peer, message.request)
         if ask is None:
             return []
-        lanes = lanes_meant(ask.lanes, message)
-        if len(lanes) != len(message.ends):
+        author_logs = logs_meant(ask.author_logs, message)
+        if len(author_logs) != len(message.ends):
             return [DropPeer(peer, "ends of other logs than were named")]
         self._pause(peer, now)
-        marks = [*_told(message.lanes), *zip(lanes, message.ends, strict=True)]
+        marks = [*_told(message.author_logs), *zip(author_logs, message.ends, strict=True)]
         return self.claims(peer, marks, now, grace_ms=0)
 
     # --- what a peer asks ------------------------------------------------------------------
@@ -303,7 +305,7 @@ class AntiEntropy:
         ) not in (0, 48):
             return [DropPeer(peer, "a question about the frontier of an impossible length")]
         view = self.scopes.view(peer)
-        marks, more, same = view.page(message.known, message.after, PAGE_LANES_MAX)
+        marks, more, same = view.page(message.known, message.after, PAGE_LOGS_MAX)
         page = Frontier(message.request, tuple(mark(*each) for each in marks), more, same)
         return [SendMessage(peer, page, control=False)]
 
@@ -321,7 +323,7 @@ class AntiEntropy:
     def wording(self, peer: bytes) -> Wording:
         """How ``peer`` is told what grew: by places where it said to hold just our lanes."""
         knows = self.mirrors[peer].alike
-        return self.places.told if knows and len(self.table) <= PAGE_LANES_MAX else named
+        return self.places.told if knows and len(self.table) <= PAGE_LOGS_MAX else named
 
     # --- time ------------------------------------------------------------------------------
 
@@ -346,11 +348,13 @@ class AntiEntropy:
         mirror, talk = self.mirrors[peer], self._talks[peer]
         if self.scopes.is_partial(peer):  # it holds few logs, however many are here
             return self._send(peer, b"", None, b"", now)
-        if talk.pause_ms == PING_MS and len(self.table) <= PAGE_LANES_MAX:
-            lanes = self.table.first(len(self.table))
-            ask = _Ask(next(self._numbers), Instant(now + talk.patience_ms), lanes=lanes)
+        if talk.pause_ms == PING_MS and len(self.table) <= PAGE_LOGS_MAX:
+            author_logs = self.table.first(len(self.table))
+            ask = _Ask(
+                next(self._numbers), Instant(now + talk.patience_ms), author_logs=author_logs
+            )
             self._asks[peer] = ask
-            names = group_names(self.table, groups_of(len(lanes)))
+            names = group_names(self.table, groups_of(len(author_logs)))
             return SendMessage(peer, AskEnds(ask.number, b"".join(names)), control=False)
         if mirror.empty:
             told = self.scopes.view(peer)
@@ -376,15 +380,15 @@ class AntiEntropy:
         talk.pause_until = Instant(now + talk.pause_ms)
         talk.pause_ms = min(2 * talk.pause_ms, ASK_PAUSE_MS_MAX)
 
-    def _raised(self, peer: bytes, lanes: Sequence[tuple[LaneKey, int]]) -> list[GossipEffect]:
+    def _raised(self, peer: bytes, author_logs: Sequence[tuple[LogKey, int]]) -> list[GossipEffect]:
         """Only what we hold ourselves is worth a word: the rest may be a boast."""
         effects: list[GossipEffect] = []
-        for lane, next_seq in lanes:
-            own = self.table.get(lane)
+        for log_key, next_seq in author_logs:
+            own = self.table.get(log_key)
             if own:
-                effects.append(Holds(peer, lane, min(own, next_seq)))
+                effects.append(Holds(peer, log_key, min(own, next_seq)))
         return effects
 
 
-def _told(marks: Iterable[Mark]) -> list[tuple[LaneKey, int]]:
-    return [(each.lane, each.next_seq) for each in marks]
+def _told(marks: Iterable[Mark]) -> list[tuple[LogKey, int]]:
+    return [(each.log_key, each.next_seq) for each in marks]

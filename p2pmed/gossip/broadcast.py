@@ -18,7 +18,7 @@ from p2pmed.engine import Instant, earliest
 from p2pmed.gossip.events import SendMessage
 from p2pmed.gossip.messages import Have, HaveAt, Push
 from p2pmed.gossip.places import Wording, named
-from p2pmed.ledger.transaction import LaneKey, batches
+from p2pmed.ledger.transaction import LogKey, batches
 
 HAVE_MS_PER_PEER: Final = 1
 """Between two ``Have`` to all, times peers: 3 ms in a mesh of four, 63 ms in a full cell.
@@ -34,10 +34,10 @@ class Broadcast:
 
     def __init__(self, me: bytes) -> None:
         self._me = me
-        self._pushed: dict[bytes, dict[LaneKey, int]] = {}
+        self._pushed: dict[bytes, dict[LogKey, int]] = {}
         """Per peer: where our own lanes end with what is in flight."""
         self._behind: dict[bytes, None] = {}
-        self._grown: dict[LaneKey, None] = {}
+        self._grown: dict[LogKey, None] = {}
         self._told_at: Instant | None = None
         self._due: Instant | None = None
 
@@ -65,10 +65,12 @@ class Broadcast:
         """Whether pushes to ``peer`` pause."""
         return peer in self._behind
 
-    def grew(self, lanes: Sequence[tuple[LaneKey, int]], now: Instant, *, can_wait: bool) -> None:
+    def grew(
+        self, author_logs: Sequence[tuple[LogKey, int]], now: Instant, *, can_wait: bool
+    ) -> None:
         """These lanes are to be told of."""
-        for lane, _ in lanes:
-            self._grown[lane] = None
+        for log_key, _ in author_logs:
+            self._grown[log_key] = None
         pause = HAVE_MS_PER_PEER * len(self._pushed)
         soonest = 0 if self._told_at is None else self._told_at + pause
         due = max(soonest, now + HAVE_LATE_MS) if can_wait else soonest
@@ -76,8 +78,8 @@ class Broadcast:
 
     def pushes(
         self,
-        entries: Sequence[tuple[LaneKey, int, bytes]],
-        holds: Callable[[bytes, LaneKey], int],
+        entries: Sequence[tuple[LogKey, int, bytes]],
+        holds: Callable[[bytes, LogKey], int],
         relayed: Container[bytes] = (),
     ) -> list[SendMessage]:
         """Push our own among ``entries`` to every peer whose log they connect to.
@@ -86,28 +88,28 @@ class Broadcast:
         """
         effects: list[SendMessage] = []
         own = [each for each in entries if each[0].author == self._me]
-        for lane, group in groupby(own, key=lambda each: each[0]):
+        for log_key, group in groupby(own, key=lambda each: each[0]):
             run = list(group)
             start, raws = run[0][1], [raw for _, _, raw in run]
             pushes = _batches(raws)
             for peer, pushed in self._pushed.items():
-                expected = max(holds(peer, lane), pushed.get(lane, 0))
+                expected = max(holds(peer, log_key), pushed.get(log_key, 0))
                 if (
                     peer in relayed
                     or peer in self._behind
                     or not start <= expected <= start + len(raws)
                 ):
                     continue
-                pushed[lane] = start + len(raws)
+                pushed[log_key] = start + len(raws)
                 todo = pushes if expected == start else _batches(raws[expected - start :])
                 effects += [SendMessage(peer, push, control=False) for push in todo]
         return effects
 
     def haves(
         self,
-        next_seq: Callable[[LaneKey], int],
+        next_seq: Callable[[LogKey], int],
         now: Instant,
-        hidden: Callable[[bytes], Container[LaneKey]] = lambda peer: (),
+        hidden: Callable[[bytes], Container[LogKey]] = lambda peer: (),
         wording: Callable[[bytes], Wording] = lambda peer: named,
     ) -> list[SendMessage]:
         """Tell all peers of all that grew, but for what they do not want to hear of.
@@ -116,7 +118,7 @@ class Broadcast:
         """
         if not self._grown:
             return []
-        grown = [(lane, next_seq(lane)) for lane in self._grown]
+        grown = [(log_key, next_seq(log_key)) for log_key in self._grown]
         self._grown.clear()
         self._told_at, self._due = now, None
         said: dict[Wording, Sequence[Have | HaveAt]] = {}

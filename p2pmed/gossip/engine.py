@@ -89,7 +89,7 @@ from p2pmed.gossip.overlay_messages import (
 from p2pmed.gossip.probes import QUESTION, Probes, answer
 from p2pmed.gossip.scopes import NO_END
 from p2pmed.gossip.tree import graft_ms
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import PEERS_MAX
 
 Effects = list[GossipEffect]
@@ -112,8 +112,8 @@ class GossipEngine:
         store: LogStore,
         rng: Rng,
         now: Instant,
-        arriving: Callable[[LaneKey], int] = lambda lane: 0,
-        ceiling: Callable[[LaneKey], int] = lambda lane: NO_END,
+        arriving: Callable[[LogKey], int] = lambda log_key: 0,
+        ceiling: Callable[[LogKey], int] = lambda log_key: NO_END,
         is_scoped: bool = False,
         heads_for: Callable[[bytes], Sequence[tuple[bytes, int]] | None] = lambda peer: None,
         is_needed: Callable[[bytes], bool] = lambda peer: False,
@@ -192,17 +192,17 @@ class GossipEngine:
 
     # --- questions -------------------------------------------------------------------------
 
-    def holders(self, lane: LaneKey, seq: int) -> int:
+    def holders(self, log_key: LogKey, seq: int) -> int:
         """How many connected peers said that entry ``seq`` is on their disk."""
-        return sum(mirror.get(lane) > seq for mirror in self._repair.mirrors.values())
+        return sum(mirror.get(log_key) > seq for mirror in self._repair.mirrors.values())
 
     def missing(self, peer: bytes | None = None) -> int:
         """How many wanted entries peers, or one of them, say that they hold and are not here."""
         return self._repair.wants.missing(peer)
 
-    def peer_next_seq(self, peer: bytes, lane: LaneKey) -> int:
-        """How far ``peer`` said that it holds ``lane``; 0 if it is not connected."""
-        return self._repair.holds(peer, lane)
+    def peer_next_seq(self, peer: bytes, log_key: LogKey) -> int:
+        """How far ``peer`` said that it holds ``log_key``; 0 if it is not connected."""
+        return self._repair.holds(peer, log_key)
 
     def peers(self) -> list[PeerView]:
         """The connected peers, for people."""
@@ -243,9 +243,9 @@ class GossipEngine:
         """Whether ``peer`` has told, on this channel, how far all its logs go."""
         return self._repair.knows_all(peer)
 
-    def hasten(self, lanes: Iterable[LaneKey], now: Instant) -> None:
+    def hasten(self, author_logs: Iterable[LogKey], now: Instant) -> None:
         """Fetch the missing entries of these logs now, unless this node does not follow them."""
-        self._repair.wants.hasten(lanes, now)
+        self._repair.wants.hasten(author_logs, now)
 
     def note_far(self, peer: bytes) -> None:
         """The peer says that its channel, which a gateway ends, has a far line's timers."""
@@ -299,20 +299,20 @@ class GossipEngine:
 
     def _grew(self, event: Grew, now: Instant) -> Effects:
         self._members.wake(now)
-        effects = self._repair.grew(event.lanes, event.source, now)
+        effects = self._repair.grew(event.author_logs, event.source, now)
         if not self._repair.mirrors:
             return effects  # nobody is connected; who comes later learns of it by a ping
         holds, behind = self._repair.reach, self._broadcast.behind
         neighbours = self.overlay.views.active
         effects += self._broadcast.pushes(event.entries, holds, neighbours)
         effects += self.overlay.tree.relays(event.entries, event.source, holds, behind)
-        self._broadcast.grew(event.lanes, now, can_wait=event.can_wait)
+        self._broadcast.grew(event.author_logs, now, can_wait=event.can_wait)
         return effects
 
     def _gap(self, event: Gap, now: Instant) -> Effects:
         if event.peer not in self._members:
             return []
-        return self._repair.gap(event.peer, event.lane, event.have_next, event.got_seq, now)
+        return self._repair.gap(event.peer, event.log_key, event.have_next, event.got_seq, now)
 
     def _refused(self, event: SendRefused, _: Instant) -> Effects:
         self._broadcast.refused(event.peer)
@@ -321,7 +321,7 @@ class GossipEngine:
 
     def _show(self, event: Show, _: Instant) -> Effects:
         mirror = self._repair.mirrors.get(event.peer)
-        return [] if mirror is None else self.scopes.show(event.peer, event.lanes, mirror)
+        return [] if mirror is None else self.scopes.show(event.peer, event.author_logs, mirror)
 
     def _bad(self, event: Bad, now: Instant) -> Effects:
         if event.peer not in self._members:
@@ -359,7 +359,7 @@ class GossipEngine:
             return [DropPeer(peer, "relayed entries that are not what their ranges say")]
         table = self._repair.table
         if all(
-            max(self._arriving(each.lane), table.get(each.lane)) >= each.end
+            max(self._arriving(each.log_key), table.get(each.log_key)) >= each.end
             for each in message.ranges
         ):
             return [*self.overlay.tree.repeated(peer)]

@@ -14,7 +14,7 @@ from typing import Final
 
 from p2pmed.errors import OutOfReach
 from p2pmed.gossip.events import LogStore
-from p2pmed.gossip.messages import Entries, LaneRange, More, Part, Resume, Slice, Want
+from p2pmed.gossip.messages import Entries, LogRange, More, Part, Resume, Slice, Want
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.values import Mutable
 
@@ -28,7 +28,7 @@ class _Place(Mutable):
     """Where the answer to a peer's last question goes on."""
 
     request: int
-    ranges: tuple[LaneRange, ...]
+    ranges: tuple[LogRange, ...]
     seq: int
     """The next in range ``at``."""
     offset: int
@@ -90,17 +90,17 @@ class Serving:
             return Entries(place.request, tuple(counts), tuple(entries))
         return Part(place.request, place.part - 1, tuple(counts), tuple(entries))
 
-    def _read(self, each: LaneRange, seq: int, places: int, room: int) -> list[bytes]:
-        end = min(each.end, seq + places, self._store.next_seq(each.lane))
+    def _read(self, each: LogRange, seq: int, places: int, room: int) -> list[bytes]:
+        end = min(each.end, seq + places, self._store.next_seq(each.log_key))
         try:
-            return self._store.read(each.lane, seq, end, bytes_max=room) if seq < end else []
+            return self._store.read(each.log_key, seq, end, bytes_max=room) if seq < end else []
         except OutOfReach:  # it is asked for again, and holds up no other log
             return []
 
     def _has_next(self, place: _Place) -> bool:
         """Whether the range that was read last goes on here."""
         each = place.ranges[place.at]
-        return place.seq < min(each.end, self._store.next_seq(each.lane))
+        return place.seq < min(each.end, self._store.next_seq(each.log_key))
 
     def _slice(self, place: _Place, raw: bytes, room: int) -> Slice:
         each = place.ranges[place.at]

@@ -13,7 +13,7 @@ from p2pmed.engine import DeadlineReached
 from p2pmed.gossip.messages import GossipMessage, Head, Ping
 from p2pmed.gossip.overlay_messages import OverlayMessage
 from p2pmed.gossip.progress import CatchingUp
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.values import Redacted, Value
 
 __all__ = [
@@ -44,13 +44,13 @@ __all__ = [
 class LogStore(Protocol):
     """The durable author logs; implemented by ``storage``. Reads only."""
 
-    def frontier(self) -> Sequence[tuple[LaneKey, int]]:
+    def frontier(self) -> Sequence[tuple[LogKey, int]]:
         """Every lane with its next durable seq, sorted by lane bytes."""
 
-    def next_seq(self, lane: LaneKey) -> int:
-        """The next durable seq of ``lane``; 0 if it is unknown."""
+    def next_seq(self, log_key: LogKey) -> int:
+        """The next durable seq of ``log_key``; 0 if it is unknown."""
 
-    def read(self, lane: LaneKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
+    def read(self, log_key: LogKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
         """Entries from ``start``, below ``end``, until ``bytes_max`` bytes would be passed.
 
         At least one if there is any, even if it is larger than ``bytes_max``.
@@ -86,22 +86,23 @@ class Received(Value):
 
 
 class Grew(Redacted):
-    """``entries`` just became durable here, so that ``lanes`` now end where they say.
+    """``entries`` just became durable here, so that ``author_logs`` now end where they say.
 
     ``source`` is the peer that sent them, or ``None``: written here, or from a stick.
     """
 
-    lanes: tuple[tuple[LaneKey, int], ...]
-    entries: tuple[tuple[LaneKey, int, bytes], ...]
+    author_logs: tuple[tuple[LogKey, int], ...]
+    entries: tuple[tuple[LogKey, int, bytes], ...]
     source: bytes | None
     can_wait: bool = False
     """Whether nobody waits for the ``Have`` of these entries."""
 
 
 class Gap(Value):
-    """``peer`` sent entry ``got_seq`` of ``lane`` where ``have_next`` was due; it was not kept."""
+    """``peer`` sent entry ``got_seq`` of ``log_key`` where ``have_next`` was due; it was not
+    kept."""
 
-    lane: LaneKey
+    log_key: LogKey
     have_next: int
     got_seq: int
     peer: bytes
@@ -124,7 +125,7 @@ class Show(Value):
     """Tell ``peer`` only of logs that were named so, and of those it holds; ``None``: of all."""
 
     peer: bytes
-    lanes: tuple[LaneKey, ...] | None
+    author_logs: tuple[LogKey, ...] | None
 
 
 GossipEvent: TypeAlias = (
@@ -171,10 +172,11 @@ class DropPeer(Value):
 
 
 class Holds(Value):
-    """``peer`` said that its disk holds all of ``lane`` below ``next_seq``, which we hold too."""
+    """``peer`` said that its disk holds all of ``log_key`` below ``next_seq``, which we hold
+    too."""
 
     peer: bytes
-    lane: LaneKey
+    log_key: LogKey
     next_seq: int
 
 

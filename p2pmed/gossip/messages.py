@@ -13,7 +13,7 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, FRAME_BYTES_MAX
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 
@@ -26,10 +26,10 @@ HEADS_MAX: Final = 16
 HEALTH_MAX: Final = 7
 """Steps of a node's own doubt (memberlist, Lifeguard); each lengthens its patience once more."""
 
-HAVE_LANES_MAX: Final = 512
+HAVE_LOGS_MAX: Final = 512
 """Lanes in one ``Have``: 31 kB, an eighth of the control queue."""
 
-PAGE_LANES_MAX: Final = 1_024
+PAGE_LOGS_MAX: Final = 1_024
 """Lanes in one page of a frontier: 63 kB."""
 
 WANT_RANGES_MAX: Final = 64
@@ -44,13 +44,13 @@ BUCKET_PREFIX_BYTES: Final = 16
 SET_NAME_BYTES: Final = 16
 """Of the digest of a lane set: as much work."""
 
-GROUP_LANES: Final = 32
+GROUP_LOGS: Final = 32
 """Lanes that are named together: one that a peer does not know costs it the marks of so many."""
 
-GROUPS_MAX: Final = PAGE_LANES_MAX // GROUP_LANES
+GROUPS_MAX: Final = PAGE_LOGS_MAX // GROUP_LOGS
 
 _MARK_BYTES_MAX = 1 + 34 + 17 + 9
-assert PAGE_LANES_MAX * (_MARK_BYTES_MAX + 9) < FRAME_BYTES_MAX  # named, and by place
+assert PAGE_LOGS_MAX * (_MARK_BYTES_MAX + 9) < FRAME_BYTES_MAX  # named, and by place
 assert BUCKETS * BUCKET_PREFIX_BYTES + 64 < FRAME_BYTES_MAX
 
 RawEntry = Annotated[bytes, msgspec.Meta(min_length=1, max_length=ENTRY_BYTES_MAX)]
@@ -75,17 +75,17 @@ class Mark(Wire):
     next_seq: NextSeq
 
     @property
-    def lane(self) -> LaneKey:
+    def log_key(self) -> LogKey:
         """Which author log."""
-        return LaneKey(self.author, self.incarnation)
+        return LogKey(self.author, self.incarnation)
 
 
-def mark(lane: LaneKey, next_seq: int) -> Mark:
-    """The ``Mark`` of ``lane``."""
-    return Mark(lane.author, lane.incarnation, next_seq)
+def mark(log_key: LogKey, next_seq: int) -> Mark:
+    """The ``Mark`` of ``log_key``."""
+    return Mark(log_key.author, log_key.incarnation, next_seq)
 
 
-class LaneRange(Wire):
+class LogRange(Wire):
     """Entries ``start <= seq < end`` of one author log."""
 
     author: Bytes32
@@ -94,16 +94,14 @@ class LaneRange(Wire):
     end: Count
 
     @property
-    def lane(self) -> LaneKey:
+    def log_key(self) -> LogKey:
         """Which author log."""
-        return LaneKey(self.author, self.incarnation)
+        return LogKey(self.author, self.incarnation)
 
 
-NextSeqs = Annotated[tuple[NextSeq, ...], msgspec.Meta(max_length=PAGE_LANES_MAX)]
+NextSeqs = Annotated[tuple[NextSeq, ...], msgspec.Meta(max_length=PAGE_LOGS_MAX)]
 BatchBytes = Annotated[int, msgspec.Meta(ge=1, le=BATCH_BYTES_MAX)]
-LaneRanges = Annotated[
-    tuple[LaneRange, ...], msgspec.Meta(min_length=1, max_length=WANT_RANGES_MAX)
-]
+LogRanges = Annotated[tuple[LogRange, ...], msgspec.Meta(min_length=1, max_length=WANT_RANGES_MAX)]
 Counts = Annotated[
     tuple[Annotated[int, msgspec.Meta(ge=0, le=BATCH_ENTRIES_MAX)], ...],
     msgspec.Meta(max_length=WANT_RANGES_MAX),
@@ -140,17 +138,19 @@ class Push(Wire, tag=3):
 class Have(Wire, tag=4):
     """These lanes grew on my disk. Sent after the flush, before the next ``Ping``."""
 
-    lanes: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=HAVE_LANES_MAX)]
+    author_logs: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=HAVE_LOGS_MAX)]
 
 
 class HaveAt(Wire, tag=11):
     """As ``Have``, to a peer that holds the same lanes: by their places in that set."""
 
-    lanes: Annotated[bytes, msgspec.Meta(min_length=SET_NAME_BYTES, max_length=SET_NAME_BYTES)]
+    author_logs: Annotated[
+        bytes, msgspec.Meta(min_length=SET_NAME_BYTES, max_length=SET_NAME_BYTES)
+    ]
     """The name of the set."""
     skips: Annotated[
-        tuple[Annotated[int, msgspec.Meta(ge=0, lt=PAGE_LANES_MAX)], ...],
-        msgspec.Meta(max_length=PAGE_LANES_MAX),
+        tuple[Annotated[int, msgspec.Meta(ge=0, lt=PAGE_LOGS_MAX)], ...],
+        msgspec.Meta(max_length=PAGE_LOGS_MAX),
     ]
     """How many lanes did not grow, before each that did."""
     ends: NextSeqs
@@ -170,7 +170,7 @@ class Frontier(Wire, tag=6):
     """One page of what I hold, in the order of lanes."""
 
     request: Count
-    lanes: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=PAGE_LANES_MAX)]
+    author_logs: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=PAGE_LOGS_MAX)]
     more: bool
     """Whether lanes above the last one remain."""
     same: Annotated[bytes, msgspec.Meta(min_length=BUCKETS // 8, max_length=BUCKETS // 8)]
@@ -195,7 +195,7 @@ class Ends(Wire, tag=9):
     """Bit ``g``: I know just your lanes of group ``g``."""
     ends: NextSeqs
     """My next seqs of these, in the order of lanes."""
-    lanes: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=PAGE_LANES_MAX)]
+    author_logs: Annotated[tuple[Mark, ...], msgspec.Meta(max_length=PAGE_LOGS_MAX)]
     """All that I hold in the other groups."""
 
 
@@ -204,7 +204,7 @@ class Want(Wire, tag=7):
 
     request: Count
     bytes_max: BatchBytes
-    ranges: LaneRanges
+    ranges: LogRanges
 
 
 class Entries(Wire, tag=8):
@@ -248,9 +248,9 @@ class Slice(Wire, tag=62):
     data: Annotated[bytes, msgspec.Meta(min_length=1, max_length=ENTRY_BYTES_MAX)]
 
     @property
-    def lane(self) -> LaneKey:
+    def log_key(self) -> LogKey:
         """Which author log."""
-        return LaneKey(self.author, self.incarnation)
+        return LogKey(self.author, self.incarnation)
 
 
 class Resume(Wire, tag=63):
@@ -259,7 +259,7 @@ class Resume(Wire, tag=63):
     request: Count
     bytes_max: BatchBytes
     offset: Annotated[int, msgspec.Meta(ge=1, lt=ENTRY_BYTES_MAX)]
-    ranges: LaneRanges
+    ranges: LogRanges
 
 
 GossipMessage: TypeAlias = (

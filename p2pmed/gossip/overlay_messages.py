@@ -14,7 +14,7 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.gossip.messages import WANT_RANGES_MAX, LaneRange, RawEntries
+from p2pmed.gossip.messages import WANT_RANGES_MAX, LogRange, RawEntries
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
 ADDRESS_CHARS_MAX: Final = 72
@@ -46,7 +46,7 @@ Contacts = Annotated[tuple[Contact, ...], msgspec.Meta(max_length=SHUFFLE_CONTAC
 class Relay(Wire, tag=50):
     """Fresh entries on their way down the tree. The ranges say which, before any is decoded."""
 
-    ranges: Annotated[tuple[LaneRange, ...], msgspec.Meta(min_length=1, max_length=WANT_RANGES_MAX)]
+    ranges: Annotated[tuple[LogRange, ...], msgspec.Meta(min_length=1, max_length=WANT_RANGES_MAX)]
     entries: RawEntries
 
 

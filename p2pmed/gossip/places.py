@@ -19,12 +19,12 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate, pairwise
 from typing import Final, TypeAlias
 
-from p2pmed.gossip.frontier import Clipped, LaneTable
+from p2pmed.gossip.frontier import Clipped, LogTable
 from p2pmed.gossip.messages import (
     BUCKETS,
-    GROUP_LANES,
-    HAVE_LANES_MAX,
-    PAGE_LANES_MAX,
+    GROUP_LOGS,
+    HAVE_LOGS_MAX,
+    PAGE_LOGS_MAX,
     SET_NAME_BYTES,
     AskEnds,
     Ends,
@@ -32,14 +32,14 @@ from p2pmed.gossip.messages import (
     HaveAt,
     mark,
 )
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.wire.hashing import digest
 
-Grown: TypeAlias = Sequence[tuple[LaneKey, int]]
+Grown: TypeAlias = Sequence[tuple[LogKey, int]]
 Wording: TypeAlias = Callable[[Grown], Sequence[Have | HaveAt]]
 """Tells which lanes grew, and where they end now."""
 
-LANE_SETS_MAX: Final = 16
+LOG_SETS_MAX: Final = 16
 """Sets kept, the newest: a peer may not yet have heard of so many new lanes (wild guess)."""
 
 
@@ -47,16 +47,16 @@ def named(grown: Grown) -> list[Have]:
     """The lanes by their names, for everybody."""
     marks = [mark(*each) for each in grown]
     return [
-        Have(tuple(marks[at : at + HAVE_LANES_MAX])) for at in range(0, len(marks), HAVE_LANES_MAX)
+        Have(tuple(marks[at : at + HAVE_LOGS_MAX])) for at in range(0, len(marks), HAVE_LOGS_MAX)
     ]
 
 
 class Places:
     """The lanes of ``table`` as they are, and as they were before each of the last few came."""
 
-    def __init__(self, table: LaneTable) -> None:
+    def __init__(self, table: LogTable) -> None:
         self._table = table
-        self._sets: dict[int, tuple[bytes, Sequence[LaneKey]]] = {}
+        self._sets: dict[int, tuple[bytes, Sequence[LogKey]]] = {}
         """By the number of lanes, for none ever leaves: name and lanes, once they were needed."""
 
     def __len__(self) -> int:
@@ -66,38 +66,38 @@ class Places:
         """The lanes by their places, for a peer that holds just the same."""
         if not grown:
             return []
-        name, lanes = self._set(len(self._table))
-        ends = sorted((bisect_left(lanes, lane), end) for lane, end in grown)
+        name, author_logs = self._set(len(self._table))
+        ends = sorted((bisect_left(author_logs, log_key), end) for log_key, end in grown)
         skips = (place - before - 1 for before, place in pairwise([-1, *(at for at, _ in ends)]))
         return [HaveAt(name, tuple(skips), tuple(end for _, end in ends))]
 
-    def heard(self, message: HaveAt) -> list[tuple[LaneKey, int]] | None:
+    def heard(self, message: HaveAt) -> list[tuple[LogKey, int]] | None:
         """Which lanes end where; none if the set is unknown, ``None`` if no set has such places."""
         if len(message.skips) != len(message.ends):
             return None
-        lanes = self._find(message.lanes)
-        if not lanes:
+        author_logs = self._find(message.author_logs)
+        if not author_logs:
             return []
         places = list(accumulate(message.skips, lambda place, skip: place + 1 + skip))
-        if places and places[-1] >= len(lanes):
+        if places and places[-1] >= len(author_logs):
             return None
-        return [(lanes[place], end) for place, end in zip(places, message.ends, strict=True)]
+        return [(author_logs[place], end) for place, end in zip(places, message.ends, strict=True)]
 
-    def _find(self, name: bytes) -> Sequence[LaneKey]:
+    def _find(self, name: bytes) -> Sequence[LogKey]:
         newest = len(self._table)
-        for count in range(min(newest, PAGE_LANES_MAX), max(0, newest - LANE_SETS_MAX), -1):
-            known, lanes = self._set(count)
+        for count in range(min(newest, PAGE_LOGS_MAX), max(0, newest - LOG_SETS_MAX), -1):
+            known, author_logs = self._set(count)
             if known == name:
-                return lanes
+                return author_logs
         return ()
 
-    def _set(self, count: int) -> tuple[bytes, Sequence[LaneKey]]:
+    def _set(self, count: int) -> tuple[bytes, Sequence[LogKey]]:
         """The set of the ``count`` lanes that came first."""
         found = self._sets.get(count)
         if found is None:
-            lanes = self._table.first(count)
-            found = self._sets[count] = _name(lanes), lanes
-            if len(self._sets) > LANE_SETS_MAX:
+            author_logs = self._table.first(count)
+            found = self._sets[count] = _name(author_logs), author_logs
+            if len(self._sets) > LOG_SETS_MAX:
                 del self._sets[min(self._sets)]
         return found
 
@@ -106,43 +106,43 @@ class Places:
 
 
 def groups_of(count: int) -> int:
-    """Into how many groups ``count`` lanes are divided: a power of two, ``GROUP_LANES`` each."""
-    return 1 << (max(0, count - 1) // GROUP_LANES).bit_length()
+    """Into how many groups ``count`` lanes are divided: a power of two, ``GROUP_LOGS`` each."""
+    return 1 << (max(0, count - 1) // GROUP_LOGS).bit_length()
 
 
-def group_names(table: LaneTable, groups: int) -> list[bytes]:
+def group_names(table: LogTable, groups: int) -> list[bytes]:
     """The names of the table's lanes, group by group."""
     size = BUCKETS // groups
     return [
-        _name(lane for bucket in range(at, at + size) for lane in table.lanes_of(bucket))
+        _name(log_key for bucket in range(at, at + size) for log_key in table.log_keys_of(bucket))
         for at in range(0, BUCKETS, size)
     ]
 
 
-def answer(table: LaneTable, view: LaneTable | Clipped, asked: AskEnds) -> Ends | None:
+def answer(table: LogTable, view: LogTable | Clipped, asked: AskEnds) -> Ends | None:
     """What ``view`` of ``table`` answers; ``None`` if it is too much for one message."""
-    if len(table) > 2 * PAGE_LANES_MAX:
+    if len(table) > 2 * PAGE_LOGS_MAX:
         return None
     groups = len(asked.names) // SET_NAME_BYTES
     same = 0
     for group, name in enumerate(group_names(table, groups)):
         same |= asked.names.startswith(name, group * SET_NAME_BYTES) << group
     known: list[int] = []
-    others: list[tuple[LaneKey, int]] = []
+    others: list[tuple[LogKey, int]] = []
     for bucket in range(BUCKETS):
         if _is_in(bucket, same, groups):
             known += [end for _, end in view.bucket(bucket)]
         else:
             others += view.bucket(bucket)
-    if max(len(known), len(others)) > PAGE_LANES_MAX:
+    if max(len(known), len(others)) > PAGE_LOGS_MAX:
         return None
     return Ends(asked.request, same, tuple(known), tuple(mark(*each) for each in others))
 
 
-def lanes_meant(lanes: Sequence[LaneKey], told: Ends) -> list[LaneKey]:
-    """Of the ``lanes`` that a question named, those whose ends the answer tells, in order."""
-    groups = groups_of(len(lanes))
-    return [lane for lane in lanes if _is_in(lane.author[0], told.same, groups)]
+def logs_meant(author_logs: Sequence[LogKey], told: Ends) -> list[LogKey]:
+    """Of the ``author_logs`` that a question named, those whose ends the answer tells, in order."""
+    groups = groups_of(len(author_logs))
+    return [log_key for log_key in author_logs if _is_in(log_key.author[0], told.same, groups)]
 
 
 def _is_in(bucket: int, same: int, groups: int) -> bool:
@@ -150,5 +150,5 @@ def _is_in(bucket: int, same: int, groups: int) -> bool:
     return bool(same >> bucket * groups // BUCKETS & 1)
 
 
-def _name(lanes: Iterable[LaneKey]) -> bytes:
-    return digest("p2pmed lane set", b"".join(map(LaneKey.to_bytes, lanes)))[:SET_NAME_BYTES]
+def _name(author_logs: Iterable[LogKey]) -> bytes:
+    return digest("p2pmed lane set", b"".join(map(LogKey.to_bytes, author_logs)))[:SET_NAME_BYTES]

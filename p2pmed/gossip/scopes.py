@@ -29,12 +29,12 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import GossipEffect, LeavesOut, SendMessage
-from p2pmed.gossip.frontier import Clipped, LaneTable, Mirror
-from p2pmed.gossip.messages import BUCKETS, PAGE_LANES_MAX, Frontier, mark
+from p2pmed.gossip.frontier import Clipped, LogTable, Mirror
+from p2pmed.gossip.messages import BUCKETS, PAGE_LOGS_MAX, Frontier, mark
 from p2pmed.gossip.places import named
 from p2pmed.gossip.sources import ASK_NOTHING, SCOPE_MS
-from p2pmed.ledger.transaction import LaneKey
-from p2pmed.limits import LANES_MAX
+from p2pmed.ledger.transaction import LogKey
+from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.values import Mutable
 
 NO_END: Final = 2**53
@@ -48,7 +48,7 @@ NEW_MS: Final = 1_000
 class _Unconfirmed(Mutable):
     """The changes of this node's scope that were sent to a peer, and may have been lost."""
 
-    wanted: dict[LaneKey, int]
+    wanted: dict[LogKey, int]
     pages: int = 0
     due: Instant | None = None
 
@@ -59,46 +59,46 @@ class _Untold:
     def __init__(self, view: Clipped) -> None:
         self._view = view
 
-    def __contains__(self, lane: object) -> bool:
+    def __contains__(self, log_key: object) -> bool:
         view = self._view
-        return lane in view.limits or (view.shown is not None and lane not in view.shown)
+        return log_key in view.limits or (view.shown is not None and log_key not in view.shown)
 
 
 class Scopes:
     """Ours, and those of peers. ``arriving(lane)`` is ``ASK_NOTHING`` for a log left out here."""
 
-    def __init__(self, table: LaneTable, arriving: Callable[[LaneKey], int]) -> None:
+    def __init__(self, table: LogTable, arriving: Callable[[LogKey], int]) -> None:
         self.views: dict[bytes, Clipped] = {}
         """Our table as peers want to hear of it, where that is not all."""
         self.scoped = False
         """Whether this node leaves anything out."""
         self._table = table
         self._arriving = arriving
-        self._out: dict[LaneKey, int] = {}
+        self._out: dict[LogKey, int] = {}
         """What peers were told that we leave out, and where it ends here."""
         self._heeding: dict[bytes, None] = {}
         """Peers that said to have heard of it."""
-        self.opened: dict[bytes, dict[LaneKey, int]] = {}
+        self.opened: dict[bytes, dict[LogKey, int]] = {}
         """By peer: logs that it said to hold what was opened to this node's place, and how far."""
         self._unconfirmed: dict[bytes, _Unconfirmed] = {}
         self._look_at = Instant(0)
 
-    def view(self, peer: bytes) -> LaneTable | Clipped:
+    def view(self, peer: bytes) -> LogTable | Clipped:
         """What ``peer`` is told that we hold."""
         return self.views.get(peer, self._table)
 
-    def wanted_by(self, peer: bytes) -> Iterable[LaneKey]:
+    def wanted_by(self, peer: bytes) -> Iterable[LogKey]:
         """The logs of whose growth ``peer`` is told."""
         view = self.views.get(peer)
-        lanes = self._table.numbers if view is None or view.shown is None else view.shown
-        return (lane for lane in lanes if lane not in self.hidden(peer))
+        author_logs = self._table.numbers if view is None or view.shown is None else view.shown
+        return (log_key for log_key in author_logs if log_key not in self.hidden(peer))
 
-    def hidden(self, peer: bytes) -> Mapping[LaneKey, int]:
+    def hidden(self, peer: bytes) -> Mapping[LogKey, int]:
         """Logs that ``peer`` no longer wants."""
         view = self.views.get(peer)
         return view.limits if view else {}
 
-    def untold(self, peer: bytes) -> Container[LaneKey]:
+    def untold(self, peer: bytes) -> Container[LogKey]:
         """Logs that ``peer`` no longer wants, or that are not shown to it."""
         view = self.views.get(peer)
         return _Untold(view) if view else ()
@@ -112,25 +112,27 @@ class Scopes:
         return self.views[peer].authors if self.is_partial(peer) else None
 
     def show(
-        self, peer: bytes, lanes: Sequence[LaneKey] | None, mirror: Mirror
+        self, peer: bytes, author_logs: Sequence[LogKey] | None, mirror: Mirror
     ) -> list[GossipEffect]:
         """Tell ``peer`` of these logs from now on, and of those it holds; ``None``: of all."""
         view = self.views.get(peer) or self.views.setdefault(peer, Clipped(self._table))
-        if lanes is None:
+        if author_logs is None:
             view.show_only(None)
             return []  # the next ping's digest makes it ask
         if view.shown is None:
             view.show_only(() if mirror.empty else filter(mirror.get, self._table.numbers))
         assert view.shown is not None
-        new = [lane for lane in dict.fromkeys(lanes) if lane not in view.shown]
-        del new[max(0, LANES_MAX - len(view.shown)) :]
-        for lane in new:
-            view.shown[lane] = view.authors[lane.author] = None
-            view.touch(lane)
-        ends = ((lane, self._table.get(lane)) for lane in new if lane not in view.limits)
+        new = [log_key for log_key in dict.fromkeys(author_logs) if log_key not in view.shown]
+        del new[max(0, AUTHOR_LOGS_MAX - len(view.shown)) :]
+        for log_key in new:
+            view.shown[log_key] = view.authors[log_key.author] = None
+            view.touch(log_key)
+        ends = (
+            (log_key, self._table.get(log_key)) for log_key in new if log_key not in view.limits
+        )
         return [SendMessage(peer, some, control=True) for some in named([e for e in ends if e[1]])]
 
-    def left_out(self, peer: bytes) -> Mapping[LaneKey, int | None]:
+    def left_out(self, peer: bytes) -> Mapping[LogKey, int | None]:
         """Logs that the two have not in common but for their first entries."""
         return {**self.hidden(peer), **(self._out if peer in self._heeding else {})}
 
@@ -145,34 +147,36 @@ class Scopes:
         self.opened.pop(peer, None)
         self._unconfirmed.pop(peer, None)
 
-    def is_opened(self, lane: LaneKey) -> bool:
+    def is_opened(self, log_key: LogKey) -> bool:
         """Whether a peer says that this log holds what was opened to this node's place."""
-        return any(lane in lanes for lanes in self.opened.values())
+        return any(log_key in author_logs for author_logs in self.opened.values())
 
     def heard(self, peer: bytes, page: Frontier, mirror: Mirror) -> list[GossipEffect]:
         """A page with number 0."""
         if page.more:
-            self.opened[peer] = {each.lane: each.next_seq for each in page.lanes}
+            self.opened[peer] = {each.log_key: each.next_seq for each in page.author_logs}
             self.stir()
             return []
-        if not page.lanes:
+        if not page.author_logs:
             self._heeding[peer] = None
             self._confirm(peer)
-            for lane, end in self._out.items():
-                if mirror.get(lane) > end:
-                    mirror.put(lane, end)
+            for log_key, end in self._out.items():
+                if mirror.get(log_key) > end:
+                    mirror.put(log_key, end)
             return []
         view = self.views.setdefault(peer, Clipped(self._table))
         again = []
-        for each in page.lanes:
+        for each in page.author_logs:
             if each.next_seq == NO_END:
-                view.limit(each.lane, None)
-                again.append(each.lane)
+                view.limit(each.log_key, None)
+                again.append(each.log_key)
             elif len(view.limits) < LEFT_OUT_MAX:
-                view.limit(each.lane, each.next_seq)
+                view.limit(each.log_key, each.next_seq)
         if not view.limits and view.shown is None:
             del self.views[peer]
-        ends = [(lane, self._table.get(lane)) for lane in again if self._table.get(lane)]
+        ends = [
+            (log_key, self._table.get(log_key)) for log_key in again if self._table.get(log_key)
+        ]
         haves = [SendMessage(peer, some, control=True) for some in named(ends)]
         return [*self._say(peer, {}), *haves, _told(peer, view.limits)]
 
@@ -180,10 +184,10 @@ class Scopes:
         """A ledger moved on, or the node woke anyway: look soon what is left out now."""
         self._look_at = Instant(0)
 
-    def grew(self, lane: LaneKey, now: Instant, *, new: bool) -> None:
+    def grew(self, log_key: LogKey, now: Instant, *, new: bool) -> None:
         """A log became longer here."""
         for view in self.views.values():
-            view.touch(lane)
+            view.touch(log_key)
         if new and self.scoped:
             self._look_at = min(self._look_at, Instant(now + NEW_MS))
 
@@ -197,8 +201,8 @@ class Scopes:
             return []
         self._look_at = Instant(now + SCOPE_MS)
         before, self._out = self._out, self._found()
-        changes = {lane: end for lane, end in self._out.items() if before.get(lane) != end}
-        changes |= {lane: NO_END for lane in before if lane not in self._out}
+        changes = {log_key: end for log_key, end in self._out.items() if before.get(log_key) != end}
+        changes |= {log_key: NO_END for log_key in before if log_key not in self._out}
         repeated = self._repeat(now)
         if not changes:
             return repeated
@@ -220,15 +224,19 @@ class Scopes:
                 effects += self._say(peer, self._unconfirmed.pop(peer).wanted)
         return effects
 
-    def _found(self) -> dict[LaneKey, int]:
-        lanes = (lane for number in range(BUCKETS) for lane in self._table.lanes_of(number))
+    def _found(self) -> dict[LogKey, int]:
+        author_logs = (
+            log_key for number in range(BUCKETS) for log_key in self._table.log_keys_of(number)
+        )
         return {
-            lane: self._table.get(lane) for lane in lanes if self._arriving(lane) == ASK_NOTHING
+            log_key: self._table.get(log_key)
+            for log_key in author_logs
+            if self._arriving(log_key) == ASK_NOTHING
         }
 
-    def _say(self, peer: bytes, wanted: Mapping[LaneKey, int]) -> list[GossipEffect]:
+    def _say(self, peer: bytes, wanted: Mapping[LogKey, int]) -> list[GossipEffect]:
         marks = [mark(*each) for each in wanted.items()]
-        pages = [marks[at : at + PAGE_LANES_MAX] for at in range(0, len(marks), PAGE_LANES_MAX)]
+        pages = [marks[at : at + PAGE_LOGS_MAX] for at in range(0, len(marks), PAGE_LOGS_MAX)]
         if pages:
             sent = self._unconfirmed.setdefault(peer, _Unconfirmed({}))
             sent.wanted.update(wanted)
@@ -240,10 +248,10 @@ class Scopes:
         ]
 
 
-def opened_page(ends: Mapping[LaneKey, int]) -> Frontier:
+def opened_page(ends: Mapping[LogKey, int]) -> Frontier:
     """Tells a peer all logs that hold what was opened to its place."""
     return Frontier(0, tuple(mark(*each) for each in ends.items()), True, bytes(BUCKETS // 8))
 
 
-def _told(peer: bytes | None, lanes: Iterable[LaneKey]) -> GossipEffect:
-    return LeavesOut(peer, frozenset(lane.author for lane in lanes))
+def _told(peer: bytes | None, author_logs: Iterable[LogKey]) -> GossipEffect:
+    return LeavesOut(peer, frozenset(log_key.author for log_key in author_logs))

@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.gossip.messages import Slice
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.values import Mutable
 
 SLICED_MAX: Final = 16
@@ -30,14 +30,14 @@ class Slices:
     """By place in a log, what is here of its entry."""
 
     def __init__(self) -> None:
-        self._begun: dict[tuple[LaneKey, int], _Begun] = {}
+        self._begun: dict[tuple[LogKey, int], _Begun] = {}
 
     def __len__(self) -> int:
         return len(self._begun)
 
-    def here(self, lane: LaneKey, seq: int) -> int:
+    def here(self, log_key: LogKey, seq: int) -> int:
         """How many bytes of an entry are here; 0 if none or all are."""
-        begun = self._begun.get((lane, seq))
+        begun = self._begun.get((log_key, seq))
         return len(begun.data) if begun else 0
 
     def add(self, peer: bytes, message: Slice) -> tuple[bytes | None, bytes] | None:
@@ -46,7 +46,7 @@ class Slices:
         A slice that does not continue what is here replaces it if it is a first one, and ends it
         otherwise.
         """
-        place = (message.lane, message.seq)
+        place = (message.log_key, message.seq)
         begun = self._begun.pop(place, None)
         if message.offset == 0:
             begun = _Begun(message.size, peer, bytearray())
@@ -62,7 +62,7 @@ class Slices:
         self._begun[place] = begun
         return None
 
-    def drop(self, lane: LaneKey, next_seq: int) -> None:
+    def drop(self, log_key: LogKey, next_seq: int) -> None:
         """A log grew: what was begun below its end is here by another way."""
-        for place in [p for p in self._begun if p[0] == lane and p[1] < next_seq]:
+        for place in [p for p in self._begun if p[0] == log_key and p[1] < next_seq]:
             del self._begun[place]

@@ -15,8 +15,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from p2pmed.engine import Instant
-from p2pmed.gossip.messages import LaneRange
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.gossip.messages import LogRange
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX
 from p2pmed.values import Mutable, field
 
@@ -62,7 +62,7 @@ class Request(Mutable):
     """A question and how far its answer has come."""
 
     number: int
-    ranges: tuple[LaneRange, ...]
+    ranges: tuple[LogRange, ...]
     heard_at: Instant
     """When it was asked, or its last part came."""
     due: Instant
@@ -94,11 +94,11 @@ class Request(Mutable):
         self.at += max(0, len(counts) - 1)
         return True
 
-    def reach(self, lane: LaneKey, seq: int) -> bool:
+    def reach(self, log_key: LogKey, seq: int) -> bool:
         """Go on to the range that holds this entry; ``False`` if it was not asked for."""
         for number in range(self.at, len(self.ranges)):
             each = self.ranges[number]
-            if each.lane == lane and each.start <= seq < each.end:
+            if each.log_key == log_key and each.start <= seq < each.end:
                 self.came += [0] * (number + 1 - len(self.came))
                 self.at = number
                 return True
@@ -121,7 +121,7 @@ class Source(Mutable):
     measured_from: Instant = _LONG_AGO
     measured: int = 0
     """Bytes that came since then."""
-    hopes: dict[LaneKey, int] = field(default_factory=dict)
+    hopes: dict[LogKey, int] = field(default_factory=dict)
     """How far its logs went on the last channel, where they were being fetched."""
 
     @property
@@ -135,7 +135,7 @@ class Source(Mutable):
         waiting = [self.request] if self.request else []
         return next((each for each in (*waiting, *self.late) if each.number == number), None)
 
-    def ask(self, number: int, ranges: tuple[LaneRange, ...], now: Instant) -> Request:
+    def ask(self, number: int, ranges: tuple[LogRange, ...], now: Instant) -> Request:
         """Note a new question."""
         self.request = Request(
             number=number,

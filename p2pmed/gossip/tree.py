@@ -31,19 +31,19 @@ from typing import Final
 
 from p2pmed.gossip.duty import Neighbour
 from p2pmed.gossip.events import SendMessage
-from p2pmed.gossip.messages import WANT_RANGES_MAX, LaneRange
+from p2pmed.gossip.messages import WANT_RANGES_MAX, LogRange
 from p2pmed.gossip.overlay_messages import Graft, Prune, Relay
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 
 GRAFT_MS_MIN: Final = 80
 GRAFT_MS_MAX: Final = 5_000
 """Bounds on the wait for an entry that a neighbour told of."""
 
-RELAYED_LANES_MAX: Final = 1_024
+RELAYED_LOGS_MAX: Final = 1_024
 """Lanes of which a neighbour's place with what is in flight is known; then only what it said."""
 
-Run = tuple[LaneKey, int, list[bytes]]
+Run = tuple[LogKey, int, list[bytes]]
 """Entries of one lane in a row, and the seq of the first."""
 
 
@@ -60,7 +60,7 @@ class Tree:
 
     def __init__(self, neighbours: Mapping[bytes, Neighbour]) -> None:
         self._neighbours = neighbours
-        self.relayed: dict[bytes, dict[LaneKey, int]] = {}
+        self.relayed: dict[bytes, dict[LogKey, int]] = {}
         """Per neighbour: where lanes end with what is in flight."""
 
     def down(self, peer: bytes) -> None:
@@ -69,9 +69,9 @@ class Tree:
 
     def relays(
         self,
-        entries: Sequence[tuple[LaneKey, int, bytes]],
+        entries: Sequence[tuple[LogKey, int, bytes]],
         source: bytes | None,
-        holds: Callable[[bytes, LaneKey], int],
+        holds: Callable[[bytes, LogKey], int],
         behind: Callable[[bytes], bool],
     ) -> list[SendMessage]:
         """Hand on what became durable here, thanks to ``source``."""
@@ -87,14 +87,14 @@ class Tree:
         effects = []
         for peer in eager:
             relayed = self.relayed.setdefault(peer, {})
-            if len(relayed) > RELAYED_LANES_MAX:
+            if len(relayed) > RELAYED_LOGS_MAX:
                 relayed.clear()
             fitting = []
-            for number, (lane, start, raws) in enumerate(runs):
-                expected = max(holds(peer, lane), relayed.get(lane, 0))
+            for number, (log_key, start, raws) in enumerate(runs):
+                expected = max(holds(peer, log_key), relayed.get(log_key, 0))
                 if start <= expected < start + len(raws):
                     fitting.append(number)
-                    relayed[lane] = start + len(raws)
+                    relayed[log_key] = start + len(raws)
             chosen = tuple(fitting)
             if chosen and chosen not in packed:
                 packed[chosen] = list(_pack([runs[number] for number in chosen]))
@@ -131,36 +131,36 @@ class Tree:
         return [SendMessage(peer, Graft(), control=True)]
 
 
-def _runs(entries: Sequence[tuple[LaneKey, int, bytes]]) -> Iterator[Run]:
+def _runs(entries: Sequence[tuple[LogKey, int, bytes]]) -> Iterator[Run]:
     """Entries as they came, cut where the lane changes or a seq is left out."""
     run: Run | None = None
-    for lane, seq, raw in entries:
-        if run is not None and run[0] == lane and run[1] + len(run[2]) == seq:
+    for log_key, seq, raw in entries:
+        if run is not None and run[0] == log_key and run[1] + len(run[2]) == seq:
             run[2].append(raw)
             continue
         if run is not None:
             yield run
-        run = (lane, seq, [raw])
+        run = (log_key, seq, [raw])
     if run is not None:
         yield run
 
 
 def _pack(runs: Sequence[Run]) -> Iterator[Relay]:
     """As few messages as their bounds allow."""
-    ranges: list[LaneRange] = []
+    ranges: list[LogRange] = []
     entries: list[bytes] = []
     size = 0
-    for lane, start, raws in runs:
+    for log_key, start, raws in runs:
         begun = start
         for seq, raw in enumerate(raws, start):
             crowded = len(entries) >= BATCH_ENTRIES_MAX or len(ranges) >= WANT_RANGES_MAX
             if entries and (crowded or size + len(raw) > BATCH_BYTES_MAX):
                 if seq > begun:
-                    ranges.append(LaneRange(lane.author, lane.incarnation, begun, seq))
+                    ranges.append(LogRange(log_key.author, log_key.incarnation, begun, seq))
                 yield Relay(tuple(ranges), tuple(entries))
                 ranges, entries, size, begun = [], [], 0, seq
             entries.append(raw)
             size += len(raw)
-        ranges.append(LaneRange(lane.author, lane.incarnation, begun, start + len(raws)))
+        ranges.append(LogRange(log_key.author, log_key.incarnation, begun, start + len(raws)))
     if entries:
         yield Relay(tuple(ranges), tuple(entries))

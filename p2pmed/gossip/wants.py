@@ -20,11 +20,11 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import DropPeer, GossipEffect, Ingest, SendMessage
-from p2pmed.gossip.frontier import LaneTable, Mirror
+from p2pmed.gossip.frontier import LogTable, Mirror
 from p2pmed.gossip.messages import (
     WANT_RANGES_MAX,
     Entries,
-    LaneRange,
+    LogRange,
     More,
     Part,
     Resume,
@@ -34,8 +34,8 @@ from p2pmed.gossip.messages import (
 from p2pmed.gossip.scopes import NO_END
 from p2pmed.gossip.slices import Slices
 from p2pmed.gossip.sources import ASK_FIRST, ASK_NOTHING, SCOPE_MS, Request, Source
-from p2pmed.ledger.transaction import LaneKey
-from p2pmed.limits import FAR_BULK_MS, LANES_MAX, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
+from p2pmed.ledger.transaction import LogKey
+from p2pmed.limits import AUTHOR_LOGS_MAX, FAR_BULK_MS, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
 from p2pmed.values import Mutable
 
 LINES_MAX: Final = 4 * PEERS_MAX
@@ -53,7 +53,7 @@ machine may take seconds for it, and would be made slower by getting them twice.
 SHOWN_MAX: Final = 1_000_000
 """Missing entries of one log that are believed for an estimate."""
 
-SCAN_LANES_MAX: Final = 512
+SCAN_LOGS_MAX: Final = 512
 """Lanes looked at in one step; the others keep their turn."""
 
 
@@ -77,24 +77,24 @@ class Wants:
 
     def __init__(
         self,
-        table: LaneTable,
+        table: LogTable,
         mirrors: Mapping[bytes, Mirror],
-        arriving: Callable[[LaneKey], int] = lambda lane: 0,
+        arriving: Callable[[LogKey], int] = lambda log_key: 0,
     ) -> None:
         self._table = table
         self._arriving = arriving
-        self.ceiling: Callable[[LaneKey], int] = lambda lane: NO_END
+        self.ceiling: Callable[[LogKey], int] = lambda log_key: NO_END
         """The seq below which a log is fetched; may be set."""
         self._mirrors = mirrors
         self.is_far: Callable[[bytes], bool] = lambda _: False
         self._sources: dict[bytes, Source] = {}
-        self._lines: dict[bytes, tuple[int, dict[LaneKey, int]]] = {}
+        self._lines: dict[bytes, tuple[int, dict[LogKey, int]]] = {}
         """By peer that was connected once: the bytes of a part that fitted its line, and how far
         it said to hold what we were fetching."""
         self._slices = Slices()
-        self._lacks: dict[LaneKey, _Lack] = {}
-        self._timers: list[tuple[Instant, LaneKey]] = []
-        self.ready: dict[LaneKey, None] = {}
+        self._lacks: dict[LogKey, _Lack] = {}
+        self._timers: list[tuple[Instant, LogKey]] = []
+        self.ready: dict[LogKey, None] = {}
         """Lanes that are due; these wait for a peer that is free."""
         self._last = 0
         self._turned_at = Instant(0)
@@ -106,10 +106,10 @@ class Wants:
         """Entries that peers, or one of them, say they hold and that are not here."""
         peers = self._sources if peer is None else (peer,)
         return sum(
-            max(0, *(min(self._claimed(p, lane) - here, SHOWN_MAX) for p in peers))
-            for lane in self._lacks
-            if self._arriving(lane) >= 0
-            for here in (self._table.get(lane),)
+            max(0, *(min(self._claimed(p, log_key) - here, SHOWN_MAX) for p in peers))
+            for log_key in self._lacks
+            if self._arriving(log_key) >= 0
+            for here in (self._table.get(log_key),)
         )
 
     def fails(self, peer: bytes) -> int:
@@ -123,10 +123,10 @@ class Wants:
         """
         self._sources[peer] = source = Source()
         source.part_bytes, source.hopes = self._lines.pop(peer, (source.part_bytes, {}))
-        for lane in source.hopes:
-            self.lack(lane, Instant(0))
+        for log_key in source.hopes:
+            self.lack(log_key, Instant(0))
 
-    def down(self, peer: bytes, foreign: Sequence[LaneKey], now: Instant) -> None:
+    def down(self, peer: bytes, foreign: Sequence[LogKey], now: Instant) -> None:
         """The channel is gone; what it was asked for is free for others at once.
 
         ``foreign`` lanes that it alone named were perhaps invented: they go with it.
@@ -134,31 +134,31 @@ class Wants:
         source = self._sources.pop(peer, None)
         if source:
             asked = source.request.ranges if source.request else ()
-            hopes = {each.lane: each.end for each in asked}
+            hopes = {each.log_key: each.end for each in asked}
             self._lines[peer] = source.part_bytes, hopes or source.hopes
             if len(self._lines) > LINES_MAX:
                 del self._lines[next(iter(self._lines))]
             self._give_back(asked, now)
-        for lane in foreign:
-            if not any(mirror.get(lane) for mirror in self._mirrors.values()):
-                self._lacks.pop(lane, None)
-                self.ready.pop(lane, None)
+        for log_key in foreign:
+            if not any(mirror.get(log_key) for mirror in self._mirrors.values()):
+                self._lacks.pop(log_key, None)
+                self.ready.pop(log_key, None)
         if not self._sources:
             self._lacks.clear()
             self._timers.clear()
             self.ready.clear()
 
-    def lack(self, lane: LaneKey, due: Instant) -> None:
-        """Somebody holds more of ``lane``; ask from ``due`` on, or sooner if so settled."""
-        lack = self._lacks.get(lane)
+    def lack(self, log_key: LogKey, due: Instant) -> None:
+        """Somebody holds more of ``log_key``; ask from ``due`` on, or sooner if so settled."""
+        lack = self._lacks.get(log_key)
         if lack is None:
-            self._lacks[lane] = _Lack(due=due)
-        elif lack.asked or lane in self.ready or due >= lack.due or lack.answered_by:
+            self._lacks[log_key] = _Lack(due=due)
+        elif lack.asked or log_key in self.ready or due >= lack.due or lack.answered_by:
             return
-        self._wake_at(lane, due)
+        self._wake_at(log_key, due)
 
-    def grew(self, lane: LaneKey, goal: int, source: bytes | None, due: Instant) -> None:
-        """``lane`` grew here, thanks to ``source``; others claim up to ``goal``.
+    def grew(self, log_key: LogKey, goal: int, source: bytes | None, due: Instant) -> None:
+        """``log_key`` grew here, thanks to ``source``; others claim up to ``goal``.
 
         If it grew by our own request, the next batch is due now; if by a push, more pushes
         may be on their way, and ``due`` is when to stop hoping.
@@ -166,21 +166,21 @@ class Wants:
         if source in self._sources:
             self._sources[source].failures = 0
         if self._slices:
-            self._slices.drop(lane, self._table.get(lane))
-        lack = self._lacks.get(lane)
-        hopes = (each.hopes.get(lane, 0) for each in self._sources.values())
+            self._slices.drop(log_key, self._table.get(log_key))
+        lack = self._lacks.get(log_key)
+        hopes = (each.hopes.get(log_key, 0) for each in self._sources.values())
         goal = max(goal, lack.came_to if lack else 0, *hopes)
-        if goal <= self._table.get(lane):
-            self._lacks.pop(lane, None)
-            self.ready.pop(lane, None)
+        if goal <= self._table.get(log_key):
+            self._lacks.pop(log_key, None)
+            self.ready.pop(log_key, None)
             return
         if lack is None:
-            self.lack(lane, due)
-        elif not lack.asked and self._table.get(lane) >= lack.came_to:
+            self.lack(log_key, due)
+        elif not lack.asked and self._table.get(log_key) >= lack.came_to:
             lack.fails = lack.held = 0
             now_due = lack.answered_by is not None
             lack.answered_by = None
-            self._wake_at(lane, Instant(0) if now_due else due)
+            self._wake_at(log_key, Instant(0) if now_due else due)
 
     def answer(
         self, peer: bytes, message: Entries | Part | Slice, now: Instant
@@ -206,14 +206,14 @@ class Wants:
     def _sliced(
         self, peer: bytes, source: Source, request: Request, message: Slice, now: Instant
     ) -> list[GossipEffect]:
-        if not request.reach(message.lane, message.seq):
+        if not request.reach(message.log_key, message.seq):
             return [DropPeer(peer, "an answer that is not one to its question")]
         effects: list[GossipEffect] = []
         whole = self._slices.add(peer, message)
         if whole is not None:
             request.count((1,))
             effects.append(Ingest(whole[0], (whole[1],)))
-        elif not self._slices.here(message.lane, message.seq):
+        elif not self._slices.here(message.log_key, message.seq):
             return self._abandon(source, request, now)  # it continues another entry than ours
         source.heard(request, len(message.data), 0, now)
         return effects + self._go_on(peer, source, request, True, now)
@@ -266,7 +266,7 @@ class Wants:
         """Whether somebody else could answer as well."""
         first = request.ranges[request.at]
         return any(
-            mirror.get(first.lane) > self._table.get(first.lane)
+            mirror.get(first.log_key) > self._table.get(first.log_key)
             for other, mirror in self._mirrors.items()
             if other != peer
         )
@@ -285,30 +285,32 @@ class Wants:
     # --- asking ----------------------------------------------------------------------------
 
     def _ask(self, now: Instant) -> list[GossipEffect]:
-        free: dict[bytes, list[LaneRange]] = {
+        free: dict[bytes, list[LogRange]] = {
             peer: []
             for peer, source in self._sources.items()
             if source.request is None and source.rest_until <= now
         }
-        for lane in list(islice(self.ready, SCAN_LANES_MAX)) if free else ():
-            del self.ready[lane]
-            start = self._table.get(lane)
-            holders = [p for p in self._sources if self._claimed(p, lane) > start]
-            if not holders or (start == 0 and len(self._table) >= LANES_MAX):
-                del self._lacks[lane]
+        for log_key in list(islice(self.ready, SCAN_LOGS_MAX)) if free else ():
+            del self.ready[log_key]
+            start = self._table.get(log_key)
+            holders = [p for p in self._sources if self._claimed(p, log_key) > start]
+            if not holders or (start == 0 and len(self._table) >= AUTHOR_LOGS_MAX):
+                del self._lacks[log_key]
                 continue
             able = [p for p in holders if p in free and len(free[p]) < WANT_RANGES_MAX]
             if not able:
-                self.ready[lane] = None
+                self.ready[log_key] = None
                 continue
             # Whoever failed least, then whoever has least to do: several sources share a backlog.
             peer = min(able, key=lambda p: (self._sources[p].failures, len(free[p])))
-            most = 1 if self._arriving(lane) == ASK_FIRST else WANT_ENTRIES_MAX
-            end = min(self._claimed(peer, lane), start + most, max(start + 1, self.ceiling(lane)))
-            free[peer].append(LaneRange(lane.author, lane.incarnation, start, end))
-            self._lacks[lane].asked = True
-            self._lacks[lane].answered_by = None
-            self._lacks[lane].came_to = 0
+            most = 1 if self._arriving(log_key) == ASK_FIRST else WANT_ENTRIES_MAX
+            end = min(
+                self._claimed(peer, log_key), start + most, max(start + 1, self.ceiling(log_key))
+            )
+            free[peer].append(LogRange(log_key.author, log_key.incarnation, start, end))
+            self._lacks[log_key].asked = True
+            self._lacks[log_key].answered_by = None
+            self._lacks[log_key].came_to = 0
         return [
             effect
             for peer, ranges in free.items()
@@ -316,17 +318,18 @@ class Wants:
             for effect in self._send(peer, ranges, now)
         ]
 
-    def _claimed(self, peer: bytes, lane: LaneKey) -> int:
-        """How far a peer holds ``lane``, by its word on this channel or our hope from the last."""
-        return max(self._mirrors[peer].get(lane), self._sources[peer].hopes.get(lane, 0))
+    def _claimed(self, peer: bytes, log_key: LogKey) -> int:
+        """How far a peer holds ``log_key``, by its word on this channel or our hope from the
+        last."""
+        return max(self._mirrors[peer].get(log_key), self._sources[peer].hopes.get(log_key, 0))
 
-    def _send(self, peer: bytes, ranges: list[LaneRange], now: Instant) -> list[GossipEffect]:
+    def _send(self, peer: bytes, ranges: list[LogRange], now: Instant) -> list[GossipEffect]:
         source = self._sources[peer]
         self._last += 1
         offset = 0
         if self._slices:
-            ranges.sort(key=lambda each: not self._slices.here(each.lane, each.start))
-            offset = self._slices.here(ranges[0].lane, ranges[0].start)
+            ranges.sort(key=lambda each: not self._slices.here(each.log_key, each.start))
+            offset = self._slices.here(ranges[0].log_key, ranges[0].start)
         request = source.ask(self._last, tuple(ranges), now)
         message: Want | Resume = Want(self._last, source.part_bytes, request.ranges)
         if offset:
@@ -350,62 +353,62 @@ class Wants:
     def _settle(self, peer: bytes, request: Request, now: Instant) -> None:
         """Lanes considered wait for their flush; lanes not reached are due at once."""
         for number, each in enumerate(request.ranges):
-            lack = self._lacks.get(each.lane)
-            self._sources[peer].hopes.pop(each.lane, None)
+            lack = self._lacks.get(each.log_key)
+            self._sources[peer].hopes.pop(each.log_key, None)
             came = request.came[number] if number < len(request.came) else None
-            if came == 0 and self._mirrors[peer].get(each.lane) > each.start:
-                self._mirrors[peer].put(each.lane, each.start)
+            if came == 0 and self._mirrors[peer].get(each.log_key) > each.start:
+                self._mirrors[peer].put(each.log_key, each.start)
             if lack is None:
                 continue
             lack.asked = False
-            if came and self._table.get(each.lane) < each.start + came:
+            if came and self._table.get(each.log_key) < each.start + came:
                 lack.answered_by, lack.came_to = peer, each.start + came
                 wait = min(SETTLE_MS << min(lack.fails, 8), SETTLE_MS_MAX)
                 lack.fails += 1
-                self._wake_at(each.lane, Instant(now + wait))
+                self._wake_at(each.log_key, Instant(now + wait))
             else:
-                self._wake_at(each.lane, now)
+                self._wake_at(each.log_key, now)
 
-    def _give_back(self, ranges: tuple[LaneRange, ...], now: Instant) -> None:
+    def _give_back(self, ranges: tuple[LogRange, ...], now: Instant) -> None:
         for each in ranges:
-            lack = self._lacks.get(each.lane)
+            lack = self._lacks.get(each.log_key)
             if lack:
                 lack.asked = False
-                self._wake_at(each.lane, now)
+                self._wake_at(each.log_key, now)
 
     # --- timers ----------------------------------------------------------------------------
 
-    def _wake_at(self, lane: LaneKey, due: Instant) -> None:
-        self._lacks[lane].due = due
-        self.ready.pop(lane, None)
-        heappush(self._timers, (due, lane))
+    def _wake_at(self, log_key: LogKey, due: Instant) -> None:
+        self._lacks[log_key].due = due
+        self.ready.pop(log_key, None)
+        heappush(self._timers, (due, log_key))
         if len(self._timers) > 4 * len(self._lacks) + 64:
             self._timers = [(each.due, key) for key, each in self._lacks.items() if not each.asked]
             heapify(self._timers)
 
-    def hasten(self, lanes: Iterable[LaneKey], now: Instant) -> None:
+    def hasten(self, author_logs: Iterable[LogKey], now: Instant) -> None:
         """These may have come into the scope: look at them now, unless answers disappointed."""
-        for lane in lanes:
-            lack = self._lacks.get(lane)
+        for log_key in author_logs:
+            lack = self._lacks.get(log_key)
             if lack and lack.due > now and not (lack.asked or lack.fails or lack.answered_by):
                 lack.due = now
-                heappush(self._timers, (now, lane))
+                heappush(self._timers, (now, log_key))
 
     def _wake(self, now: Instant) -> None:
         while self._timers and self._timers[0][0] <= now:
-            due, lane = heappop(self._timers)
-            lack = self._lacks.get(lane)
+            due, log_key = heappop(self._timers)
+            lack = self._lacks.get(log_key)
             if lack is None or lack.asked or lack.due != due:
                 continue
-            reaches = self._arriving(lane)
+            reaches = self._arriving(log_key)
             if reaches == ASK_NOTHING or (
-                lack.held < HOLDS_MAX and reaches > self._table.get(lane)
+                lack.held < HOLDS_MAX and reaches > self._table.get(log_key)
             ):
                 lack.held += reaches >= 0
                 lack.due = Instant(now + (HOLD_MS if reaches >= 0 else SCOPE_MS))
-                heappush(self._timers, (lack.due, lane))
+                heappush(self._timers, (lack.due, log_key))
                 continue
             if lack.answered_by in self._sources:
                 # It answered, and nothing came of it: a fork, or junk.
                 self._sources[lack.answered_by].failures += 1
-            self.ready[lane] = None
+            self.ready[log_key] = None

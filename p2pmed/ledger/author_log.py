@@ -7,7 +7,7 @@ from typing import Final
 
 from p2pmed.errors import CorruptRow
 from p2pmed.ledger.stubs import stub_id
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.values import Mutable
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
@@ -24,7 +24,7 @@ _COPIES: Final = b"copying:"
 """Likewise of a copy log."""
 
 
-class LaneRow(Wire):
+class AuthorLogRow(Wire):
     """A log as the disk knows it."""
 
     number: Count
@@ -33,10 +33,10 @@ class LaneRow(Wire):
     frozen: bool
 
 
-class Lane(Mutable):
+class AuthorLog(Mutable):
     """One author log."""
 
-    key: LaneKey
+    key: LogKey
     number: int
     next_seq: int = 0
     durable_next: int = 0
@@ -46,47 +46,47 @@ class Lane(Mutable):
     """The first seq at which the author is known to have signed two entries."""
 
 
-def is_anchor_log(lane: LaneKey) -> bool:
+def is_anchor_log(log_key: LogKey) -> bool:
     """Whether a log is one that a county's device keeps for its anchors."""
-    return lane.incarnation.startswith(_ANCHORS)
+    return log_key.incarnation.startswith(_ANCHORS)
 
 
-def anchor_log_of(lane: LaneKey) -> LaneKey:
+def anchor_log_of(log_key: LogKey) -> LogKey:
     """The anchor log beside a device's log: a restored home begins both again."""
-    return LaneKey(lane.author, _ANCHORS + digest("anchor log", lane.incarnation)[:8])
+    return LogKey(log_key.author, _ANCHORS + digest("anchor log", log_key.incarnation)[:8])
 
 
-def is_accounts_log(lane: LaneKey) -> bool:
+def is_accounts_log(log_key: LogKey) -> bool:
     """Whether a log is one that an insurer's device keeps for its decisions and its journal."""
-    return lane.incarnation.startswith(_ACCOUNTS)
+    return log_key.incarnation.startswith(_ACCOUNTS)
 
 
-def accounts_log_of(lane: LaneKey) -> LaneKey:
+def accounts_log_of(log_key: LogKey) -> LogKey:
     """The accounts log beside a device's log: a restored home begins both again."""
-    return LaneKey(lane.author, _ACCOUNTS + digest("accounts log", lane.incarnation)[:8])
+    return LogKey(log_key.author, _ACCOUNTS + digest("accounts log", log_key.incarnation)[:8])
 
 
-def is_copy_log(lane: LaneKey) -> bool:
+def is_copy_log(log_key: LogKey) -> bool:
     """Whether a log is one in which a village's device names the copies that it takes."""
-    return lane.incarnation.startswith(_COPIES)
+    return log_key.incarnation.startswith(_COPIES)
 
 
-def copy_log_of(lane: LaneKey) -> LaneKey:
+def copy_log_of(log_key: LogKey) -> LogKey:
     """The copy log beside a device's log: a restored home begins both again."""
-    return LaneKey(lane.author, _COPIES + digest("copy log", lane.incarnation)[:8])
+    return LogKey(log_key.author, _COPIES + digest("copy log", log_key.incarnation)[:8])
 
 
-def is_side_log(lane: LaneKey) -> bool:
+def is_side_log(log_key: LogKey) -> bool:
     """Whether a log stands beside its device's main log; not every village holds those."""
-    return lane.incarnation.startswith((_ANCHORS, _ACCOUNTS, _COPIES))
+    return log_key.incarnation.startswith((_ANCHORS, _ACCOUNTS, _COPIES))
 
 
-def logs_beside(lane: LaneKey) -> tuple[LaneKey, ...]:
+def logs_beside(log_key: LogKey) -> tuple[LogKey, ...]:
     """A main log, and the side logs that its device may write at the same time."""
-    return lane, anchor_log_of(lane), accounts_log_of(lane), copy_log_of(lane)
+    return log_key, anchor_log_of(log_key), accounts_log_of(log_key), copy_log_of(log_key)
 
 
-def fork_key(key: LaneKey, seq: int, entry_id: bytes) -> bytes:
+def fork_key(key: LogKey, seq: int, entry_id: bytes) -> bytes:
     """Row of ``Space.FORK``."""
     return key.to_bytes() + seq.to_bytes(8, "big") + entry_id
 
@@ -96,39 +96,41 @@ def place_of(number: int, seq: int) -> bytes:
     return (number << 64 | seq).to_bytes(12, "big")
 
 
-def rows_of(disk: Disk, lane: Lane, start: int, end: int) -> Iterator[bytes | None]:
+def rows_of(disk: Disk, author_log: AuthorLog, start: int, end: int) -> Iterator[bytes | None]:
     """Rows ``start <= seq < end`` of a log, ``None`` where one lacks; read some at a time."""
     for first in range(start, end, READ_AHEAD):
-        places = [place_of(lane.number, seq) for seq in range(first, min(first + READ_AHEAD, end))]
+        places = [
+            place_of(author_log.number, seq) for seq in range(first, min(first + READ_AHEAD, end))
+        ]
         found = disk.scan(Space.ENTRY, places[0], places[-1] + b"\x00", limit=READ_AHEAD)
         rows = dict(found)
         yield from map(rows.get, places)
 
 
-def first_entry(disk: Disk, key: LaneKey, network: bytes) -> Entry | None:
+def first_entry(disk: Disk, key: LogKey, network: bytes) -> Entry | None:
     """The entry that opened a log, without loading the others; ``None`` if it is not here."""
     row = disk.get(Space.LANE, key.to_bytes())
     if row is None:
         return None
     try:
-        raw = disk.get(Space.ENTRY, place_of(codec.decode(row, LaneRow).number, 0))
+        raw = disk.get(Space.ENTRY, place_of(codec.decode(row, AuthorLogRow).number, 0))
     except CorruptRow:  # it is fetched again (``replica/maintenance/scrubber.py``)
         return None
     return None if raw is None or stub_id(raw) is not None else open_entry(raw, network=network)
 
 
-def cut_back(disk: Disk, lane: Lane, network: bytes) -> bool:
+def cut_back(disk: Disk, author_log: AuthorLog, network: bytes) -> bool:
     """End a forked log with the last entry that stands in it; whether its row said more.
 
     Version 0.1.0 let a snapshot lengthen one by entries that only another branch holds.
     """
-    start, end = place_of(lane.number, 0), place_of(lane.number, lane.next_seq)
+    start, end = place_of(author_log.number, 0), place_of(author_log.number, author_log.next_seq)
     try:
         rows = disk.scan(Space.ENTRY, start, end, limit=1, reverse=True)
     except CorruptRow:  # it is there, and is fetched again
         return False
-    if not rows or (next_seq := int.from_bytes(rows[0][0][4:], "big") + 1) == lane.next_seq:
+    if not rows or (next_seq := int.from_bytes(rows[0][0][4:], "big") + 1) == author_log.next_seq:
         return False
-    lane.next_seq = lane.durable_next = next_seq
-    lane.head = stub_id(rows[0][1]) or open_entry(rows[0][1], network=network).id
+    author_log.next_seq = author_log.durable_next = next_seq
+    author_log.head = stub_id(rows[0][1]) or open_entry(rows[0][1], network=network).id
     return True

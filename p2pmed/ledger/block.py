@@ -19,7 +19,7 @@ import msgspec
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import Verdict
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
 from p2pmed.wire import codec
@@ -41,9 +41,9 @@ class Tip(Wire):
     id: Bytes32
 
     @property
-    def lane(self) -> LaneKey:
+    def log_key(self) -> LogKey:
         """Which log."""
-        return LaneKey(self.author, self.incarnation)
+        return LogKey(self.author, self.incarnation)
 
 
 class Summary(Wire):
@@ -131,8 +131,8 @@ def decode_body(raw: bytes, *, limit: int) -> Body:
     named = b"" if body.next_epoch is None else epoch_digest(body.next_epoch)
     if named != body.summary.next_epoch:
         raise DecodeError("Body: the next epoch is not the one whose hash the summary names")
-    lanes = [tip.lane for tip in body.tips]
-    if any(lanes[i] >= lanes[i + 1] for i in range(len(lanes) - 1)):
+    author_logs = [tip.log_key for tip in body.tips]
+    if any(author_logs[i] >= author_logs[i + 1] for i in range(len(author_logs) - 1)):
         raise DecodeError("Body: tips that are not in the order of their logs")
     return body
 

@@ -21,7 +21,7 @@ from p2pmed.ledger.execution import tip_in
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, Readable, Verdict
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BLOCK_ENTRIES_MAX, BLOCK_TIPS_MAX
 from p2pmed.values import replace
 from p2pmed.wire import cbor, codec
@@ -68,7 +68,7 @@ class Ordering(Wire):
 
 def first_seq(disk: Disk, ledger: bytes, tip: Tip) -> int:
     """The first seq that the block with ``tip`` orders of its log; its own row may be there."""
-    start = ledger + tip.lane.to_bytes()
+    start = ledger + tip.log_key.to_bytes()
     end = start + tip.seq.to_bytes(8, "big")
     rows = disk.scan(Space.TIP, start, end, limit=1, reverse=True)
     return int.from_bytes(rows[0][0][-8:], "big") + 1 if rows else 0
@@ -78,22 +78,22 @@ def leads_to(
     disk: Disk,
     logs: AuthorLogs,
     network: bytes,
-    lane: LaneKey,
+    log_key: LogKey,
     seq: int,
     entry_id: bytes,
     tip: Named,
 ) -> bool:
-    """Whether the branch of ``lane`` that ends with ``tip`` has ``entry_id`` at ``seq``.
+    """Whether the branch of ``log_key`` that ends with ``tip`` has ``entry_id`` at ``seq``.
 
     Told by names alone: a verdict depends on it, and must not on whose bodies are still here.
     """
     at, name = tip
-    while at > seq and logs.id_at(lane, at) != name:
-        raw = disk.get(Space.FORK, fork_key(lane, at, name))
+    while at > seq and logs.id_at(log_key, at) != name:
+        raw = disk.get(Space.FORK, fork_key(log_key, at, name))
         if raw is None:
             return False
         at, name = at - 1, open_entry(raw, network=network).envelope.prev
-    return (name if at == seq else logs.id_at(lane, seq)) == entry_id
+    return (name if at == seq else logs.id_at(log_key, seq)) == entry_id
 
 
 def is_ordered(disk: Disk, logs: AuthorLogs, entry_id: bytes, state: Readable) -> bool:
@@ -101,14 +101,14 @@ def is_ordered(disk: Disk, logs: AuthorLogs, entry_id: bytes, state: Readable) -
     place = logs.place(entry_id)
     if place is None:
         return False
-    lane, seq = place
-    next_seq, last = tip_in(state, lane)
+    log_key, seq = place
+    next_seq, last = tip_in(state, log_key)
     if seq >= next_seq:
         return False
-    log = logs.lane(lane)
+    log = logs.author_log(log_key)
     if log is None or not log.frozen:
         return True
-    return leads_to(disk, logs, logs.network, lane, seq, entry_id, (next_seq - 1, last))
+    return leads_to(disk, logs, logs.network, log_key, seq, entry_id, (next_seq - 1, last))
 
 
 def bodies_of(
@@ -128,11 +128,13 @@ def bodies_of(
     found: list[Entry] = []
     for tip in body.tips:
         seqs = range(first_seq(disk, ledger, tip) or inherited(tip), tip.seq + 1)
-        entries = logs.branch(tip.lane, seqs.start, tip.seq, tip.id)
-        if entries is None and lost and logs.id_at(tip.lane, tip.seq) == tip.id:
-            run = (logs.entry(tip.lane, seq) or logs.tombstone(tip.lane, seq) for seq in seqs)
+        entries = logs.branch(tip.log_key, seqs.start, tip.seq, tip.id)
+        if entries is None and lost and logs.id_at(tip.log_key, tip.seq) == tip.id:
+            run = (logs.entry(tip.log_key, seq) or logs.tombstone(tip.log_key, seq) for seq in seqs)
             held = [replace(each, id=each.link) for each in run if each]
-            entries = held if len(held) == len(seqs) and tip.seq < logs.next_seq(tip.lane) else None
+            entries = (
+                held if len(held) == len(seqs) and tip.seq < logs.next_seq(tip.log_key) else None
+            )
         if entries is None:
             return None
         found += entries
@@ -149,7 +151,7 @@ def ordering_of(
     entries = bodies_of(disk, logs, ledger, body)
     if entries is None:
         return None
-    places = {tip.lane: place for place, tip in enumerate(body.tips)}
+    places = {tip.log_key: place for place, tip in enumerate(body.tips)}
     refused = []
     for index, entry in enumerate(entries):
         verdict = disk.get(Space.VERDICT, ledger + entry.id)
@@ -159,7 +161,7 @@ def ordering_of(
     return Ordering(
         height=height,
         ids=b"".join(entry.id for entry in entries),
-        owners=b"".join(places[entry.lane].to_bytes(OWNER_BYTES, "big") for entry in entries),
+        owners=b"".join(places[entry.log_key].to_bytes(OWNER_BYTES, "big") for entry in entries),
         refused=tuple(refused),
     )
 
@@ -182,9 +184,11 @@ def check_ordering(
     if merkle_root(leaves) != body.summary.verdicts:
         raise CredentialError(f"block {ordering.height} gives other verdicts")
     placed = list(_placed(ordering, ids, body, starts))
-    last = {tip.lane: entry_id for tip, _, entry_id in placed}
-    ends = {tip.lane: seq for tip, seq, _ in placed}
-    if any((ends.get(tip.lane), last.get(tip.lane)) != (tip.seq, tip.id) for tip in body.tips):
+    last = {tip.log_key: entry_id for tip, _, entry_id in placed}
+    ends = {tip.log_key: seq for tip, seq, _ in placed}
+    if any(
+        (ends.get(tip.log_key), last.get(tip.log_key)) != (tip.seq, tip.id) for tip in body.tips
+    ):
         raise CredentialError(f"block {ordering.height}: entries that do not lead to its tips")
     return iter(placed)
 

@@ -41,11 +41,11 @@ from p2pmed.ledger.epochs import Epochs, epoch_of, next_epoch_of, next_rules_of,
 from p2pmed.ledger.execution import TIP_ROWS, Below, Executed, Executor, tip_in
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.group_commit import GroupCommit
-from p2pmed.ledger.logs import AuthorLogs, Lane
+from p2pmed.ledger.logs import AuthorLog, AuthorLogs
 from p2pmed.ledger.overlay import Waits
 from p2pmed.ledger.state import Effects, Readable, StateMachine, Verdict, Weight, ordinary
 from p2pmed.ledger.stored_blocks import STATE_SUM, STORED_BYTES_MAX, DurableState, StoredBlock
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.ledger.verdict_replay import EXECUTIONS_MAX, FAILURES_KEPT_SINCE, Replay
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, PROPOSED_ENTRIES_MAX
 from p2pmed.quorum.certificate import Certificate, Epoch
@@ -94,11 +94,11 @@ class Chain:
         genesis: Genesis,
         machine: StateMachine,
         wall: Callable[[], int],
-        available: Callable[[LaneKey], int],
+        available: Callable[[LogKey], int],
         ready: Callable[[Entry], bool] = lambda entry: True,
         seat: int = 0,
         now: Callable[[], Instant] | None = None,
-        heard: Callable[[LaneKey], int] = lambda lane: 0,
+        heard: Callable[[LogKey], int] = lambda log_key: 0,
         halfway: Callable[[Entry], bool] = lambda entry: False,
         lacks_verdict: Callable[[Entry], bool] = lambda entry: False,
         has_failed: Callable[[bytes], bool] = lambda entry: False,
@@ -148,10 +148,10 @@ class Chain:
         self.head_certificate: Certificate | None = None
         self.time_ms = genesis.created
         self._total = lthash.EMPTY
-        self._tips: dict[LaneKey, int] = {}
-        self._placed = LaneKey(b"", b""), 0, -1, 0
+        self._tips: dict[LogKey, int] = {}
+        self._placed = LogKey(b"", b""), 0, -1, 0
         """The run of a log that ``height_of`` found last, and its height: it never changes."""
-        self._last_runs: dict[LaneKey, tuple[int, int, int]] = {}
+        self._last_runs: dict[LogKey, tuple[int, int, int]] = {}
         """By log: first seq, last seq and height of the run that was decided last."""
         self._load()
 
@@ -171,7 +171,7 @@ class Chain:
             self.time_ms = body.summary.time
             self.epoch = next_epoch_of(self.state) or epoch_of(self.state) or self.epoch
         for key, value in self.state.scan(TIP_ROWS):
-            self._tips[LaneKey.from_bytes(key[2:])] = int.from_bytes(value[:8], "big")
+            self._tips[LogKey.from_bytes(key[2:])] = int.from_bytes(value[:8], "big")
 
     # --- questions ------------------------------------------------------------------------
 
@@ -201,45 +201,45 @@ class Chain:
         """Whether this program can judge the next block."""
         return self._machine_under(self.rules) is not None
 
-    def ordered_next(self, lane: LaneKey) -> int:
-        """The first seq of ``lane`` that no decided block orders."""
-        return self._tips.get(lane, 0)
+    def ordered_next(self, log_key: LogKey) -> int:
+        """The first seq of ``log_key`` that no decided block orders."""
+        return self._tips.get(log_key, 0)
 
-    def ordered_tip(self, lane: LaneKey) -> tuple[int, bytes] | None:
-        """Seq and id of the last entry of ``lane`` that a decided block orders."""
-        raw = self.state.get(TIP_ROWS + lane.to_bytes())
+    def ordered_tip(self, log_key: LogKey) -> tuple[int, bytes] | None:
+        """Seq and id of the last entry of ``log_key`` that a decided block orders."""
+        raw = self.state.get(TIP_ROWS + log_key.to_bytes())
         return (int.from_bytes(raw[:8], "big") - 1, raw[8:]) if raw is not None else None
 
     def _holds(self, entry: Entry) -> bool:
         """Whether a decided block orders ``entry`` itself."""
-        if entry.seq >= self.ordered_next(entry.lane):
+        if entry.seq >= self.ordered_next(entry.log_key):
             return False
-        log = self._logs.lane(entry.lane)
+        log = self._logs.author_log(entry.log_key)
         return log is None or not log.frozen or self._is_ordered(entry.id, self.state)
 
     def height_of(self, entry: Entry) -> int | None:
         """The height that ordered ``entry``, or ``None`` while it is not final here."""
         if not self._holds(entry):
             return None
-        lane, first, last, height = self._placed
-        if lane != entry.lane or not first <= entry.seq <= last:
-            last, height = self._run_of(entry.lane, entry.seq)
-            self._placed = entry.lane, entry.seq, last, height
+        log_key, first, last, height = self._placed
+        if log_key != entry.log_key or not first <= entry.seq <= last:
+            last, height = self._run_of(entry.log_key, entry.seq)
+            self._placed = entry.log_key, entry.seq, last, height
         return height
 
-    def _run_of(self, lane: LaneKey, seq: int) -> tuple[int, int]:
+    def _run_of(self, log_key: LogKey, seq: int) -> tuple[int, int]:
         """Last seq and height of the run in which a place of a log was ordered."""
-        first, last, height = self._last_runs.get(lane, (0, -1, 0))
+        first, last, height = self._last_runs.get(log_key, (0, -1, 0))
         if first <= seq <= last:
             return last, height
-        log = self.ledger + lane.to_bytes()
+        log = self.ledger + log_key.to_bytes()
         rows = self._disk.scan(Space.TIP, log + seq.to_bytes(8, "big"), log + b"\xff" * 9, limit=1)
         return int.from_bytes(rows[0][0][-8:], "big"), int.from_bytes(rows[0][1], "big")
 
-    def block_of(self, lane: LaneKey, seq: int) -> StoredBlock | None:
+    def block_of(self, log_key: LogKey, seq: int) -> StoredBlock | None:
         """The block that ordered a place of a log, whether or not its entry is here."""
-        is_ordered = seq < self.ordered_next(lane)
-        return self.block_at(self._run_of(lane, seq)[1]) if is_ordered else None
+        is_ordered = seq < self.ordered_next(log_key)
+        return self.block_at(self._run_of(log_key, seq)[1]) if is_ordered else None
 
     def verdict_of(self, entry: Entry) -> Verdict | None:
         """The verdict of a final entry; ``None`` while it is not final here."""
@@ -263,9 +263,10 @@ class Chain:
             return False
         return self.weight_of(done.header) - len(done.entries) >= PROPOSED_ENTRIES_MAX // 2
 
-    def is_proposed(self, lane: LaneKey, end: int) -> bool:
-        """Whether a block that was found valid, decided or not, orders ``lane`` up to ``end``."""
-        return any(tip_in(done.layer, lane)[0] >= end for done in self._executed.values())
+    def is_proposed(self, log_key: LogKey, end: int) -> bool:
+        """Whether a block that was found valid, decided or not, orders ``log_key`` up to
+        ``end``."""
+        return any(tip_in(done.layer, log_key)[0] >= end for done in self._executed.values())
 
     def block_at(self, height: int) -> StoredBlock | None:
         """A decided block, or ``None``."""
@@ -281,40 +282,44 @@ class Chain:
 
         Not if its next entry waits: of all that wait for each other, one does not.
         """
-        return any(self._is_pending(lane) for lane in self._unordered.lanes())
+        return any(self._is_pending(log_key) for log_key in self._unordered.author_logs())
 
-    def _is_pending(self, lane: Lane) -> bool:
-        start = self.ordered_next(lane.key)
-        if self._orderable(lane) <= start:
+    def _is_pending(self, author_log: AuthorLog) -> bool:
+        start = self.ordered_next(author_log.key)
+        if self._orderable(author_log) <= start:
             return False
-        first = self._logs.entry(lane.key, start)
+        first = self._logs.entry(author_log.key, start)
         return first is None or self.patience.lacks(first, self.state) is None
 
-    def _orderable(self, lane: Lane) -> int:
-        """The seq below which ``lane`` may be ordered now."""
-        settled = self._settled(lane)
-        if self._waits is None or not self._waits.some or settled <= self.ordered_next(lane.key):
+    def _orderable(self, author_log: AuthorLog) -> int:
+        """The seq below which ``author_log`` may be ordered now."""
+        settled = self._settled(author_log)
+        if (
+            self._waits is None
+            or not self._waits.some
+            or settled <= self.ordered_next(author_log.key)
+        ):
             return settled
-        limit = self._waits.limit(lane.key, self.ordered_next, self._reachable)
+        limit = self._waits.limit(author_log.key, self.ordered_next, self._reachable)
         return settled if limit is None else min(settled, limit)
 
-    def _reachable(self, key: LaneKey) -> int:
+    def _reachable(self, key: LogKey) -> int:
         """The seq below which a log could be ordered if no revocation mattered."""
-        lane, start = self._logs.lane(key), self.ordered_next(key)
-        if lane is None or self._settled(lane) <= start:
+        log_key, start = self._logs.author_log(key), self.ordered_next(key)
+        if log_key is None or self._settled(log_key) <= start:
             return start
         first = self._logs.entry(key, start)
         waits = first is not None and self.patience.lacks(first, self.state) is not None
-        return start if waits else self._settled(lane)
+        return start if waits else self._settled(log_key)
 
-    def _settled(self, lane: Lane) -> int:
-        """The seq below which enough nodes hold ``lane``, and nobody disputes it.
+    def _settled(self, author_log: AuthorLog) -> int:
+        """The seq below which enough nodes hold ``author_log``, and nobody disputes it.
 
         A forked log is ordered up to its fork: nodes read different branches of it, and a block
         that ordered one would be refused by half of them, again and again.
         """
-        available = self._available(lane.key)
-        return available if lane.forked_at is None else min(available, lane.forked_at)
+        available = self._available(author_log.key)
+        return available if author_log.forked_at is None else min(available, author_log.forked_at)
 
     def build(
         self, parent: bytes, view: int, present: Callable[[], int | None] = lambda: None
@@ -363,8 +368,8 @@ class Chain:
                 self.gathering.built(built, below.state)
                 return Content(hash=content_hash(built.body.summary), data=data if fits else bare)
             entries = entries[:count]
-            last = {each.lane: Tip(*each.lane, each.seq, each.id) for each in entries}
-            tips = [last[lane] for lane in sorted(last)]
+            last = {each.log_key: Tip(*each.log_key, each.seq, each.id) for each in entries}
+            tips = [last[log_key] for log_key in sorted(last)]
 
     def _choose(self, state: Readable) -> tuple[list[Entry], list[Tip]]:
         entries, tips = self._picker.choose(state, self.gathering.served)
@@ -578,9 +583,9 @@ class Chain:
         self.time_ms = executed.body.summary.time
         self._total = executed.total
         for tip in executed.body.tips:
-            lane = tip.lane
-            self._last_runs[lane] = self.ordered_next(lane), tip.seq, block.header.height
-            self._tips[lane] = tip.seq + 1
+            log_key = tip.log_key
+            self._last_runs[log_key] = self.ordered_next(log_key), tip.seq, block.header.height
+            self._tips[log_key] = tip.seq + 1
         self.patience.settle(executed.entries)
         self.gathering.decided(executed)
         for layer, below in ((executed.layer, self.state), (executed.stored, self.state.stored)):
@@ -609,7 +614,7 @@ class Chain:
         row = StoredBlock(block=block, tail=tail, certificate=certificate)
         self._disk.stage(Space.BLOCK, self.ledger + height, codec.encode(row))
         for tip in done.body.tips:
-            key = self.ledger + tip.lane.to_bytes() + tip.seq.to_bytes(8, "big")
+            key = self.ledger + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")
             self._disk.stage(Space.TIP, key, height)
         for entry, verdict in zip(done.entries, done.verdicts, strict=True):
             if not verdict.applied:

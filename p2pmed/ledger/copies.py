@@ -22,11 +22,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.errors import CorruptRow
-from p2pmed.ledger.author_log import Lane
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.author_log import AuthorLog
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.world import Disk, Space, rows_under
 
-COPIES: Final = LaneKey(b"\xff" * 32, b"copies".ljust(16, b"\0"))
+COPIES: Final = LogKey(b"\xff" * 32, b"copies".ljust(16, b"\0"))
 """Stands for the copies where a reader names a log. No device has this key."""
 CACHED_MAX: Final = 1_024
 MISSING_MAX: Final = 1_024
@@ -46,7 +46,7 @@ class Copies:
         self._cache: OrderedDict[bytes, Entry] = OrderedDict()
         last = disk.scan(Space.LOCAL, _AT, _AT + b"\xff" * 9, limit=1, reverse=True)
         end = int.from_bytes(last[0][0][len(_AT) :]) + 1 if last else 0
-        self.lane = Lane(COPIES, number=-1, next_seq=end, durable_next=end)
+        self.log_key = AuthorLog(COPIES, number=-1, next_seq=end, durable_next=end)
         """How many there are, in the shape in which readers know a log."""
         self.missing: dict[bytes, None] = {}
         """Ids of copies whose row was found damaged; they are fetched again."""
@@ -54,7 +54,7 @@ class Copies:
         """Whether an ``entry.take`` is here whose copies are still being fetched."""
 
     def _row(self, entry_id: bytes) -> bytes | None:
-        return self._disk.get(Space.LOCAL, COPY_ROW + entry_id) if self.lane.next_seq else None
+        return self._disk.get(Space.LOCAL, COPY_ROW + entry_id) if self.log_key.next_seq else None
 
     def __contains__(self, entry_id: bytes) -> bool:
         return entry_id in self._cache or self._row(entry_id) is not None
@@ -79,12 +79,12 @@ class Copies:
         row = self._row(entry_id)
         return None if row is None else int.from_bytes(row[:8])
 
-    def taken_at(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+    def taken_at(self, entry_id: bytes) -> tuple[LogKey, int] | None:
         """The log and seq of the ``entry.take`` with which a copy came."""
         row = self._row(entry_id)
-        if row is None or (lane := LaneKey.from_bytes(row[8:])) == COPIES:
+        if row is None or (log_key := LogKey.from_bytes(row[8:])) == COPIES:
             return None
-        return lane, int.from_bytes(row[56:_HEAD_BYTES])
+        return log_key, int.from_bytes(row[56:_HEAD_BYTES])
 
     def id_at(self, position: int) -> bytes | None:
         """The id of the copy at a position."""
@@ -92,20 +92,22 @@ class Copies:
 
     def between(self, start: int, end: int) -> Iterator[Entry]:
         """The copies at ``start <= position < end``."""
-        for position in range(start, min(end, self.lane.next_seq)):
+        for position in range(start, min(end, self.log_key.next_seq)):
             if (name := self.id_at(position)) and (entry := self._indexed(name)):
                 yield entry
 
     def about(self, subject: bytes, *, parts: bool | None = None) -> Iterator[Entry]:
         """A subject's copies, log by log. ``parts``: only the parts of long records, or none."""
-        rows = rows_under(self._disk, Space.LOCAL, _ABOUT + subject) if self.lane.next_seq else ()
+        rows = (
+            rows_under(self._disk, Space.LOCAL, _ABOUT + subject) if self.log_key.next_seq else ()
+        )
         for _, row in list(rows) if subject else ():
             if parts in (None, bool(row[32])) and (entry := self._indexed(row[:32])):
                 yield entry
 
-    def opening(self, lane: LaneKey) -> Entry | None:
+    def opening(self, log_key: LogKey) -> Entry | None:
         """The first entry of a log, if it came as a copy."""
-        name = self._disk.get(Space.LOCAL, _OPENS + lane.to_bytes())
+        name = self._disk.get(Space.LOCAL, _OPENS + log_key.to_bytes())
         return self._indexed(name) if name else None
 
     def openings_of(self, author: bytes) -> Iterator[Entry]:
@@ -125,16 +127,16 @@ class Copies:
 
     def add(self, entry: Entry, take: Entry) -> None:
         """Stage a copy that ``take`` names. The caller has checked its signature."""
-        stage, position = self._disk.stage, self.lane.next_seq.to_bytes(8)
-        head = position + take.lane.to_bytes() + take.seq.to_bytes(8)
+        stage, position = self._disk.stage, self.log_key.next_seq.to_bytes(8)
+        head = position + take.log_key.to_bytes() + take.seq.to_bytes(8)
         stage(Space.LOCAL, COPY_ROW + entry.id, head + entry.raw)
         stage(Space.LOCAL, _AT + position, entry.id)
         if subject := entry.envelope.subject:
-            key = _ABOUT + subject + entry.lane.to_bytes() + entry.seq.to_bytes(8)
+            key = _ABOUT + subject + entry.log_key.to_bytes() + entry.seq.to_bytes(8)
             stage(Space.LOCAL, key, entry.id + bytes([entry.kind == PART]))
         if entry.seq == 0:
-            stage(Space.LOCAL, _OPENS + entry.lane.to_bytes(), entry.id)
-        self.lane.next_seq += 1
+            stage(Space.LOCAL, _OPENS + entry.log_key.to_bytes(), entry.id)
+        self.log_key.next_seq += 1
         self.missing.pop(entry.id, None)
         self._remember(entry)
 
@@ -146,7 +148,7 @@ class Copies:
 
     def repair(self, entry: Entry) -> None:
         """Replace a damaged copy. Which ``entry.take`` brought it is then no longer known."""
-        found = (at for at in range(self.lane.next_seq) if self.id_at(at) == entry.id)
+        found = (at for at in range(self.log_key.next_seq) if self.id_at(at) == entry.id)
         head = next(found, 0).to_bytes(8) + COPIES.to_bytes() + bytes(8)
         self._disk.stage(Space.LOCAL, COPY_ROW + entry.id, head + entry.raw)
         del self.missing[entry.id]

@@ -42,7 +42,7 @@ from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.execution import is_vouched, tip_in
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 
 WAIT_MS: Final = 3_600_000
 """Over 30 kbit/s that is 13 MB of logs, more than a clinic writes in a month."""
@@ -90,7 +90,7 @@ class Patience:
         self,
         logs: AuthorLogs,
         now: Callable[[], Instant] | None = None,
-        heard: Callable[[LaneKey], int] = lambda lane: 0,
+        heard: Callable[[LogKey], int] = lambda log_key: 0,
         halfway: Callable[[Entry], bool] = lambda entry: False,
         lacks_verdict: Callable[[Entry], bool] = lambda entry: False,
     ) -> None:
@@ -104,7 +104,7 @@ class Patience:
         """By entry: of a log the first that waits, so there are not many more than logs."""
         self._vain: dict[bytes, tuple[int, Instant]] = {}
         """By author: how long something was waited for that did not come, as of when."""
-        self._waited_below: dict[LaneKey, int] = {}
+        self._waited_below: dict[LogKey, int] = {}
         """By log: the seq below which its entries have shared a wait for what did not come."""
         self._given_up: dict[bytes, None] = {}
         """What did not come in its time, and is not waited for again."""
@@ -129,7 +129,7 @@ class Patience:
             reached = self._reached(ref, below)
             if reached is not None:
                 return ref if self._waits_on(entry, ref, reached, self._now) else None
-        if self.lacks_verdict(entry) and entry.seq >= self._waited_below.get(entry.lane, 0):
+        if self.lacks_verdict(entry) and entry.seq >= self._waited_below.get(entry.log_key, 0):
             return entry.id if self._waits_on(entry, entry.id, 0, self._now) else None
         return None
 
@@ -142,13 +142,13 @@ class Patience:
             return None if ref in self._given_up or is_vouched(below, ref) else _ABSENT
         key, seq = place
         start, _ = tip_in(below, key)
-        lane = self._logs.lane(key)
-        forked_at = lane.forked_at if lane else None
+        log_key = self._logs.author_log(key)
+        forked_at = log_key.forked_at if log_key else None
         return None if seq < start or (forked_at is not None and seq >= forked_at) else start
 
     def _waits_on(self, entry: Entry, ref: bytes, reached: int, now: Callable[[], Instant]) -> bool:
         """Whether ``entry`` is still to wait for ``ref``; the first time, it begins to."""
-        wait, since, end = self._waits.get(entry.id), now(), self._logs.next_seq(entry.lane)
+        wait, since, end = self._waits.get(entry.id), now(), self._logs.next_seq(entry.log_key)
         if wait is not None and wait.ref == ref and reached <= wait.reached:
             if wait.until is not None and wait.until - since >= LOOK_MS // 2:
                 wait.shared_below = end
@@ -164,7 +164,7 @@ class Patience:
         """Whether the entry, or its author, has waited enough for things that are not here."""
         if self._charged(entry.author, now) >= VAIN_MS:
             return True
-        return entry.seq < self._waited_below.get(entry.lane, 0) and not self._is_more_coming()
+        return entry.seq < self._waited_below.get(entry.log_key, 0) and not self._is_more_coming()
 
     def settle(self, ordered: Iterable[Entry]) -> None:
         """A decided block orders these."""
@@ -197,7 +197,7 @@ class Patience:
             return None
         if now - wait.since < VERDICT_MS:
             return Instant(now + LOOK_MS)
-        self._waited_below[wait.entry.lane] = self._logs.next_seq(wait.entry.lane)
+        self._waited_below[wait.entry.log_key] = self._logs.next_seq(wait.entry.log_key)
         return None
 
     def _longer(self, wait: _Wait, now: Instant, *, more: bool) -> Instant | None:
@@ -210,7 +210,7 @@ class Patience:
         if not here:
             author = wait.entry.author
             self._vain[author] = self._charged(author, now) + min(waited, WAIT_MS), now
-            self._waited_below[wait.entry.lane] = wait.shared_below
+            self._waited_below[wait.entry.log_key] = wait.shared_below
             self._given_up[wait.ref] = None
             if len(self._given_up) > GIVEN_UP_MAX:
                 del self._given_up[next(iter(self._given_up))]
@@ -220,7 +220,8 @@ class Patience:
         """Whether the log of ``ref`` waits, too."""
         place = self._logs.place(ref)
         return place is not None and any(
-            wait.until is not None and wait.entry.lane == place[0] for wait in self._waits.values()
+            wait.until is not None and wait.entry.log_key == place[0]
+            for wait in self._waits.values()
         )
 
     def _charged(self, author: bytes, now: Instant) -> int:

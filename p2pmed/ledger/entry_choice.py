@@ -15,9 +15,9 @@ from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.block import Body, Tip
 from p2pmed.ledger.deferrals import Patience
 from p2pmed.ledger.execution import TIP_ROWS, tip_in
-from p2pmed.ledger.logs import AuthorLogs, Lane
+from p2pmed.ledger.logs import AuthorLog, AuthorLogs
 from p2pmed.ledger.state import Readable, Weight
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import (
     BLOCK_BYTES_MAX,
     BLOCK_ENTRIES_MAX,
@@ -29,7 +29,7 @@ from p2pmed.limits import (
 
 assert BLOCK_BYTES_MAX >= ENTRY_BYTES_MAX
 
-_Span = tuple[LaneKey, int, int]
+_Span = tuple[LogKey, int, int]
 """Entries ``start <= seq < end`` of a log."""
 
 
@@ -41,7 +41,7 @@ class Picker:
         self,
         logs: AuthorLogs,
         unordered: Backlog,
-        orderable: Callable[[Lane], int],
+        orderable: Callable[[AuthorLog], int],
         ready: Callable[[Entry], bool],
         patience: Patience,
         weight: Weight,
@@ -54,7 +54,7 @@ class Picker:
         self._patience = patience
 
     def choose(
-        self, below: Readable, served: Mapping[LaneKey, int]
+        self, below: Readable, served: Mapping[LogKey, int]
     ) -> tuple[list[Entry], list[Tip]]:
         """Entries to order next: a fair share for each log, within the block's limits.
 
@@ -67,7 +67,7 @@ class Picker:
         )
         fresh = len(spans)
         entries: list[Entry] = []
-        tips: dict[LaneKey, Tip] = {}
+        tips: dict[LogKey, Tip] = {}
         room, space = PROPOSED_ENTRIES_MAX, BLOCK_BYTES_MAX
         taken: dict[bytes, None] = {}
         stopped: dict[bytes, list[_Span]] = {}
@@ -97,19 +97,19 @@ class Picker:
                 spans.extend(stopped.pop(entry.id, ()))
                 if entry.is_tombstone:
                     break
-        return entries, sorted(tips.values(), key=lambda tip: tip.lane)
+        return entries, sorted(tips.values(), key=lambda tip: tip.log_key)
 
     def _spans(self, below: Readable) -> Iterator[_Span]:
         """Of each log what may be ordered."""
         opened: dict[bytes, int] = {}
-        for lane in self._unordered.lanes():
-            start, before = tip_in(below, lane.key)
-            end = min(self._orderable(lane), lane.next_seq)
-            if end > start and self._continues(below, lane.key, start, before, opened):
-                yield lane.key, start, end
+        for author_log in self._unordered.author_logs():
+            start, before = tip_in(below, author_log.key)
+            end = min(self._orderable(author_log), author_log.next_seq)
+            if end > start and self._continues(below, author_log.key, start, before, opened):
+                yield author_log.key, start, end
 
     def _continues(
-        self, below: Readable, key: LaneKey, start: int, before: bytes, opened: dict[bytes, int]
+        self, below: Readable, key: LogKey, start: int, before: bytes, opened: dict[bytes, int]
     ) -> bool:
         """Whether the log that is here goes on from what is ordered, or may be opened."""
         if start == 0:
@@ -125,14 +125,14 @@ class Picker:
         missing = False
         opened: dict[bytes, int] = {}
         for tip in body.tips:
-            start, before = tip_in(below, tip.lane)
+            start, before = tip_in(below, tip.log_key)
             if tip.seq < start or len(entries) + tip.seq + 1 - start > BLOCK_ENTRIES_MAX:
                 return BlockCheck.INVALID
             if start == 0 and not _opens(below, tip.author, opened):
                 return BlockCheck.INVALID
-            found = self._logs.staged_branch(tip.lane, start, tip.seq, tip.id)
+            found = self._logs.staged_branch(tip.log_key, start, tip.seq, tip.id)
             if found is None:
-                if self._logs.place(tip.id) not in (None, (tip.lane, tip.seq)):
+                if self._logs.place(tip.id) not in (None, (tip.log_key, tip.seq)):
                     return BlockCheck.INVALID
                 missing = (
                     True  # here stands another branch, perhaps: its author lied, not the leader

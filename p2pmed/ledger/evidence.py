@@ -265,14 +265,14 @@ def _log_fork(evidence: Evidence, verify: VerifySignature) -> Case:
     _no_links(evidence)
     first = open_entry(evidence.first, network=evidence.network)
     second = open_entry(evidence.second, network=evidence.network)
-    if (first.lane, first.seq) != (second.lane, second.seq):
+    if (first.log_key, first.seq) != (second.log_key, second.seq):
         raise CredentialError("two entries of different places")
     if first.link == second.link:
         raise CredentialError("one entry, twice")
     for entry in (first, second):
         if not verify(entry.author, entry.signature, entry.to_be_signed):
             raise CredentialError("an entry that its author did not sign")
-    place = digest("evidence", cbor.encode([LOG_FORK, first.lane.to_bytes()]))
+    place = digest("evidence", cbor.encode([LOG_FORK, first.log_key.to_bytes()]))
     return Case(kind=LOG_FORK, guilty=(first.author,), ledger=b"", epoch=None, place=place)
 
 

@@ -43,7 +43,7 @@ from p2pmed.ledger.state import (
     WaitingMachine,
 )
 from p2pmed.ledger.tombstones import LOST_ROWS
-from p2pmed.ledger.transaction import GENESIS_PREV, LOST, Entry, LaneKey
+from p2pmed.ledger.transaction import GENESIS_PREV, LOST, Entry, LogKey
 from p2pmed.ledger.verdict_replay import Replay
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
@@ -250,7 +250,7 @@ def _note_tips(layer: Layer, tips: Sequence[Tip], entries: Sequence[Entry]) -> N
     """Store how far each log is ordered; after a tombstone it goes on from the lost id."""
     lost = {entry.id: entry.link for entry in entries if entry.is_tombstone}
     for tip in tips:
-        log = tip.lane.to_bytes()
+        log = tip.log_key.to_bytes()
         layer.put(TIP_ROWS + log, (tip.seq + 1).to_bytes(8, "big") + lost.get(tip.id, tip.id))
         if tip.id in lost:
             layer.put(LOST_ROWS + lost[tip.id] + log, tip.id)
@@ -305,9 +305,9 @@ def clock_in(state: Readable, node: bytes) -> int | None:
     return None if raw is None else int.from_bytes(raw, "big", signed=True)
 
 
-def tip_in(state: Readable, lane: LaneKey) -> tuple[int, bytes]:
-    """The first seq of ``lane`` that ``state`` does not order, and the id of the one before."""
-    raw = state.get(TIP_ROWS + lane.to_bytes())
+def tip_in(state: Readable, log_key: LogKey) -> tuple[int, bytes]:
+    """The first seq of ``log_key`` that ``state`` does not order, and the id of the one before."""
+    raw = state.get(TIP_ROWS + log_key.to_bytes())
     return (int.from_bytes(raw[:8], "big"), raw[8:]) if raw else (0, GENESIS_PREV)
 
 

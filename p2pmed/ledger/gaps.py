@@ -14,7 +14,7 @@ from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.ledger.author_log import place_of
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.world import Disk, Space
 
 _HOLE: Final = b"hole"
@@ -30,7 +30,7 @@ class Gaps:
     def __init__(self, disk: Disk, logs: AuthorLogs) -> None:
         self._disk = disk
         self._logs = logs
-        self.holes: dict[LaneKey, tuple[int, int]] = {}
+        self.holes: dict[LogKey, tuple[int, int]] = {}
         """By log: between which places entries are awaited."""
         self.load()
 
@@ -38,48 +38,53 @@ class Gaps:
         """Read the holes from the disk."""
         rows = self._disk.scan(Space.LOCAL, _HOLE, _HOLE + b"\xff" * 49, limit=1 << 17)
         for key, value in rows:
-            lane = LaneKey.from_bytes(key[len(_HOLE) :])
-            self.holes[lane] = (int.from_bytes(value[:8], "big"), int.from_bytes(value[8:], "big"))
+            log_key = LogKey.from_bytes(key[len(_HOLE) :])
+            self.holes[log_key] = (
+                int.from_bytes(value[:8], "big"),
+                int.from_bytes(value[8:], "big"),
+            )
 
     @property
     def is_awaiting(self) -> bool:
         """Whether entries are on their way here; those that their author has lost are not."""
         ends = (
-            (lane, seq) for lane, (start, end) in self.holes.items() for seq in (start, end - 1)
+            (log_key, seq)
+            for log_key, (start, end) in self.holes.items()
+            for seq in (start, end - 1)
         )
         return not all(self._logs.tombstone(*each) for each in ends)
 
-    def open_hole(self, lane: LaneKey, start: int, end: int) -> None:
+    def open_hole(self, log_key: LogKey, start: int, end: int) -> None:
         """Entries ``start <= seq < end`` are awaited, as far as stubs say so."""
-        if lane in self.holes:
-            start = min(start, self.holes[lane][0])
-            end = max(end, self.holes[lane][1])
-        self._note(lane, start, end)
+        if log_key in self.holes:
+            start = min(start, self.holes[log_key][0])
+            end = max(end, self.holes[log_key][1])
+        self._note(log_key, start, end)
 
-    def _note(self, lane: LaneKey, start: int, end: int) -> None:
-        self.holes[lane] = start, end
+    def _note(self, log_key: LogKey, start: int, end: int) -> None:
+        self.holes[log_key] = start, end
         row = start.to_bytes(8, "big") + end.to_bytes(8, "big")
-        self._disk.stage(Space.LOCAL, _HOLE + lane.to_bytes(), row)
+        self._disk.stage(Space.LOCAL, _HOLE + log_key.to_bytes(), row)
 
-    def close_hole(self, lane: LaneKey) -> None:
+    def close_hole(self, log_key: LogKey) -> None:
         """Nothing of the log is awaited any more."""
-        del self.holes[lane]
-        self._disk.stage(Space.LOCAL, _HOLE + lane.to_bytes(), None)
+        del self.holes[log_key]
+        self._disk.stage(Space.LOCAL, _HOLE + log_key.to_bytes(), None)
 
-    def shrink(self, lane: LaneKey) -> bool:
+    def shrink(self, log_key: LogKey) -> bool:
         """Leave out of a hole what is not awaited at its beginning; whether that closed it."""
-        start, end = self.holes[lane]
+        start, end = self.holes[log_key]
         last = min(end, start + LOOKS_MAX)
-        start = next((seq for seq in range(start, last) if self.awaits(lane, seq)), last)
+        start = next((seq for seq in range(start, last) if self.awaits(log_key, seq)), last)
         if start == end:
-            self.close_hole(lane)
+            self.close_hole(log_key)
             return True
-        self._note(lane, start, end)
+        self._note(log_key, start, end)
         return False
 
-    def highest(self, lane: LaneKey, start: int, end: int) -> tuple[int | None, int]:
+    def highest(self, log_key: LogKey, start: int, end: int) -> tuple[int | None, int]:
         """The last awaited seq below ``end``, or ``None``; and down to where was looked."""
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         assert log is not None  # a hole is in a log
         low = max(start, end - ROWS_READ)
         first, last = place_of(log.number, low), place_of(log.number, end)
@@ -98,7 +103,7 @@ class Gaps:
 
     def fill(self, entry: Entry) -> bool:
         """Put ``entry`` where its stub stands; ``False`` if none with its id does."""
-        log = self._logs.lane(entry.lane)
+        log = self._logs.author_log(entry.log_key)
         if log is None:
             return False
         if self._logs.stands_in(entry):
@@ -116,9 +121,9 @@ class Gaps:
         self._logs.note_revised(entry)
         return True
 
-    def awaits(self, lane: LaneKey, seq: int) -> bool:
+    def awaits(self, log_key: LogKey, seq: int) -> bool:
         """Whether a stub still waits there for its entry, or a rotten row for its stub."""
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         assert log is not None
         try:
             raw = self._disk.get(Space.ENTRY, place_of(log.number, seq))
@@ -128,7 +133,7 @@ class Gaps:
 
     def prune(self, entry: Entry) -> int:
         """Keep of ``entry`` its id only; how many bytes that frees."""
-        log = self._logs.lane(entry.lane)
+        log = self._logs.author_log(entry.log_key)
         assert log is not None
         stub = make_stub(entry.id, Why.PRUNED)
         self._disk.stage(Space.ENTRY, place_of(log.number, entry.seq), stub)
@@ -136,18 +141,18 @@ class Gaps:
         self._logs.note_revised(entry)
         return len(entry.raw) - len(stub)
 
-    def give_up(self, lane: LaneKey, seq: int) -> None:
+    def give_up(self, log_key: LogKey, seq: int) -> None:
         """Await an entry no longer: it counts as deleted."""
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         assert log is not None
         place = place_of(log.number, seq)
         with suppress(CorruptRow):  # it has no stub yet
             if name := stub_id(self._disk.get(Space.ENTRY, place) or b""):
                 self._disk.stage(Space.ENTRY, place, make_stub(name, Why.PRUNED))
 
-    def reopen(self, lane: LaneKey, start: int, end: int) -> bool:
+    def reopen(self, log_key: LogKey, start: int, end: int) -> bool:
         """Await again what was deleted from ``start`` on; ``False`` if ``start`` is here."""
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         if log is None:
             return False
         gone: list[tuple[bytes, bytes]] = []
@@ -162,7 +167,7 @@ class Gaps:
         for place, name in gone:
             self._disk.stage(Space.ENTRY, place, make_stub(name, Why.AWAITED))
         if gone:
-            self.open_hole(lane, start, end)
+            self.open_hole(log_key, start, end)
         return bool(gone)
 
     def about(self, subject: bytes) -> int:
@@ -178,23 +183,23 @@ class Gaps:
 
 
 def left_of(
-    disk: Disk, logs: AuthorLogs, lane: LaneKey, start: int, seq: int, entry_id: bytes
+    disk: Disk, logs: AuthorLogs, log_key: LogKey, start: int, seq: int, entry_id: bytes
 ) -> list[Entry] | None:
     """As ``AuthorLogs.branch``, but without what was deleted here.
 
     For entries of a kind that is kept permanently. ``None`` if one may still come.
     """
-    found = logs.branch(lane, start, seq, entry_id)
-    log = logs.lane(lane)
+    found = logs.branch(log_key, start, seq, entry_id)
+    log = logs.author_log(log_key)
     if found is not None or log is None or log.frozen or log.durable_next <= seq:
         return found
     entries = []
     for at in range(start, seq + 1):
-        entry = logs.entry(lane, at)
+        entry = logs.entry(log_key, at)
         if entry is not None:
             entries.append(entry)
-        elif logs.tombstone(lane, at):
+        elif logs.tombstone(log_key, at):
             continue
         elif stub_why(disk.get(Space.ENTRY, place_of(log.number, at)) or b"") is Why.AWAITED:
             return None
-    return entries if logs.id_at(lane, seq) == entry_id else None
+    return entries if logs.id_at(log_key, seq) == entry_id else None

@@ -14,7 +14,7 @@ from typing import Final
 from p2pmed.engine import Instant
 from p2pmed.ledger.execution import Executed
 from p2pmed.ledger.state import Readable, Weight
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, PROPOSED_ENTRIES_MAX
 
 GROUPS_MAX: Final = 3
@@ -25,7 +25,7 @@ FULL_WEIGHT: Final = PROPOSED_ENTRIES_MAX // 2
 WAIT_BLOCKS, WAIT_MS_MAX = 2, 250
 """A log's next group is *prompt* within so many times as long as its last block took."""
 
-_Source = tuple[LaneKey, str]
+_Source = tuple[LogKey, str]
 """A log, and the type of its groups."""
 
 
@@ -40,7 +40,7 @@ class GroupCommit:
         """Until when the next group is prompt."""
         self._prompt: set[_Source] = set()
         self._chosen_at = self._built_at = Instant(0)
-        self.served: dict[LaneKey, int] = {}
+        self.served: dict[LogKey, int] = {}
         """By log: the height of its last full group. Where not all fit, the lowest go first."""
         self._block: Executed | None = None
         self._sources: list[_Source] = []
@@ -49,7 +49,7 @@ class GroupCommit:
     def weight(self, entry: Entry, state: Readable) -> int:
         """The ``Weight`` by which a block is filled."""
         weight = self._weight(entry, state)
-        if weight > FULL_WEIGHT and (entry.lane, entry.kind) in self._due:
+        if weight > FULL_WEIGHT and (entry.log_key, entry.kind) in self._due:
             return PROPOSED_ENTRIES_MAX // GROUPS_MAX + 1
         return weight
 
@@ -58,7 +58,7 @@ class GroupCommit:
         self._chosen_at, self.deadline = self._now() if self._now else Instant(0), None
         if not self._prompt:
             return False
-        here = {(each.lane, each.kind) for each in self._full(entries, state)}
+        here = {(each.log_key, each.kind) for each in self._full(entries, state)}
         has_room = sum(self.weight(each, state) for each in entries) < PROPOSED_ENTRIES_MAX
         last = max((self._due[each] for each in self._prompt - here), default=self._chosen_at)
         if here and has_room and last > self._chosen_at:
@@ -78,10 +78,10 @@ class GroupCommit:
         full = self._full([each for each in block.entries if each.id in effects], state)
         if not full:
             return
-        self.served |= {each.lane: block.header.height for each in full}
+        self.served |= {each.log_key: block.header.height for each in full}
         self._due = {source: at for source, at in self._due.items() if at >= self._chosen_at}
         self._block, self._built_at = block, self._chosen_at
-        self._sources = [(each.lane, each.kind) for each in full]
+        self._sources = [(each.log_key, each.kind) for each in full]
         if any(len(effects[each.id]) > GROUP_EFFECT_BYTES_MAX for each in full):
             self._due, self._sources = {}, []
         self._prompt = self._due.keys() & {*self._prompt, *self._sources}

@@ -34,11 +34,11 @@ def row_hash(key: bytes, value: bytes) -> int:
 
     A long row's value is first hashed with SHA-256, which processors accelerate.
     """
-    return _lanes(key, sha256(value).digest() if key.startswith(LONG_ROWS) else value)
+    return _author_logs(key, sha256(value).digest() if key.startswith(LONG_ROWS) else value)
 
 
 @lru_cache(64)  # a small block takes out most rows that the block before put in
-def _lanes(key: bytes, value: bytes) -> int:
+def _author_logs(key: bytes, value: bytes) -> int:
     """The key's length is hashed, so rows cannot be cut differently."""
     data = len(key).to_bytes(4, "big") + key + value
     return int.from_bytes(shake_128(data).digest(_BYTES), "big")

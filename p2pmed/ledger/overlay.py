@@ -27,12 +27,12 @@ from functools import partial
 from typing import Final, Protocol
 
 from p2pmed.engine import Instant
-from p2pmed.ledger.author_log import Lane
+from p2pmed.ledger.author_log import AuthorLog
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.execution import is_vouched
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View, Weight, ordinary
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.values import Value, replace
 
 REFUSALS_KEPT_MAX: Final = 65_536
@@ -54,7 +54,7 @@ class Waits(Protocol):
     """Whether any may: it is asked at every turn."""
 
     def limit(
-        self, lane: LaneKey, reached: Callable[[LaneKey], int], reachable: Callable[[LaneKey], int]
+        self, log_key: LogKey, reached: Callable[[LogKey], int], reachable: Callable[[LogKey], int]
     ) -> int | None:
         """The first entry of a log that waits now; ``None`` if none does.
 
@@ -73,13 +73,13 @@ class Kept(Value):
     """What an overlay without a ledger came to, to go on from there."""
 
     state: Readable
-    reached: dict[LaneKey, int]
+    reached: dict[LogKey, int]
     """The first entry of each log that is not in it."""
     refused: dict[bytes, Verdict]
 
 
-def _kept_next(reached: Mapping[LaneKey, int], lane: LaneKey) -> int:
-    return reached.get(lane, 0)
+def _kept_next(reached: Mapping[LogKey, int], log_key: LogKey) -> int:
+    return reached.get(log_key, 0)
 
 
 class Overlay:
@@ -95,7 +95,7 @@ class Overlay:
         base: Readable,
         logs: AuthorLogs,
         machine: EntryApplier,
-        ordered_next: Callable[[LaneKey], int],
+        ordered_next: Callable[[LogKey], int],
         context: Callable[[], BlockContext],
         now: Callable[[], Instant],
         present_ms: Callable[[], int] = lambda: 0,
@@ -122,7 +122,7 @@ class Overlay:
         self._present_ms = present_ms
         self._waits = waits
         self._layer = Layer(self.base)
-        self._cursors: dict[LaneKey, int] = {}
+        self._cursors: dict[LogKey, int] = {}
         self._refused = dict(kept.refused) if kept else {}
         self._lacking: dict[bytes, None] = {}
         """What is not here, and had entries refused that refer to it."""
@@ -184,7 +184,8 @@ class Overlay:
     def is_current(self) -> bool:
         """Whether nothing is left to work out."""
         return not self._came and all(
-            self._reached(lane.key) >= lane.next_seq for lane in self._above_base.lanes()
+            self._reached(author_log.key) >= author_log.next_seq
+            for author_log in self._above_base.author_logs()
         )
 
     def settled(self) -> Kept | None:
@@ -192,7 +193,7 @@ class Overlay:
         layer = self.state()
         if self._lacking or self._early or self._came:
             return None
-        reached = {lane.key: self._reached(lane.key) for lane in self._logs}
+        reached = {author_log.key: self._reached(author_log.key) for author_log in self._logs}
         return Kept(state=layer, reached=reached, refused=dict(self._refused))
 
     def _take_all(self, context: BlockContext) -> None:
@@ -232,7 +233,7 @@ class Overlay:
     def verdict_of(self, entry: Entry) -> Verdict:
         """What the entry's verdict would be if it were ordered now."""
         self.state()
-        if entry.seq >= self._reached(entry.lane):
+        if entry.seq >= self._reached(entry.log_key):
             if (copied := self.copy_verdict(self._layer, entry.id)) is not None:
                 return copied
             return _UNCONNECTED
@@ -259,11 +260,11 @@ class Overlay:
         If ``limited``, a log stops where it waits for others.
         """
         moved, present = 0, self._present_ms()  # once: it costs five readings of clocks
-        for lane in self._above_base.lanes():
-            start = self._cursors[lane.key] = self._reached(lane.key)
-            end = self._limit(lane) if limited else lane.next_seq
-            for entry in self._logs.entries(lane.key, start, lane.next_seq):
-                if entry.seq != self._cursors[lane.key]:
+        for author_log in self._above_base.author_logs():
+            start = self._cursors[author_log.key] = self._reached(author_log.key)
+            end = self._limit(author_log) if limited else author_log.next_seq
+            for entry in self._logs.entries(author_log.key, start, author_log.next_seq):
+                if entry.seq != self._cursors[author_log.key]:
                     break  # the one before it was damaged, and is being fetched
                 self._came = self._came or entry.id in self._lacking
                 lacks = [ref for ref in entry.envelope.refs if not self._is_taken(ref)]
@@ -273,16 +274,16 @@ class Overlay:
                     break
                 moved += 1 if room == _ALL else self._weight(entry, self._layer)
                 self._take(entry, lacks, _dated(context, entry, present))
-                self._cursors[lane.key] = entry.seq + 1  # the next may refer to it
+                self._cursors[author_log.key] = entry.seq + 1  # the next may refer to it
                 self._count += 1
         return moved
 
-    def _limit(self, lane: Lane) -> int:
+    def _limit(self, author_log: AuthorLog) -> int:
         """The seq at which a log waits for others; its end if it does not."""
         limit = None
         if self._waits and self._waits.some:
-            limit = self._waits.limit(lane.key, self._reached, self._here)
-        return lane.next_seq if limit is None else limit
+            limit = self._waits.limit(author_log.key, self._reached, self._here)
+        return author_log.next_seq if limit is None else limit
 
     def _take(self, entry: Entry, lacks: Sequence[bytes], context: BlockContext) -> None:
         """Execute ``entry`` unless it was ahead of its log, or refuse it for what it ``lacks``."""
@@ -299,9 +300,9 @@ class Overlay:
     def _has_waits(self) -> bool:
         return self._waits is not None and self._waits.some
 
-    def _here(self, lane: LaneKey) -> int:
+    def _here(self, log_key: LogKey) -> int:
         """The seq after the last entry of a log, flushed or not."""
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         return log.next_seq if log else 0
 
     def _is_taken(self, ref: bytes) -> bool:
@@ -311,9 +312,9 @@ class Overlay:
             return is_vouched(self._layer, ref)
         return place[1] < self._reached(place[0]) or is_vouched(self._layer, ref)
 
-    def _reached(self, lane: LaneKey) -> int:
+    def _reached(self, log_key: LogKey) -> int:
         """The first seq of a log that is neither final nor in this overlay."""
-        return max(self._cursors.get(lane, 0), self.ordered_next(lane))
+        return max(self._cursors.get(log_key, 0), self.ordered_next(log_key))
 
 
 def _dated(context: BlockContext, entry: Entry, present_ms: int) -> BlockContext:

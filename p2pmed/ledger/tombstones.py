@@ -12,23 +12,25 @@ from typing import Final
 
 from p2pmed.ledger.block import order_entries
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import LOST, TOMBSTONE, Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import LOST, TOMBSTONE, Entry, Envelope, LogKey
 from p2pmed.values import replace
 
 LOST_ROWS: Final = b"\x00x"
 """Row of the state, before a lost id (32) and its log (48): this ledger ordered the tombstone."""
 
 
-def tombstone_for(lane: LaneKey, seq: int, *, prev: bytes, lost: bytes, subject: bytes) -> Envelope:
+def tombstone_for(
+    log_key: LogKey, seq: int, *, prev: bytes, lost: bytes, subject: bytes
+) -> Envelope:
     """It has no time and no ledger, so a restored device signs the same one again."""
     return Envelope(
-        TOMBSTONE, lane.incarnation, seq, prev, b"", 0, 0, 0, LOST, 1, b"", subject, (), [lost]
+        TOMBSTONE, log_key.incarnation, seq, prev, b"", 0, 0, 0, LOST, 1, b"", subject, (), [lost]
     )
 
 
 def was_lost(state: Readable, entry: Entry) -> bool:
     """Whether this ledger ordered a tombstone in the place of ``entry``."""
-    return state.get(LOST_ROWS + entry.link + entry.lane.to_bytes()) is not None
+    return state.get(LOST_ROWS + entry.link + entry.log_key.to_bytes()) is not None
 
 
 def without_lost(state: Readable, entries: list[Entry]) -> list[Entry] | None:

@@ -46,7 +46,7 @@ Kind = Annotated[
 """A type's name: dotted lower case; an embedder's begins with its own domain."""
 
 
-class LaneKey(NamedTuple):
+class LogKey(NamedTuple):
     """Which author log: the device key and one incarnation of the device."""
 
     author: bytes
@@ -57,12 +57,12 @@ class LaneKey(NamedTuple):
         return self.author + self.incarnation
 
     @classmethod
-    def from_bytes(cls, raw: bytes) -> LaneKey:
+    def from_bytes(cls, raw: bytes) -> LogKey:
         """Inverse of ``to_bytes``; the caller has checked the length."""
         return cls(raw[:32], raw[32:48])
 
 
-_lane = lru_cache(maxsize=1_024)(LaneKey)
+_log_key = lru_cache(maxsize=1_024)(LogKey)
 """Entries of one log share its key, which tables then find by identity."""
 
 
@@ -98,7 +98,7 @@ class Entry(Value, eq=False):
     """A transaction whose spelling is checked; whether its signature was is up to its holder."""
 
     id: bytes
-    lane: LaneKey
+    log_key: LogKey
     envelope: Envelope
     raw: bytes
     signature: bytes
@@ -129,7 +129,7 @@ class Entry(Value, eq=False):
     @property
     def author(self) -> bytes:
         """The device key that signed it."""
-        return self.lane.author
+        return self.log_key.author
 
     @property
     def seq(self) -> int:
@@ -232,9 +232,9 @@ def _entry(signed: cose.Signed, envelope: Envelope, mark: bytes) -> Entry:
     loose = b"" if signed.loose == cose.BLANK else signed.loose
     if bool(signed.loose) != bool(mark) or (loose and _mark(loose) != mark):
         raise DecodeError("a loose key that is not the one that was signed for")
-    lane = _lane(signed.signer, envelope.incarnation)
+    log_key = _log_key(signed.signer, envelope.incarnation)
     entry = Entry(
-        signed.id, lane, envelope, signed.raw, signed.signature, signed.to_be_signed, mark, loose
+        signed.id, log_key, envelope, signed.raw, signed.signature, signed.to_be_signed, mark, loose
     )
     inner = unpack(envelope.kind, envelope.kind_version, envelope.body)
     return replace(entry, envelope=_retyped(envelope, inner), is_enclosed=True) if inner else entry

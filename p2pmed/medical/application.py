@@ -86,9 +86,9 @@ FILES: Final = (
 
 def _own_entries(node: Node) -> Iterator[Entry]:
     logs = node.desk.logs
-    for lane, end in logs.frontier():
-        if lane.author == node.key:
-            yield from logs.entries(lane, 0, end)
+    for log_key, end in logs.frontier():
+        if log_key.author == node.key:
+            yield from logs.entries(log_key, 0, end)
 
 
 class Medicine(Application["Node"]):

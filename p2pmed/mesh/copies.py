@@ -99,7 +99,7 @@ def has_copies(rules: Registry | None) -> bool:
 
 def named_by(entry: Entry) -> tuple[Addressed, ...]:
     """The entries that an ``entry.take`` names; none for any other entry."""
-    if entry.kind != TAKE or not is_copy_log(entry.lane):
+    if entry.kind != TAKE or not is_copy_log(entry.log_key):
         return ()
     try:
         return codec.convert(entry.envelope.body, EntryTake).entries
@@ -148,7 +148,7 @@ def applied_before(view: View, entry: Entry, context: BlockContext) -> bool:
     if _is_own(entry, context) or (row := copy_verdict(view, entry.id)) is None:
         return False
     # An accounts log is a chain, in which the copy has taken no place.
-    if row.code == APPLIED and not is_accounts_log(entry.lane):
+    if row.code == APPLIED and not is_accounts_log(entry.log_key):
         return True
     forget_copy(view, entry.id)
     forget_lapsed(view, entry.id)
@@ -226,7 +226,7 @@ class Taker(Value, kw_only=True):
         kind = self.rules.find(entry.kind, entry.envelope.kind_version)
         if kind is not None and kind.local:
             return Verdict(code=Rejection.CARRIED.value)
-        if kind is not None and is_accounts_log(entry.lane) and entry.seq:
+        if kind is not None and is_accounts_log(entry.log_key) and entry.seq:
             return self._apply_alone(kind, entry, note, view, context)
         if not self._is_connected(entry, view):
             return Verdict(code=Rejection.REFERENCE_MISSING.value)
@@ -267,7 +267,7 @@ def _is_of_this_village(take: Entry, state: Readable, context: BlockContext) -> 
 
 def check_in_copy_log(act: Act[Any], view: View) -> Checked:
     """Refuse a transaction that stands in another log, or has a subject."""
-    is_in_place = is_copy_log(act.entry.lane) and not act.entry.envelope.subject
+    is_in_place = is_copy_log(act.entry.log_key) and not act.entry.envelope.subject
     return None if is_in_place else Rejection.MALFORMED
 
 

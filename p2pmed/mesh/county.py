@@ -28,7 +28,7 @@ from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import without_lost
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.ledger.verdict_replay import FAILURES_KEPT_SINCE, Replay
 from p2pmed.limits import PROPOSED_ENTRIES_MAX
 from p2pmed.mesh import postponed_steps
@@ -117,7 +117,7 @@ class VillageBlock(Protocol):
     @property
     def entries(self) -> list[Entry]: ...
     @property
-    def tips(self) -> list[tuple[LaneKey, int]]:
+    def tips(self) -> list[tuple[LogKey, int]]:
         """The last seq of each log that the block orders."""
         ...
 
@@ -148,7 +148,7 @@ class Villages(Protocol):
     def find(self, entry_id: bytes) -> Entry | None:
         """An entry, if its body is here."""
 
-    def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+    def place(self, entry_id: bytes) -> tuple[LogKey, int] | None:
         """The log and seq of an entry, also of one whose body is not here."""
 
     def height_of(self, ledger: bytes, entry: Entry) -> int | None:
@@ -393,7 +393,7 @@ class CountyMachine:
             large = len(refused) + len(block.entries) > REFUSED_PER_ANCHOR_MAX
             if done > start and (large or executed > ENTRIES_PER_ANCHOR_MAX):
                 break
-            if not all(is_ordered_here(layer, lane, seq) for lane, seq in block.tips):
+            if not all(is_ordered_here(layer, log_key, seq) for log_key, seq in block.tips):
                 break
             if (entries := without_lost(layer, block.entries)) is None:
                 break
@@ -511,7 +511,7 @@ class CountyMachine:
         return execute_cut_off(self._inner, entry, layer, context, by=by, witnessed=witnessed)
 
 
-def is_ordered_here(view: Readable, lane: LaneKey, seq: int) -> bool:
+def is_ordered_here(view: Readable, log_key: LogKey, seq: int) -> bool:
     """Whether the county's own ledger has ordered the log up to ``seq`` (ledger/chain.py)."""
-    raw = view.get(b"\x00t" + lane.to_bytes())
+    raw = view.get(b"\x00t" + log_key.to_bytes())
     return raw is not None and int.from_bytes(raw[:8], "big") > seq

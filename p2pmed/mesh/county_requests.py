@@ -121,7 +121,7 @@ def _check(act: Act[CountyAsk], view: View) -> Checked:
 def _ask(act: Act[CountyAsk], view: View) -> None:
     """Refused unless it has a subject, which need not be known yet."""
     entry, said, place = act.entry, act.entry.envelope, act.member.place
-    row = Ask(said.hlc, entry.id, place, said.wall, entry.lane.to_bytes(), entry.seq, act.body)
+    row = Ask(said.hlc, entry.id, place, said.wall, entry.log_key.to_bytes(), entry.seq, act.body)
     put_newest(_ASKS, view, row, said.subject, bytes([act.body.again]), place.encode())
 
 

@@ -102,7 +102,7 @@ _WAITING: Final = Verdict(code=Rejection.AWAITS_ADMINISTRATOR.value)
 def is_beyond_point(view: Readable, entry: Entry) -> bool:
     """Whether the clinic did not hold an entry when its author left, nor has it come back since."""
     return any(
-        _is_beyond(point, entry.lane.incarnation, entry.seq)
+        _is_beyond(point, entry.log_key.incarnation, entry.seq)
         and not 0 < point.until < entry.envelope.hlc
         for _, point in _POINTS.scan(view, entry.author)
     )
@@ -133,7 +133,7 @@ def is_held_back(view: Readable, name: bytes) -> bool:
 
 def is_next_agreed(view: Readable, entry: Entry) -> bool:
     """Whether an administrator has agreed to the change that follows an entry in its log."""
-    row = _JOURNAL.get(view, entry.lane.to_bytes() + (entry.seq + 1).to_bytes(8))
+    row = _JOURNAL.get(view, entry.log_key.to_bytes() + (entry.seq + 1).to_bytes(8))
     change = CHANGES.get(view, row.id) if row and row.subject == entry.envelope.subject else None
     return change is not None and change.state is ChangeState.AGREED
 
@@ -158,7 +158,7 @@ def execute_change(
         rule.meanwhile(act, view)
     if refusal is not None or (rule.lasting and not rows):
         return refusal
-    key, subject = entry.lane.to_bytes() + entry.seq.to_bytes(8), entry.envelope.subject
+    key, subject = entry.log_key.to_bytes() + entry.seq.to_bytes(8), entry.envelope.subject
     kept = None if rule.has_happened else rows
     row = _Journalled(entry.id, entry.kind, subject, kept, rule.destroys, rule.is_agreeable)
     _JOURNAL.put(view, row, key)

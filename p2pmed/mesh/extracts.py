@@ -27,7 +27,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.author_log import is_accounts_log
 from p2pmed.ledger.state import Readable, View
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import ENTRY_BYTES_MAX
 from p2pmed.mesh.colleagues import present_place
 from p2pmed.mesh.membership import incarnations, member
@@ -79,7 +79,7 @@ def _name(place: str) -> bytes:
     return digest("extract place", place.encode())[:_PLACE_BYTES]
 
 
-def _key(place: str, log: LaneKey, number: int) -> bytes:
+def _key(place: str, log: LogKey, number: int) -> bytes:
     return _name(place) + log.to_bytes() + number.to_bytes(8, "big")
 
 
@@ -90,7 +90,7 @@ def address(view: View, by: Entry, places: Iterable[str], what: Addressed | None
     """Number ``by``, or an entry that it brings along, for these places and those they lie in."""
     both = (each for place in places if place for each in (place, present_place(view, place)))
     names = (name for place in both for name in _names_around(place))
-    _number(view, by.lane, names, what or Addressed(by.id))
+    _number(view, by.log_key, names, what or Addressed(by.id))
 
 
 def readdress(view: View, former: str, place: str) -> None:
@@ -108,23 +108,23 @@ def _names_around(place: str) -> list[bytes]:
 def address_all(view: View, by: Entry, note: bytes) -> None:
     """Number ``by`` for every place to which its author has addressed anything."""
     keys = [key for key, _ in _COUNTS.scan(view) if key[_PLACE_BYTES:].startswith(by.author)]
-    _number(view, by.lane, (key[:_PLACE_BYTES] for key in keys), Addressed(by.id, note))
+    _number(view, by.log_key, (key[:_PLACE_BYTES] for key in keys), Addressed(by.id, note))
 
 
-def _number(view: View, lane: LaneKey, names: Iterable[bytes], what: Addressed) -> None:
-    log = lane.to_bytes()
-    for name in dict.fromkeys(names) if is_accounts_log(lane) else ():
+def _number(view: View, log_key: LogKey, names: Iterable[bytes], what: Addressed) -> None:
+    log = log_key.to_bytes()
+    for name in dict.fromkeys(names) if is_accounts_log(log_key) else ():
         count = (_COUNTS.get(view, name, log) or _Count()).count
         _ADDRESSED.put(view, what, name, log, count.to_bytes(8, "big"))
         _COUNTS.put(view, _Count(count + 1), name, log)
 
 
 def addressed(
-    state: Readable, place: str, known: Mapping[LaneKey, int]
-) -> Iterator[tuple[LaneKey, int, Addressed]]:
+    state: Readable, place: str, known: Mapping[LogKey, int]
+) -> Iterator[tuple[LogKey, int, Addressed]]:
     """Log, number and row of what concerns a place, from the numbers in ``known`` on."""
     for key, row in list(_COUNTS.scan(state, _name(place))):
-        log = LaneKey.from_bytes(key)
+        log = LogKey.from_bytes(key)
         for number in range(known.get(log, 0), row.count):
             found = _ADDRESSED.get(state, _key(place, log, number))
             assert found is not None  # written with the count
@@ -134,16 +134,16 @@ def addressed(
 # --- where it is not ----------------------------------------------------------------------------
 
 
-def is_extracted(state: Readable, place: str, log: LaneKey, number: int) -> bool:
+def is_extracted(state: Readable, place: str, log: LogKey, number: int) -> bool:
     """Whether a device of the place has written this extract."""
     return _EXTRACTED.get(state, _key(place, log, number)) is not None
 
 
-def extracted(state: Readable, place: str) -> dict[LaneKey, int]:
+def extracted(state: Readable, place: str) -> dict[LogKey, int]:
     """For each accounts log, the first number of which the place has no extract."""
-    prefix, found = _EXTRACTED.key(_name(place)), dict[LaneKey, int]()
+    prefix, found = _EXTRACTED.key(_name(place)), dict[LogKey, int]()
     for key, _ in state.scan(prefix):
-        log, number = LaneKey.from_bytes(key[len(prefix) : -8]), int.from_bytes(key[-8:], "big")
+        log, number = LogKey.from_bytes(key[len(prefix) : -8]), int.from_bytes(key[-8:], "big")
         if number == found.get(log, 0):
             found[log] = number + 1
     return found
@@ -166,7 +166,7 @@ def extract_kind(
             inner = codec.convert(entry.envelope.body, kind.body)
         except DecodeError, KeyError:
             return Rejection.MALFORMED
-        if entry.envelope.subject or not is_accounts_log(entry.lane):
+        if entry.envelope.subject or not is_accounts_log(entry.log_key):
             return Rejection.MALFORMED
         if (author := member(view, entry.author)) is None:
             return Rejection.AUTHOR_UNKNOWN
@@ -191,7 +191,7 @@ def extract_kind(
         assert not isinstance(found, Rejection)  # it was checked
         inner, applies = found
         if said.incarnation not in incarnations(view, inner.entry.author):
-            log = LaneKey(inner.entry.author, said.incarnation)
+            log = LogKey(inner.entry.author, said.incarnation)
             _EXTRACTED.put(view, _Count(), _key(said.place, log, said.number))
             applies(inner, view, said.note)
 

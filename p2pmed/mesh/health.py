@@ -97,7 +97,7 @@ def _report(act: Act[DeviceHealth], view: View) -> None:
     """
     entry, context = act.entry, act.context
     row = Reported(act.body, entry.envelope.wall, 0 if context.provisional else context.time_ms)
-    REPORTS.put(view, row, entry.author, entry.lane.incarnation)
+    REPORTS.put(view, row, entry.author, entry.log_key.incarnation)
     note_version(view, entry.author, act.body.version)
 
 

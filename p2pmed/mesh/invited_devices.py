@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 def is_invited(logs: AuthorLogs, device: bytes) -> bool:
     """Whether the credential that opens a log of ``device`` came from a village's invitation."""
-    lanes = [log.key for log in logs.of_author(device)]
-    for lane in (*lanes, *(each.lane for each in logs.copies.openings_of(device))):
+    author_logs = [log.key for log in logs.of_author(device)]
+    for log_key in (*author_logs, *(each.log_key for each in logs.copies.openings_of(device))):
         with suppress(CorruptRow, DecodeError):
-            if not is_accounts_log(lane) and (opening := logs.opening(lane)):
+            if not is_accounts_log(log_key) and (opening := logs.opening(log_key)):
                 above = issuers_in(codec.convert(opening.envelope.body, LogOpen).chain)
                 if any(e.name == INVITATION and Role.COUNTY not in e.roles for e in above):
                     return True

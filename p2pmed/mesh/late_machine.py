@@ -29,7 +29,7 @@ from p2pmed.ledger.block import verdict_leaf
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import APPLIED, BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.tombstones import was_lost
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh import copies, lost_work, nested_imports, outcomes, postponed_steps
 from p2pmed.mesh.county import (
     ANCHOR,
@@ -259,7 +259,9 @@ class LateMachine:
     def _note_refused(
         self, entry: Entry, verdict: Verdict, view: View, context: BlockContext
     ) -> None:
-        if outcomes.is_before_end(view, entry.lane, entry.seq) and is_revoked(view, entry.author):
+        if outcomes.is_before_end(view, entry.log_key, entry.seq) and is_revoked(
+            view, entry.author
+        ):
             outcomes.end_before(view, entry)
         if self._may_wait(entry) and postponed_steps.is_postponed(view, entry.id):
             return
@@ -381,7 +383,7 @@ class LateMachine:
         if judged is None:
             return Verdict(code=Rejection.ANCHOR_MISMATCH.value)
         tips = (tip for block, _ in judged for tip in block.tips)
-        if not all(is_ordered_here(view, lane, seq) for lane, seq in tips):
+        if not all(is_ordered_here(view, log_key, seq) for log_key, seq in tips):
             return Verdict(code=MergeRefusal.IMPORT_EARLY.value)
         self._execute_blocks(body.ledger, judged, entry.id, view, context)
         return Verdict(code=APPLIED)
@@ -468,7 +470,7 @@ class LateMachine:
 
     def lacking(
         self, entry: Entry, state: Readable, home: bytes
-    ) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+    ) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         """What executing ``entry`` reads and is not here.
 
         Each is an entry, by log and seq, or a block with its entries, by ledger and height.
@@ -494,14 +496,14 @@ class LateMachine:
 
     def _lacking_reclaimed(
         self, blocks: Iterable[VillageBlock], state: Readable, home: bytes
-    ) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+    ) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         for entry in (each for block in blocks for each in block.entries):
             if entry.kind == RECLAIM:
                 yield from self.lacking(entry, state, home)
 
     def _lacking_blocks(
         self, body: MeshImport, state: Readable, home: bytes
-    ) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+    ) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         held = self._history.blocks(body.ledger, body.start, body.height)
         blocks = [b for b in held if not any(e.is_tombstone and e.id == e.link for e in b.entries)]
         if len(blocks) < body.height - body.start:

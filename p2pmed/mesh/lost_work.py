@@ -26,7 +26,7 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.execution import tip_in
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh import outcomes
 from p2pmed.mesh.colleagues import stays_after
 from p2pmed.mesh.copies import SINCE, check_in_copy_log
@@ -113,33 +113,37 @@ def stolen_since(state: Readable, device: bytes) -> int | None:
     return None if row is None else row.since_ms
 
 
-def witnessed_end(state: Readable, lane: LaneKey) -> int:
+def witnessed_end(state: Readable, log_key: LogKey) -> int:
     """Below which seq a revoked device's log counts by the word of laptops that stay."""
-    since, lost = stolen_since(state, lane.author), member(state, lane.author)
+    since, lost = stolen_since(state, log_key.author), member(state, log_key.author)
     if since is None or lost is None or not (lost.revoked and outcomes.is_powerless(lost)):
         return 0
     ends = (
         step.end
-        for witness, row in _WITNESSES.scan(state, lane.to_bytes())
-        if stays_after(state, witness, lane.author)
+        for witness, row in _WITNESSES.scan(state, log_key.to_bytes())
+        if stays_after(state, witness, log_key.author)
         for step in row.steps
         if not since or step.time_ms < since
     )
-    return min(max(ends, default=0), tip_in(state, lane)[0])
+    return min(max(ends, default=0), tip_in(state, log_key)[0])
 
 
-def logs_to_revive(state: Readable) -> Iterator[tuple[LaneKey, int, int]]:
+def logs_to_revive(state: Readable) -> Iterator[tuple[LogKey, int, int]]:
     """Each log whose witnessed end lies beyond its end in this ledger, with both ends."""
-    for lane in dict.fromkeys(LaneKey.from_bytes(key) for key, _ in _WITNESSES.scan(state)):
-        start, end = outcomes.log_end(state, lane) or 0, witnessed_end(state, lane)
+    for log_key in dict.fromkeys(LogKey.from_bytes(key) for key, _ in _WITNESSES.scan(state)):
+        start, end = outcomes.log_end(state, log_key) or 0, witnessed_end(state, log_key)
         if start < end:
-            yield lane, start, end
+            yield log_key, start, end
 
 
 def extend_end(view: View, entry: Entry) -> None:
     """Move the end of a revoked device's log past an entry, if that is witnessed."""
-    if (outcomes.log_end(view, entry.lane) or 0) <= entry.seq < witnessed_end(view, entry.lane):
-        outcomes.end_at(view, entry.lane, entry.seq + 1)
+    if (
+        (outcomes.log_end(view, entry.log_key) or 0)
+        <= entry.seq
+        < witnessed_end(view, entry.log_key)
+    ):
+        outcomes.end_at(view, entry.log_key, entry.seq + 1)
 
 
 def refusal_of(state: Readable, entry: Entry, first: str) -> Verdict | None:
@@ -154,7 +158,7 @@ def refusal_of(state: Readable, entry: Entry, first: str) -> Verdict | None:
 def is_revivable(state: Readable, entry: Entry, refusal: Verdict) -> bool:
     """Whether a refused entry is witnessed, or was refused for want of a revived one."""
     if refusal.code == Rejection.AUTHOR_REVOKED:
-        return entry.seq > 0 and entry.seq < witnessed_end(state, entry.lane)
+        return entry.seq > 0 and entry.seq < witnessed_end(state, entry.log_key)
     names = filter(None, (entry.envelope.subject, *entry.envelope.refs))
     rows = filter(None, (_REVIVED.get(state, name) for name in names))
     is_older = any(entry.envelope.wall < row.time_ms + CLOCK_ERROR_MS for row in rows)

@@ -417,7 +417,7 @@ def _apply_open(act: Act[LogOpen], view: View) -> None:
         boot=body.boot,
         time=act.context.time_ms,
     )
-    _INCARNATIONS.put(view, opened, device, act.entry.lane.incarnation)
+    _INCARNATIONS.put(view, opened, device, act.entry.log_key.incarnation)
 
 
 def _note_first_laptop(view: View, device: bytes, row: Member) -> None:

@@ -9,7 +9,7 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.posts import GROUP_POSTS_MAX, POSTS, message_id
 
 PREFIX_BYTES: Final = 6
@@ -33,7 +33,7 @@ class _Index:
             yield self._seqs[bisect_right(self._starts, at) - 1]
 
 
-_INDEXES: Final = WeakKeyDictionary[AuthorLogs, dict[LaneKey, _Index]]()
+_INDEXES: Final = WeakKeyDictionary[AuthorLogs, dict[LogKey, _Index]]()
 
 
 def carrying(logs: AuthorLogs, message: bytes, *, has_gaps: bool = False) -> Entry | None:
@@ -45,15 +45,15 @@ def carrying(logs: AuthorLogs, message: bytes, *, has_gaps: bool = False) -> Ent
     if has_gaps:
         _INDEXES.pop(logs, None)
     indexes = {} if has_gaps else _INDEXES.setdefault(logs, {})
-    for lane, end in logs.readable_ends() if len(message) > PREFIX_BYTES else ():
-        if lane not in indexes or indexes[lane].end > end:
-            indexes[lane] = _Index()
-        index = indexes[lane]
-        for group in logs.of_kinds(lane, index.end, end, (POSTS.name,)):
-            index.add(group, logs.seq_in(lane, group))
+    for log_key, end in logs.readable_ends() if len(message) > PREFIX_BYTES else ():
+        if log_key not in indexes or indexes[log_key].end > end:
+            indexes[log_key] = _Index()
+        index = indexes[log_key]
+        for group in logs.of_kinds(log_key, index.end, end, (POSTS.name,)):
+            index.add(group, logs.seq_in(log_key, group))
         index.end = end
         for seq in index.candidates(message):
-            for group in logs.of_kinds(lane, seq, seq + 1, (POSTS.name,)):
+            for group in logs.of_kinds(log_key, seq, seq + 1, (POSTS.name,)):
                 if message in _ids(group):
                     return group
     return None

@@ -20,7 +20,7 @@ from p2pmed.kinds.roles import Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.execution import TIP_ROWS
 from p2pmed.ledger.state import BlockContext, Readable, Verdict, View
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import is_revoked, member, revocation_of
 from p2pmed.wire.codec import Count, OptionalId, Text, Wire
@@ -121,26 +121,26 @@ def end_logs(view: View, device: bytes) -> None:
         _LOG_ENDS.put(view, _LogEnd(int.from_bytes(tip[:8], "big")), key[len(TIP_ROWS) :])
 
 
-def end_at(view: View, lane: LaneKey, seq: int) -> None:
+def end_at(view: View, log_key: LogKey, seq: int) -> None:
     """Set the first entry of a revoked device's log that does not count."""
-    _LOG_ENDS.put(view, _LogEnd(seq), lane.to_bytes())
+    _LOG_ENDS.put(view, _LogEnd(seq), log_key.to_bytes())
 
 
 def end_before(view: View, entry: Entry) -> None:
     """Leave out an entry that stands behind the revocation in that same block."""
-    if is_before_end(view, entry.lane, entry.seq):
-        end_at(view, entry.lane, entry.seq)
+    if is_before_end(view, entry.log_key, entry.seq):
+        end_at(view, entry.log_key, entry.seq)
 
 
-def log_end(state: Readable, lane: LaneKey) -> int | None:
+def log_end(state: Readable, log_key: LogKey) -> int | None:
     """Return the length of a device's log when the device was revoked; ``None`` if unknown."""
-    end = _LOG_ENDS.get(state, lane.to_bytes())
+    end = _LOG_ENDS.get(state, log_key.to_bytes())
     return None if end is None else end.seq
 
 
-def is_before_end(state: Readable, lane: LaneKey, seq: int) -> bool:
+def is_before_end(state: Readable, log_key: LogKey, seq: int) -> bool:
     """Whether a revoked device is known to have written this entry before its revocation."""
-    return seq < (log_end(state, lane) or 0)
+    return seq < (log_end(state, log_key) or 0)
 
 
 def entries_after_end(
@@ -224,7 +224,7 @@ def execute_late(
     machine: MedicalMachine, entry: Entry, view: View, context: BlockContext
 ) -> Verdict:
     """Execute an entry that was ordered earlier; a revocation since then does not count."""
-    earlier = is_before_end(view, entry.lane, entry.seq)
+    earlier = is_before_end(view, entry.log_key, entry.seq)
     return machine.apply(entry, view, context, before_revocation=earlier)
 
 
@@ -237,7 +237,7 @@ def execute_spend(
     refused for that revocation, the medicine may be gone all the same, so a discrepancy opens.
     """
     forget_awaited(view, entry)
-    earlier = witnessed or is_before_end(view, entry.lane, entry.seq)
+    earlier = witnessed or is_before_end(view, entry.log_key, entry.seq)
     verdict = machine.apply(entry, view, context, before_revocation=earlier)
     if verdict.code != Rejection.AUTHOR_REVOKED:
         return verdict

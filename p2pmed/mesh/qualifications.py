@@ -31,7 +31,7 @@ from p2pmed.kinds.roles import OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.county import is_ordered_here
 from p2pmed.mesh.membership import may_withdraw
 from p2pmed.values import replace
@@ -288,7 +288,7 @@ def _replace(view: View, qualification: bytes, **changes: Any) -> None:
 def _check_notice(act: Act[QualificationNotice], view: View) -> Checked:
     """An echo must not undo what its author has written since."""
     body = act.body
-    if is_ordered_here(view, LaneKey(body.author, body.incarnation), body.seq):
+    if is_ordered_here(view, LogKey(body.author, body.incarnation), body.seq):
         return Rejection.QUALIFICATION_CHANGE_KNOWN
     return None
 

@@ -120,7 +120,7 @@ def _named(
         if (
             (entry.author == reclaim.author or inherits(rules, state, reclaim.author, entry.author))
             and is_reclaimable(rules, entry, home)
-            and entry.seq < tip_in(state, entry.lane)[0]
+            and entry.seq < tip_in(state, entry.log_key)[0]
             and outcomes.outcome_of(state, entry.id) is None
             and not postponed_steps.is_postponed(state, entry.id)
         ):

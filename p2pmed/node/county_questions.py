@@ -25,7 +25,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import EntryWant
 from p2pmed.mesh.county_requests import ASK, CountyAsk, last_ask, signed_thing
 from p2pmed.mesh.gap_answers import (
@@ -248,7 +248,7 @@ class Asking:
             )
         last = last_ask(desk.state(), name, scope.own_place, again=again)
         if last is not None and scope.held and desk.has_peers:
-            await self._until(lambda: scope.answered(LaneKey.from_bytes(last.log)) > last.seq)
+            await self._until(lambda: scope.answered(LogKey.from_bytes(last.log)) > last.seq)
         await desk.catch_up()
 
     @asynccontextmanager

@@ -39,7 +39,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Layer, Readable, Verdict, VerdictStatus, layers_of
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.colleagues import sponsors
 from p2pmed.mesh.copies import CITE, TAKEN_MAX, WANTED_MAX, EntryCite, copy_verdict
 from p2pmed.mesh.county import continued_in
@@ -171,7 +171,7 @@ class NodeDesk:
         return [None if raw is None else table.read(raw) for raw in map(state.get, keys)]
 
     @property
-    def own_log(self) -> LaneKey:
+    def own_log(self) -> LogKey:
         """The log that this device writes now."""
         return self._node.inner.core.own_log
 
@@ -190,7 +190,7 @@ class NodeDesk:
         told = core.kept_answers.verdict(entry.id)
         if told and not core.logs.has(entry.id):
             return told[2]
-        if core.logs.copies.lane.next_seq and entry.envelope.ledger != self._node.ledger:
+        if core.logs.copies.log_key.next_seq and entry.envelope.ledger != self._node.ledger:
             copied = copy_verdict(core.overlay.state(), entry.id)
             return copied.verdict if copied else self._verdict_in_log(entry)
         return self._verdict_in_log(entry)
@@ -240,15 +240,15 @@ class NodeDesk:
         """The gaps in devices' logs on this node: transactions not yet received, or pruned."""
         return self._node.inner.core.gaps
 
-    def final_next(self, lane: LaneKey) -> int:
+    def final_next(self, log_key: LogKey) -> int:
         """The sequence number of the first transaction in a log that is not final here."""
         core = self._node.inner.core
-        if lane == COPIES:
+        if log_key == COPIES:
             return core.component(CopyClient).final_count
-        seq = core.home.chain.ordered_next(lane) if core.home else 0
+        seq = core.home.chain.ordered_next(log_key) if core.home else 0
         with suppress(OutOfReach):  # what a county has moved away is long final
             # The newest blocks count only once they are on the disk.
-            while seq and (last := core.logs.entry(lane, seq - 1)):
+            while seq and (last := core.logs.entry(log_key, seq - 1)):
                 if self._node.final_height(last) is not None:
                     break
                 seq -= 1
@@ -259,15 +259,15 @@ class NodeDesk:
         """Whether the node was closed."""
         return self._node.inner.shell.stopped.cancelled()
 
-    def ordered_since(self, lane: LaneKey, start: int) -> dict[bytes, Entry]:
+    def ordered_since(self, log_key: LogKey, start: int) -> dict[bytes, Entry]:
         """One device's transactions that are in this ledger's blocks, by id.
 
-        ``lane`` names the device's log, and ``start`` the first sequence number. If the device
+        ``log_key`` names the device's log, and ``start`` the first sequence number. If the device
         signed two different histories, only the one that the blocks contain is returned.
         """
         home = self._node.inner.core.home
-        tip = home.chain.ordered_tip(lane) if home is not None else None
-        found = self._node.inner.core.logs.branch(lane, start, *tip) if tip else None
+        tip = home.chain.ordered_tip(log_key) if home is not None else None
+        found = self._node.inner.core.logs.branch(log_key, start, *tip) if tip else None
         return {entry.id: entry for entry in found or ()}
 
     @property
@@ -537,7 +537,7 @@ class NodeDesk:
         """Every place of a member that is known here, or that the county lists."""
         return {row.place for _, row in MEMBERS.scan(self.state())} | {*self.listed_places()}
 
-    def peers_with(self, log: LaneKey, count: int) -> list[bytes]:
+    def peers_with(self, log: LogKey, count: int) -> list[bytes]:
         """The connected devices that have stored the first ``count`` entries of a log."""
         core = self._node.inner.core
         return [peer for peer in core.links if core.gossip.peer_next_seq(peer, log) >= count]
@@ -562,7 +562,7 @@ class NodeDesk:
             if log.key.author == device and log.next_seq
         ]
         if not last:  # only copies came of it
-            return device != self.key and logs.copies.lane.next_seq > 0
+            return device != self.key and logs.copies.log_key.next_seq > 0
         core = self._node.inner.core
         elders = dict(core.ledgers.succession.elders(core.home.founding)) if core.home else {}
         here = b"", *self.chains.relatives(self._node.ledger or b""), *elders

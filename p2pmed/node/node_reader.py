@@ -190,7 +190,7 @@ class Reading(Protocol):
 
     def _may_be_copy(self, entry: Entry) -> bool:
         core = self.inner.core
-        return core.logs.copies.lane.next_seq > 0 and entry.envelope.ledger != self.ledger
+        return core.logs.copies.log_key.next_seq > 0 and entry.envelope.ledger != self.ledger
 
     def final_height(self, entry: Entry) -> int | None:
         """The block height at which a transaction became final, or ``None``; cheaper than
@@ -239,7 +239,7 @@ class Reading(Protocol):
         if outcome_of(home.chain.state, entry.id) is None:
             return False
         own = core.own_log
-        start = entry.seq if entry.lane == own else 0
+        start = entry.seq if entry.log_key == own else 0
         reclaims = core.logs.of_kinds(own, start, core.logs.next_seq(own), (RECLAIM,))
         first = next((each for each in reclaims if entry.id in each.envelope.refs), None)
         return first is not None and core.is_anchored(first)

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from p2pmed.engine import Instant, Persist
 from p2pmed.gossip.events import Grew
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.events import DropLink, NodeEffect, Notice, Notify, SendFrame
 from p2pmed.wire import cbor, codec
 
@@ -42,7 +42,7 @@ class StepEffects:
         """Whether its event is of those that come with every transaction."""
         self.grown: list[Grew] = []
         """What is durable since the last turn, for gossip to tell at the end of this one."""
-        self.parts: set[tuple[LaneKey, int]] = set()
+        self.parts: set[tuple[LogKey, int]] = set()
         """Which entries of ``grown`` are parts of long records."""
         self._spelled: dict[int, tuple[Any, bytes]] = {}
         """Messages by identity with their bytes: one that goes to all is spelled once."""

@@ -15,7 +15,7 @@ from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.ledger.intake import SignatureCheck
 from p2pmed.ledger.state import Verdict
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.replica.attachments.events import AttachmentEvent, Work
 from p2pmed.replica.membership.mesh_founding import Propose
 from p2pmed.replica.transfer.bundle import OrderFrame, StateFrame
@@ -374,7 +374,7 @@ class PeerHolds(Value):
     """``peer`` holds the log durably below ``next_seq``."""
 
     peer: bytes
-    lane: LaneKey
+    log_key: LogKey
     next_seq: int
 
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.gaps import Gaps
     from p2pmed.ledger.logs import AuthorLogs
     from p2pmed.ledger.overlay import Overlay
-    from p2pmed.ledger.transaction import Entry, LaneKey
+    from p2pmed.ledger.transaction import Entry, LogKey
     from p2pmed.mesh.machine import MedicalMachine
     from p2pmed.replica.county_sync.anchors.anchor_tracker import AnchorWatch, VillageBlocks
     from p2pmed.replica.county_sync.copies.need_mode import ByNeed
@@ -66,7 +66,7 @@ class Core(Protocol):
     def identity(self) -> NodeIdentity: ...
 
     @property
-    def own_log(self) -> LaneKey: ...
+    def own_log(self) -> LogKey: ...
 
     @property
     def home(self) -> LocalLedger | None: ...

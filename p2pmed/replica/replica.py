@@ -45,7 +45,7 @@ from p2pmed.ledger.intake import Intake
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.overlay import Kept, Overlay
 from p2pmed.ledger.state import Readable, StateMachine
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import PEERS_MAX
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.quorum.certificate import VerifySignature
@@ -274,7 +274,7 @@ class Replica:
             urgent=lambda: self.urgent,
             by_need=lambda: self.by_need,
             shared_logs=lambda: self.shared_logs,
-            is_opened=lambda lane: self.gossip.scopes.is_opened(lane),
+            is_opened=lambda log_key: self.gossip.scopes.is_opened(log_key),
             places_sent=lambda patient: self.copy_server.places_sent(patient),
         )
         self.gossip = GossipEngine(
@@ -592,7 +592,7 @@ class Replica:
         return self.ledgers.overlay
 
     @property
-    def own_log(self) -> LaneKey:
+    def own_log(self) -> LogKey:
         """The log that this device writes."""
         return self.local_log.key
 
@@ -707,7 +707,7 @@ class Replica:
         if turn.grown:
             self.gossip_driver.tell_grown(turn)
             self.copy_server.soon(Instant(turn.now + UNORDERED_MS))
-            if any(is_copy_log(lane) for grew in turn.grown for lane, _ in grew.lanes):
+            if any(is_copy_log(log_key) for grew in turn.grown for log_key, _ in grew.author_logs):
                 self.copy_keeper.advance(turn)
             self.sync_times.note_arrived(turn)
         if turn.work or self._work:

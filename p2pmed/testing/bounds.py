@@ -25,14 +25,14 @@ from p2pmed.consensus.reads import READERS_MAX
 from p2pmed.gossip.admission import BUDGETS_MAX
 from p2pmed.gossip.contacts import MEMBERS_MAX, PASSIVE_MAX
 from p2pmed.gossip.faults import SHUNNED_MAX
-from p2pmed.gossip.frontier import FOREIGN_LANES_MAX
-from p2pmed.gossip.messages import BUCKETS, PAGE_LANES_MAX, WANT_RANGES_MAX
-from p2pmed.gossip.places import LANE_SETS_MAX
+from p2pmed.gossip.frontier import FOREIGN_LOGS_MAX
+from p2pmed.gossip.messages import BUCKETS, PAGE_LOGS_MAX, WANT_RANGES_MAX
+from p2pmed.gossip.places import LOG_SETS_MAX
 from p2pmed.gossip.progress import COUNTED_MS, WINDOW_MS
 from p2pmed.gossip.scopes import LEFT_OUT_MAX
 from p2pmed.gossip.slices import SLICED_MAX
 from p2pmed.gossip.sources import FLIGHT_BYTES_MAX, LATE_REQUESTS_MAX, PART_BYTES_MIN
-from p2pmed.gossip.tree import RELAYED_LANES_MAX
+from p2pmed.gossip.tree import RELAYED_LOGS_MAX
 from p2pmed.gossip.views import ASKED_MAX, LOST_MAX, NEIGHBOURS_MAX, WAYS_BACK_MAX
 from p2pmed.gossip.wants import LINES_MAX
 from p2pmed.identity.retired_roots import RETIREMENTS_MAX
@@ -51,10 +51,10 @@ from p2pmed.ledger.stored_blocks import (
 )
 from p2pmed.limits import (
     ADDRESSES_REMEMBERED_MAX,
+    AUTHOR_LOGS_MAX,
     BATCH_ENTRIES_MAX,
     BLOCK_ENTRIES_MAX,
     INCARNATIONS_MAX,
-    LANES_MAX,
     LEDGERS_MAX,
     PEERS_MAX,
     REFS_MAX,
@@ -114,7 +114,7 @@ CODE_MAX: Final = 256
 """What the code itself lists: kinds of transactions and messages."""
 PROVISIONAL_ROWS_MAX: Final = 1 << 20
 """Rows of what no block orders yet: they grow as the disk does, and no simulation writes more."""
-WANTED_MAX: Final = LANES_MAX + PEERS_MAX * FOREIGN_LANES_MAX
+WANTED_MAX: Final = AUTHOR_LOGS_MAX + PEERS_MAX * FOREIGN_LOGS_MAX
 FILE_JOBS_MAX: Final = 1_024
 """Work with attachments that waits for the disk, or for a file: what one's own program asks."""
 CHUNKS_MAX: Final = FILE_BYTES_MAX // CHUNK_BYTES
@@ -181,12 +181,12 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         """,
     ),
     (
-        LANES_MAX,
+        AUTHOR_LOGS_MAX,
         """
         gossip.antientropy._Ask lanes snapshot
         gossip.broadcast.Broadcast _grown
         gossip.frontier.Clipped authors shown
-        gossip.frontier.LaneTable numbers
+        gossip.frontier.LogTable numbers
         replica.county_sync.whole_logs.filters.FilterServer _logs_at _logs_at[]
         replica.county_sync.whole_logs.filters._Village devices
         replica.county_sync.scope.Scope named
@@ -195,7 +195,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         ledger.chain.Chain _last_runs _tips
         ledger.gaps.Gaps holes
         ledger.intake.Intake _ahead
-        ledger.logs.AuthorLogs _grown_at _lanes _logs_of _numbers _order ordered
+        ledger.logs.AuthorLogs _grown_at _author_logs _logs_of _numbers _order ordered
         replica.logs.subject_index.Subjects _logs
         ledger.overlay.Overlay _cursors
         ledger.deferrals.Patience _vain _waited_below _waits
@@ -210,7 +210,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.membership.log_sources.LogSources _runs
         replica.membership.revocations.Revocations _waiting
         replica.county_sync.scope.Scope _places
-        replica.maintenance.scrubber.Scrubbing _lanes
+        replica.maintenance.scrubber.Scrubbing _author_logs
         replica.transfer.entry_fetcher.Filling closed
         replica.transfer.state_installer.Placing _tips
         """,
@@ -309,9 +309,9 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (WAITING_MAX, "replica.ordering.deferred_entries.DeferredEntries _waiting"),
     (NAMED_MAX, "replica.ordering.deferred_entries.DeferredEntries _named"),
     (CODE_MAX, "replica.county_sync.anchors.dependent_ledgers.DependentLedgers _spends"),
-    (LANES_MAX, "replica.county_sync.anchors.dependent_ledgers.DependentLedgers _read"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.anchors.dependent_ledgers.DependentLedgers _read"),
     (
-        LANES_MAX,
+        AUTHOR_LOGS_MAX,
         "replica.membership.renewal.CredentialRenewal _terms",
     ),  # one for each device's credential
     (
@@ -325,7 +325,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (copies.CACHED_MAX, "ledger.copies.Copies _cache"),
     (copies.MISSING_MAX, "ledger.copies.Copies missing"),
     (ARRIVED_MAX, "replica.county_sync.copies.copy_keeper.CopyKeeper arrived"),
-    (LANES_MAX * TAKEN_MAX, "replica.county_sync.copies.copy_keeper.CopyKeeper _lacking"),
+    (AUTHOR_LOGS_MAX * TAKEN_MAX, "replica.county_sync.copies.copy_keeper.CopyKeeper _lacking"),
     (LATE_MAX, "replica.county_sync.copies.copy_server.CopyServer _late"),
     (UNSHARED_MAX, "replica.county_sync.copies.recipients.Recipients _unshared"),
     # Consensus.
@@ -347,30 +347,33 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PASSIVE_MAX, "gossip.contacts.Contacts passive"),
     (SHUNNED_MAX, "gossip.faults.Faults _known"),
     (ENTRIES_MAX, "replica.membership.revocation_cutoffs.RevocationCutoffs _found[]"),
-    (LANES_MAX, "replica.membership.revocation_cutoffs.RevocationCutoffs _accounts _accounts[]"),
+    (
+        AUTHOR_LOGS_MAX,
+        "replica.membership.revocation_cutoffs.RevocationCutoffs _accounts _accounts[]",
+    ),
     (RUNS_MAX, "replica.membership.log_sources.LogSources _runs[]"),
     (
-        LANES_MAX * ENTRIES_MAX,
+        AUTHOR_LOGS_MAX * ENTRIES_MAX,
         "replica.membership.revocation_cutoffs.RevocationCutoffs _revocations _revocations[] "
         "_places _executed_in[]",
     ),
     (BUCKETS, "gossip.frontier.Clipped _known _stale"),
-    (BUCKETS, "gossip.frontier.LaneTable _buckets _known _stale"),
+    (BUCKETS, "gossip.frontier.LogTable _buckets _known _stale"),
     (BUCKETS, "gossip.frontier.Mirror _foreign _known _stale"),
-    (LANES_MAX, "gossip.frontier.LaneTable _buckets[]"),
-    (FOREIGN_LANES_MAX, "gossip.frontier.Mirror _foreign[]"),
+    (AUTHOR_LOGS_MAX, "gossip.frontier.LogTable _buckets[]"),
+    (FOREIGN_LOGS_MAX, "gossip.frontier.Mirror _foreign[]"),
     (LEFT_OUT_MAX, "gossip.frontier.Clipped limits"),
     (LEFT_OUT_MAX, "gossip.scopes.Scopes _out"),
-    (LANES_MAX, "gossip.scopes._Unconfirmed wanted"),
-    (LANE_SETS_MAX, "gossip.places.Places _sets"),
-    (LANES_MAX, "gossip.places.Places _sets[]"),
+    (AUTHOR_LOGS_MAX, "gossip.scopes._Unconfirmed wanted"),
+    (LOG_SETS_MAX, "gossip.places.Places _sets"),
+    (AUTHOR_LOGS_MAX, "gossip.places.Places _sets[]"),
     (WINDOW_MS // COUNTED_MS + 1, "gossip.progress.Progress _came"),
     (SLICED_MAX, "gossip.slices.Slices _begun"),
     (WANT_RANGES_MAX, "gossip.sources.Request came"),
     (FLIGHT_BYTES_MAX // PART_BYTES_MIN, "gossip.sources.Request under_way"),
     (WANT_RANGES_MAX, "gossip.sources.Source hopes"),
     (LATE_REQUESTS_MAX, "gossip.sources.Source late"),
-    (RELAYED_LANES_MAX + BATCH_ENTRIES_MAX, "gossip.tree.Tree relayed[]"),
+    (RELAYED_LOGS_MAX + BATCH_ENTRIES_MAX, "gossip.tree.Tree relayed[]"),
     (ASKED_MAX + LOST_MAX + 1, "gossip.views.Views _asked"),
     (NEIGHBOURS_MAX, "gossip.views.Views active"),
     (LOST_MAX, "gossip.views.Views lost"),
@@ -417,22 +420,22 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (DELAYED_MAX, "replica.network.dispatch.Dispatcher _delayed[]"),
     (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _lacking"),
     (COMMANDS_MAX, "replica.ordering.rule_outlines.RuleOutlines _missing _told"),
-    (LANES_MAX, "replica.network.reconciliation.Reconciliation _due"),
-    (LANES_MAX, "replica.county_sync.whole_logs.extracts.ExtractClient _known"),
-    (LANES_MAX, "replica.county_sync.device_news.DeviceNews _devices _devices[] _renewed"),
-    (LANES_MAX, "replica.county_sync.log_ends.LogEndsRelay _kept _waiting"),
+    (AUTHOR_LOGS_MAX, "replica.network.reconciliation.Reconciliation _due"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.extracts.ExtractClient _known"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.device_news.DeviceNews _devices _devices[] _renewed"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.log_ends.LogEndsRelay _kept _waiting"),
     (
         FLYING_MAX,
         "replica.county_sync.questions.question_carrier.Questions _flying _passed _sending",
     ),
     (KEPT_MAX, "replica.county_sync.questions.kept_answers.KeptAnswers kept _rows"),
     (KEPT_MAX, "replica.county_sync.questions.visitor_rights.VisitorRights _left"),
-    (LANES_MAX, "replica.county_sync.questions.kept_answers.KeptAnswers _seen _spare"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.questions.kept_answers.KeptAnswers _seen _spare"),
     (
         KEPT_MAX * HAS_MAX,
         "replica.county_sync.questions.kept_answers.KeptAnswers _about _judged _records",
     ),
-    (LANES_MAX, "replica.county_sync.questions.answer_server.Answering _topics"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.questions.answer_server.Answering _topics"),
     (ITEMS_MAX, "replica.network.reconciliation._Session need"),
     (LEDGERS_MAX, "replica.county_sync.anchors.anchor_tracker.AnchorWatch _proven _villages"),
     (ASKS_MAX, "replica.county_sync.anchors.proofs.AnchorProofServer _asks[]"),
@@ -440,12 +443,12 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (BLOCK_ENTRIES_MAX, "replica.county_sync.anchors.proofs._Opened ids verdicts"),
     (VALIDATORS_MAX, "replica.membership.bootstrap.Bootstrap _kept"),
     (VALIDATORS_MAX, "replica.ordering.reach.ValidatorReach _lost"),
-    (2 * LANES_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _homes"),
-    (LANES_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _listed_places"),
-    (LANES_MAX, "replica.county_sync.moved_devices.MovedDevices _moves _vacated"),
+    (2 * AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _homes"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _listed_places"),
+    (AUTHOR_LOGS_MAX, "replica.county_sync.moved_devices.MovedDevices _moves _vacated"),
     (2 * CODE_MAX, "kinds.registry.Registry _by_body _kinds"),  # one for each transaction type
-    (PAGE_LANES_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _told[]"),
-    (PAGE_LANES_MAX, "gossip.scopes.Scopes opened[]"),
+    (PAGE_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _told[]"),
+    (PAGE_LOGS_MAX, "gossip.scopes.Scopes opened[]"),
     (
         PATIENTS_MAX,
         "replica.county_sync.whole_logs.shared_logs.SharedLogs _changed _look _opened _opened_to[]",
@@ -476,12 +479,12 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PIECES_MAX + 1, "replica.attachments.file_client._Ask gaps"),
     (PIECES_MAX, "replica.attachments.engine.AttachmentEngine _relayed[]"),
     (FILE_JOBS_MAX, "replica.attachments.file_client._Fetch requests"),
-    (LANES_MAX, "replica.attachments.copies.Copies _by_author _plain"),
+    (AUTHOR_LOGS_MAX, "replica.attachments.copies.Copies _by_author _plain"),
     (shelves.REMEMBERED_MAX, "replica.attachments.neighbours.Neighbours _nodes"),
     (RELEASES_MAX, "replica.attachments.eviction.Releasing _attempts"),
     (RESTING_MAX, "replica.attachments.eviction.Releasing _resting _answered"),
-    (LANES_MAX, "replica.attachments.shares.Shares _files _used"),
-    (LANES_MAX, "replica.attachments.shares._Used by"),
+    (AUTHOR_LOGS_MAX, "replica.attachments.shares.Shares _files _used"),
+    (AUTHOR_LOGS_MAX, "replica.attachments.shares._Used by"),
     (FILE_JOBS_MAX, "replica.attachments.step.Jobs _then"),
     (
         LEDGERS_MAX,

@@ -16,7 +16,7 @@ from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.quorum.certificate import check_certificate
 from p2pmed.storage.sqlite import open_disk
@@ -32,14 +32,14 @@ RECORD_KINDS: Final = frozenset(
 class HomeCount(Mutable):
     """One home."""
 
-    logs: dict[LaneKey, int] = field(default_factory=dict)
+    logs: dict[LogKey, int] = field(default_factory=dict)
     """Author log -> next seq."""
-    records: dict[bytes, tuple[LaneKey, int]] = field(default_factory=dict)
+    records: dict[bytes, tuple[LogKey, int]] = field(default_factory=dict)
     """Ids of records, and where they stand."""
     patients: int = 0
     blocks: dict[tuple[bytes, int], bytes] = field(default_factory=dict)
     """Ledger and height -> digest, each proven by its own or a descendant's certificate."""
-    ordered: dict[bytes, dict[LaneKey, int]] = field(default_factory=dict)
+    ordered: dict[bytes, dict[LogKey, int]] = field(default_factory=dict)
     """Ledger -> author log -> next seq that it does not order."""
     faults: list[str] = field(default_factory=list)
 
@@ -67,21 +67,21 @@ class Census(Mutable):
         ]
         return max(heights, default=0)
 
-    def records(self) -> dict[bytes, tuple[LaneKey, int]]:
+    def records(self) -> dict[bytes, tuple[LogKey, int]]:
         """Every record in any home."""
-        found: dict[bytes, tuple[LaneKey, int]] = {}
+        found: dict[bytes, tuple[LogKey, int]] = {}
         for home in self.homes.values():
             found.update(home.records)
         return found
 
     def ordered_by(self, ledger: bytes) -> int:
         """Records that certified blocks of ``ledger`` order, in whichever home has most of it."""
-        best: Mapping[LaneKey, int] = {}
+        best: Mapping[LogKey, int] = {}
         for home in self.homes.values():
             tips = home.ordered.get(ledger, {})
             if sum(tips.values()) > sum(best.values()):
                 best = tips
-        return sum(seq < best.get(lane, 0) for lane, seq in self.records().values())
+        return sum(seq < best.get(log_key, 0) for log_key, seq in self.records().values())
 
 
 async def take_census(homes: Mapping[str, Path], network: bytes) -> Census:
@@ -101,16 +101,16 @@ async def count_home(path: Path, network: bytes) -> HomeCount:
 
 def _count_logs(disk: Disk, network: bytes, count: HomeCount) -> None:
     logs = AuthorLogs(disk, network)
-    for lane in logs:
+    for author_log in logs:
         prev = bytes(32)
-        for entry in logs.entries(lane.key, 0, lane.next_seq):
-            if entry.envelope.prev != prev or entry.lane != lane.key:
+        for entry in logs.entries(author_log.key, 0, author_log.next_seq):
+            if entry.envelope.prev != prev or entry.log_key != author_log.key:
                 count.faults.append(f"entry {entry.seq} does not link to the one before")
             prev = entry.id
             if entry.kind in RECORD_KINDS:
-                count.records[entry.id] = (entry.lane, entry.seq)
+                count.records[entry.id] = (entry.log_key, entry.seq)
                 count.patients += entry.kind == "patient.register"
-        count.logs[lane.key] = lane.next_seq
+        count.logs[author_log.key] = author_log.next_seq
 
 
 def _count_ledger(disk: Disk, ledger: bytes, founding: Founding, count: HomeCount) -> None:
@@ -139,6 +139,6 @@ def _count_ledger(disk: Disk, ledger: bytes, founding: Founding, count: HomeCoun
         for proven_height, digest, block in unproven:
             count.blocks[ledger, proven_height] = digest
             body = decode_body(block.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
-            tips.update({tip.lane: tip.seq + 1 for tip in body.tips})
+            tips.update({tip.log_key: tip.seq + 1 for tip in body.tips})
             epoch = body.next_epoch or epoch
         unproven = []

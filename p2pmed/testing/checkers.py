@@ -44,7 +44,7 @@ import cbor2
 
 from p2pmed.consensus.bft import messages as bft
 from p2pmed.consensus.raft import messages as raft
-from p2pmed.ledger.author_log import LaneRow
+from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.block import detach_effects
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
@@ -203,18 +203,18 @@ def lacking(
         for author, incarnation, seq, _ in (
             cbor2.loads(detach_effects(block[1])[0])[1] if block else ()
         ):
-            lane = author + incarnation
-            if author in suspects or holds(own, lane, seq):
+            log_key = author + incarnation
+            if author in suspects or holds(own, log_key, seq):
                 continue
-            holders = sum(disk is None or holds(disk, lane, seq) for disk in seats)
+            holders = sum(disk is None or holds(disk, log_key, seq) for disk in seats)
             if not is_raft or 2 * holders <= len(seats):
                 yield f"block {block[0][4]}, of which {holders} seats hold an entry"
 
 
-def holds(disk: SimDisk, lane: bytes, seq: int) -> bool:
+def holds(disk: SimDisk, log_key: bytes, seq: int) -> bool:
     """Whether a power cut now would leave this place of a log on ``disk``."""
-    row = disk.durable(Space.LANE, lane)
-    return row is not None and codec.decode(row, LaneRow).next_seq > seq
+    row = disk.durable(Space.LANE, log_key)
+    return row is not None and codec.decode(row, AuthorLogRow).next_seq > seq
 
 
 # --- what one device must never sign twice, read from what it sends: for both engines ---------

@@ -18,7 +18,7 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import WRAP_BYTES, box_id
 from p2pmed.kinds.registry import Act, Kind, Member
 from p2pmed.ledger.state import BlockContext, EmptyState, Layer
-from p2pmed.ledger.transaction import Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.medical.record import consent as rules
 from p2pmed.medical.record import delegation, emergency, reads
 from p2pmed.medical.record.consent import AccessGrant, AccessRevoke
@@ -213,9 +213,9 @@ class ConsentWorld:
             body=[],
         )
         name = hash_bytes(node.key + self.now.to_bytes(8, "big") + node.written.to_bytes(4, "big"))
-        lane = LaneKey(node.key, bytes(16))
+        log_key = LogKey(node.key, bytes(16))
         entry = Entry(
-            id=name, lane=lane, envelope=envelope, raw=b"", signature=b"", to_be_signed=b""
+            id=name, log_key=log_key, envelope=envelope, raw=b"", signature=b"", to_be_signed=b""
         )
         node.take(Item(entry, body))
         return name

@@ -67,8 +67,8 @@ def carry(simulation: Simulation, source: SimNode, target: SimNode) -> None:
     held = source.core
     entries = tuple(
         raw
-        for lane, next_seq in held.logs.frontier()
-        for raw in held.logs.read(lane, 0, next_seq, bytes_max=1 << 40)
+        for log_key, next_seq in held.logs.frontier()
+        for raw in held.logs.read(log_key, 0, next_seq, bytes_max=1 << 40)
     )
     simulation.command(target, lambda request: events.ImportEntries(request, entries))
     for ledger, height in held.chains.heads():
@@ -231,8 +231,8 @@ class County:
         logs = hospital.core.logs
         return [
             entry
-            for lane, next_seq in logs.frontier()
-            for entry in logs.entries(lane, 0, next_seq)
+            for log_key, next_seq in logs.frontier()
+            for entry in logs.entries(log_key, 0, next_seq)
             if entry.kind != ANCHOR
         ]
 

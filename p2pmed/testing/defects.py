@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any, Final
 
 from p2pmed.consensus.interface import Certified
-from p2pmed.ledger.logs import Lane
+from p2pmed.ledger.logs import AuthorLog
 from p2pmed.ledger.lthash import EMPTY
 from p2pmed.replica.ordering.ledgers import HOME
 from p2pmed.testing.defect_patches import Defects, Patch, around, instead, set_to, skipped
@@ -114,12 +114,19 @@ class _Durable:
     def __init__(self, logs: Any) -> None:
         self._logs = logs
 
-    def lane(self, key: Any) -> Any:
-        lane = self._logs.lane(key)
-        if lane is None or lane.durable_next in (0, lane.next_seq):
-            return lane
-        last = self._logs.entry(key, lane.durable_next - 1)
-        return Lane(key, lane.number, lane.durable_next, lane.durable_next, last.id, lane.frozen)
+    def author_log(self, key: Any) -> Any:
+        author_log = self._logs.author_log(key)
+        if author_log is None or author_log.durable_next in (0, author_log.next_seq):
+            return author_log
+        last = self._logs.entry(key, author_log.durable_next - 1)
+        return AuthorLog(
+            key,
+            author_log.number,
+            author_log.durable_next,
+            author_log.durable_next,
+            last.id,
+            author_log.frozen,
+        )
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._logs, name)

@@ -331,7 +331,7 @@ def _broken_tips(body: Any) -> list[Any]:
     ]
     made = []
     for tip in changes:
-        tips = tuple(sorted((tip, *body.tips[1:]), key=lambda each: each.lane))
+        tips = tuple(sorted((tip, *body.tips[1:]), key=lambda each: each.log_key))
         summary = msgspec.structs.replace(body.summary, tips=tips_root(tips))
         made.append(msgspec.structs.replace(body, tips=tips, summary=summary))
     fewer = body.tips[1:]

@@ -103,11 +103,11 @@ def _torn_log(mischief: Mischief) -> None:
     simulation, victim = mischief.simulation, _victim(mischief, node)
     if node.replica is None or victim.replica is None:
         return
-    lane = victim.replica.logs.lane(node.replica.local_log.key)
-    if lane is None or lane.frozen:
+    author_log = victim.replica.logs.author_log(node.replica.local_log.key)
+    if author_log is None or author_log.frozen:
         return
     simulation.struck("torn log")
-    frame = stolen(node, simulation.network_id, lane.next_seq, lane.head, ["torn"])
+    frame = stolen(node, simulation.network_id, author_log.next_seq, author_log.head, ["torn"])
     simulation.inject(victim, events.Frame(node.key, frame))
     simulation.cut([victim], _others(mischief, victim))
 

@@ -79,10 +79,10 @@ def _false_block(liar: Any, target: int, stored: StoredBlock) -> StoredBlock:
 def _forge_entries(liar: Any, _: int, message: Any) -> Sequence[Any] | None:
     """Entries of others, changed on their way; growth of logs that did not grow."""
     if isinstance(message, Have):
-        lanes = tuple(
-            Mark(mark.author, mark.incarnation, mark.next_seq + 5) for mark in message.lanes
+        author_logs = tuple(
+            Mark(mark.author, mark.incarnation, mark.next_seq + 5) for mark in message.author_logs
         )
-        return [msgspec.structs.replace(message, lanes=lanes)]
+        return [msgspec.structs.replace(message, author_logs=author_logs)]
     if not isinstance(message, Push | Entries) or not message.entries:
         return None
     raws = list(message.entries)

@@ -56,8 +56,8 @@ def _believes(*fields: str) -> Patch:
 def _only_one_branch(real: Any, self: Any, below: Any, body: Any) -> Any:
     """A block that orders what is not here of a forked log is false, and not early."""
     found = real(self, below, body)
-    lanes = [self._logs.lane(tip.lane) for tip in body.tips]
-    forked = any(lane is not None and lane.frozen for lane in lanes)
+    author_logs = [self._logs.author_log(tip.log_key) for tip in body.tips]
+    forked = any(log_key is not None and log_key.frozen for log_key in author_logs)
     return BlockCheck.INVALID if found is BlockCheck.MISSING and forked else found
 
 

@@ -154,12 +154,14 @@ def _stolen_key(mischief: Mischief) -> None:
     if node is None or node.replica is None:
         return
     simulation, dice = mischief.simulation, mischief.dice
-    lane = node.replica.logs.lane(node.replica.local_log.key)
-    if lane is None or lane.next_seq == 0:
+    author_log = node.replica.logs.author_log(node.replica.local_log.key)
+    if author_log is None or author_log.next_seq == 0:
         return
     simulation.struck("stolen key")
-    seq = dice.choice((lane.next_seq, max(1, lane.next_seq - 1), dice.randint(1, lane.next_seq)))
-    before = node.replica.logs.entry(lane.key, seq - 1)
+    seq = dice.choice(
+        (author_log.next_seq, max(1, author_log.next_seq - 1), dice.randint(1, author_log.next_seq))
+    )
+    before = node.replica.logs.entry(author_log.key, seq - 1)
     prev = GENESIS_PREV if before is None else before.id
     network = simulation.network_id
     frames = [stolen(node, network, seq, prev, [lot] * dice.randint(1, 3)) for lot in ("L0", "L1")]

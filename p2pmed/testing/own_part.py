@@ -27,7 +27,7 @@ from p2pmed.ledger.author_log import is_copy_log, is_side_log
 from p2pmed.ledger.deferrals import AWAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Verdict
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.mesh.copies import copy_verdict
@@ -277,7 +277,7 @@ def _verdict_at(node: SimNode, entry: Entry) -> Verdict | None:
     return row.verdict if row else node.mesh.chain.verdict_of(entry)
 
 
-def _is_foreign(log: LaneKey, known: Container[bytes]) -> bool:
+def _is_foreign(log: LogKey, known: Container[bytes]) -> bool:
     return (is_side_log(log) and not is_copy_log(log)) or log.author not in known
 
 

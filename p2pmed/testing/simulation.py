@@ -775,7 +775,7 @@ class Simulation:
         place = (final.ledger, final.height)
         self.oracle.decided(self.now, node.name, place, final.entries, final.verdicts)
         for entry in final.entries:
-            branch = entry.lane.to_bytes() + entry.seq.to_bytes(8, "big") + entry.id
+            branch = entry.log_key.to_bytes() + entry.seq.to_bytes(8, "big") + entry.id
             here = node.disk.durable(Space.ENTRY_ID, entry.id)
             if here is None and node.disk.durable(Space.FORK, branch) is None:
                 self.violated("final means durable", f"{node.name}: a body of {final.height}")
@@ -925,9 +925,11 @@ class Simulation:
 
     def _check_gaps(self, node: SimNode) -> None:
         """Each place of a log holds an entry or its stub, whether or not anybody reads it."""
-        for lane in node.core.logs:
-            if None in rows_of(node.disk, lane, 0, lane.next_seq):
-                self.violated("no log has a gap", f"{node.name}: {lane.key.author.hex()[:12]}")
+        for author_log in node.core.logs:
+            if None in rows_of(node.disk, author_log, 0, author_log.next_seq):
+                self.violated(
+                    "no log has a gap", f"{node.name}: {author_log.key.author.hex()[:12]}"
+                )
 
     def _check_order(self, ledger: bytes) -> None:
         """Whose log came first made no difference to what honest devices wrote.
@@ -964,7 +966,11 @@ class Simulation:
         """
         honest = [node for node in self.nodes if self._honest(node)]
         ups = [node.replica for node in honest if node.replica is not None]
-        if any(lane.next_seq != lane.durable_next for replica in ups for lane in replica.logs):
+        if any(
+            author_log.next_seq != author_log.durable_next
+            for replica in ups
+            for author_log in replica.logs
+        ):
             return False  # something is being flushed
         if any(node.flushing for node in honest if node.up):
             return False  # what is decided is said to be final once it is durable
@@ -979,7 +985,9 @@ class Simulation:
             if replica.home is None:
                 continue
             chain = replica.home.chain
-            if any(chain.ordered_next(lane) < next_seq for lane, next_seq in frontiers[0]):
+            if any(
+                chain.ordered_next(author_log) < next_seq for author_log, next_seq in frontiers[0]
+            ):
                 return False
             state = (chain.height, chain.state_root)
             if states.setdefault(chain.ledger, state) != state:
@@ -996,4 +1004,4 @@ def _medical_rules() -> RecordRules:
 def _is_durable(node: SimNode, entry: Entry) -> bool:
     """Whether a node's disk has flushed an entry, in its log or as a copy."""
     as_copy = node.disk.durable(Space.LOCAL, COPY_ROW + entry.id)
-    return as_copy is not None or holds(node.disk, entry.lane.to_bytes(), entry.seq)
+    return as_copy is not None or holds(node.disk, entry.log_key.to_bytes(), entry.seq)

@@ -211,8 +211,8 @@ class Supply:
             return False
         entries = [
             entry
-            for lane, next_seq in frontiers[0]
-            for entry in replicas[0].logs.entries(lane, 0, next_seq)
+            for log_key, next_seq in frontiers[0]
+            for entry in replicas[0].logs.entries(log_key, 0, next_seq)
             if entry.kind != ANCHOR
         ]
         return all(replica.is_anchored(entry) for replica in replicas for entry in entries)

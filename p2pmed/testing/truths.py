@@ -27,7 +27,7 @@ from typing import Any, Final
 import cbor2
 
 from p2pmed.ledger.state import Verdict
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 
 _PARENT: Final = 5
 _HEIGHT: Final = 4
@@ -64,7 +64,7 @@ def sum_of_rows(rows: Iterable[tuple[bytes, bytes]]) -> bytes:
         hashed = sha256(value).digest() if key[:2] == b"\x00l" else value
         row = shake_128(len(key).to_bytes(4, "big") + key + hashed).digest(_LANES_BYTES)
         total = list(map(add, total, unpack(_LANES, row), strict=False))
-    return _hash(pack(_LANES, *(lane & 0xFFFF for lane in total)))
+    return _hash(pack(_LANES, *(log_key & 0xFFFF for log_key in total)))
 
 
 def certificate_fault(
@@ -109,7 +109,7 @@ class Truths:
         self._blocks: dict[tuple[bytes, int], tuple[bytes, int]] = {}
         """Ledger and height -> digest and time."""
         self._heights: dict[bytes, int] = {}
-        self._lanes: dict[tuple[bytes, bytes], int] = {}
+        self._author_logs: dict[tuple[bytes, bytes], int] = {}
         self._ordered: dict[bytes, set[bytes]] = {}
         self._packs: dict[tuple[bytes, str, str], bytes] = {}
         self._decided: dict[tuple[bytes, int], tuple[Sequence[Entry], Sequence[Verdict]]] = {}
@@ -118,24 +118,24 @@ class Truths:
         self._early: dict[tuple[bytes, bytes], Entry] = {}
         """Ledger and id -> entries refused for want of something that was not ordered yet, and
         not judged again."""
-        self._written: dict[LaneKey, list[bytes]] = {}
+        self._written: dict[LogKey, list[bytes]] = {}
         """Entries that honest devices stored in their own logs, by seq."""
 
     # --- entries ----------------------------------------------------------------------------
 
     def wrote(self, entry: Entry) -> None:
         """An honest device stored an entry of its own."""
-        ids = self._written.setdefault(entry.lane, [])
+        ids = self._written.setdefault(entry.log_key, [])
         if entry.seq == len(ids):
             ids.append(entry.id)
 
-    def known(self, lane: LaneKey) -> int:
+    def known(self, log_key: LogKey) -> int:
         """How many entries of its own the author is known to have stored."""
-        return len(self._written.get(lane, ()))
+        return len(self._written.get(log_key, ()))
 
     def genuine(self, entry: Entry) -> bool:
         """Whether an honest device, the author, stored this before anybody else did."""
-        ids = self._written.get(entry.lane, ())
+        ids = self._written.get(entry.log_key, ())
         return entry.seq < len(ids) and ids[entry.seq] == entry.id
 
     # --- successors -------------------------------------------------------------------------
@@ -206,10 +206,12 @@ class Truths:
         faults = []
         ordered = self._ordered.setdefault(ledger, set())
         for entry, verdict in zip(entries, verdicts, strict=True):
-            place = (ledger, entry.lane.to_bytes())
-            if self._lanes.get(place, 0) != entry.seq:
-                faults.append(f"entry {entry.seq} after {self._lanes.get(place, 0)} of its log")
-            self._lanes[place] = entry.seq + 1
+            place = (ledger, entry.log_key.to_bytes())
+            if self._author_logs.get(place, 0) != entry.seq:
+                faults.append(
+                    f"entry {entry.seq} after {self._author_logs.get(place, 0)} of its log"
+                )
+            self._author_logs[place] = entry.seq + 1
             if verdict.applied:
                 faults += self._applied(ledger, entry, ordered)
             if ordered.issuperset(entry.envelope.refs):

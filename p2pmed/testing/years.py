@@ -150,7 +150,11 @@ class Years:
             own = filter(
                 None, (logs.find_intact(n) for n, by in self.written.items() if by is node)
             )
-            notes = [(logs.lane(each.lane), each.seq) for each in own if each.kind == "years.note"]
+            notes = [
+                (logs.author_log(each.log_key), each.seq)
+                for each in own
+                if each.kind == "years.note"
+            ]
             newest = [place_of(log.number, seq) for log, seq in notes[-1:] if log]
             sim.switch_off(node)
             spaces = {space: node.disk.durable_scan(space, b"") for space in Space}

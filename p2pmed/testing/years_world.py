@@ -18,7 +18,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.ledger.state import Readable, View
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.home.repair_logs import repair_all
 from p2pmed.replica import events
 from p2pmed.replica.maintenance.damage import damage_on
@@ -90,7 +90,7 @@ CARE: Final[tuple[Kind[Any], ...]] = (
 class Bundle(Value):
     """All that a device held: entries by log and seq, and each ledger's founding and blocks."""
 
-    logs: dict[LaneKey, dict[int, bytes]]
+    logs: dict[LogKey, dict[int, bytes]]
     ledgers: dict[bytes, tuple[bytes, list[bytes]]]
 
 
@@ -225,9 +225,12 @@ class LoneDevices(Simulation):
     def export(self, node: SimNode) -> Bundle:
         """A bundle of all that a running device can read."""
         replica = node.core
-        logs = {lane: dict(_readable(replica, lane, end)) for lane, end in replica.logs.frontier()}
-        for lane, entries in logs.items():  # above every seq, so that no import skips them
-            entries.update(enumerate(replica.logs.carried_beside(lane), 2**62))
+        logs = {
+            log_key: dict(_readable(replica, log_key, end))
+            for log_key, end in replica.logs.frontier()
+        }
+        for log_key, entries in logs.items():  # above every seq, so that no import skips them
+            entries.update(enumerate(replica.logs.carried_beside(log_key), 2**62))
         ledgers = {}
         for ledger, _ in replica.chains.heads():
             if (founding := replica.chains.founding(ledger)) is not None:
@@ -241,9 +244,11 @@ class LoneDevices(Simulation):
             return
         raws = tuple(
             raw
-            for lane, entries in bundle.logs.items()
+            for log_key, entries in bundle.logs.items()
             for seq, raw in entries.items()
-            if whole or seq >= replica.logs.next_seq(lane) or lane in replica.snapshots.gaps.holes
+            if whole
+            or seq >= replica.logs.next_seq(log_key)
+            or log_key in replica.snapshots.gaps.holes
         )
         if raws:
             self.command(node, lambda request: events.ImportEntries(request, raws))
@@ -257,11 +262,11 @@ class LoneDevices(Simulation):
         self.run_for(FLUSHED_MS)
 
 
-def _readable(replica: Replica, lane: LaneKey, end: int) -> Iterator[tuple[int, bytes]]:
+def _readable(replica: Replica, log_key: LogKey, end: int) -> Iterator[tuple[int, bytes]]:
     seq = 0
     while seq < end:
         raws: list[bytes] = []
         with suppress(CorruptRow):
-            raws = replica.logs.read(lane, seq, end, bytes_max=1 << 30)
+            raws = replica.logs.read(log_key, seq, end, bytes_max=1 << 30)
         yield from enumerate(raws, seq)
         seq += len(raws) or 1

@@ -62,8 +62,8 @@ from p2pmed.transport.events import (
     Writable,
 )
 from p2pmed.transport.messages import (
-    LANE_KINDS,
     MORE,
+    QUEUE_KINDS,
     Hello,
     Kind,
     Role,
@@ -195,7 +195,7 @@ class Channel:
         self._send = CipherState(None)
         self._receive = CipherState(None)
         self._out = Outbound()
-        self._lanes: dict[int, Assembly] = {Kind.BULK: Assembly(), Kind.CTRL: Assembly()}
+        self._author_logs: dict[int, Assembly] = {Kind.BULK: Assembly(), Kind.CTRL: Assembly()}
         self._packed = Packing()
         self._message_bytes_max = FRAME_BYTES_MAX
         self._version = 0
@@ -474,9 +474,9 @@ class Channel:
         self._frames_received += 1
         self._heard_at = now
         for chunk in parse_chunks(plaintext):  # ``Move.FRAME`` leaves it open
-            if chunk.kind < LANE_KINDS:
+            if chunk.kind < QUEUE_KINDS:
                 more = chunk.kind & MORE
-                message = self._lanes[chunk.kind - more].add(chunk.body, more=more == MORE)
+                message = self._author_logs[chunk.kind - more].add(chunk.body, more=more == MORE)
                 if message is not None:
                     effects.append(Deliver(message))
             elif chunk.kind == Kind.PACKED:
@@ -511,6 +511,6 @@ class Channel:
     def _end(self, reason: str, effects: list[ChannelEffect]) -> None:
         self._move(Move.END)
         self._out.clear()
-        self._lanes = {}
+        self._author_logs = {}
         self._send = self._receive = CipherState(None)
         effects.append(Closed(reason))

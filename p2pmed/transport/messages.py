@@ -37,7 +37,7 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, Wire
 
 CHUNK_HEAD_BYTES: Final = 3
 _HEAD: Final = struct.Struct(">BH")
-LANE_KINDS: Final = 4
+QUEUE_KINDS: Final = 4
 """The kinds below this are parts of messages."""
 MORE: Final = 1
 """Added to the kind of a lane: the message goes on in a later chunk."""
@@ -141,7 +141,7 @@ def parse_chunks(plaintext: bytes) -> Iterator[Chunk]:
         after = body + size
         if after > end:
             raise RemoteProtocolError("a chunk longer than its frame")
-        if kind >= LANE_KINDS or not size:
+        if kind >= QUEUE_KINDS or not size:
             _check_chunk(kind, size, last=after == end)
         yield Chunk(kind, plaintext[body:after])
         at = after

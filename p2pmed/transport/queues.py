@@ -39,7 +39,7 @@ line they arrive one by one.
 """
 
 
-class _Lane:
+class _FrameQueue:
     """Messages in order, the first perhaps partly sent."""
 
     __slots__ = ("bytes_max", "kind", "packing", "queue", "queued_bytes", "sent")
@@ -108,16 +108,16 @@ class Outbound:
         The figure counts what a message costs beside its bytes, so the largest message
         still fits into an empty lane: the bound is on what is already there.
         """
-        lane = self._control if control else self._idle if idle else self._bulk
-        return not lane.queue or (
-            lane.queued_bytes + size + MESSAGE_OVERHEAD_BYTES <= lane.bytes_max
+        queue = self._control if control else self._idle if idle else self._bulk
+        return not queue.queue or (
+            queue.queued_bytes + size + MESSAGE_OVERHEAD_BYTES <= queue.bytes_max
         )
 
     def push(self, message: bytes, *, control: bool, idle: bool = False) -> None:
         """Queue one message that ``fits``; an ``idle`` one waits for all others."""
-        lane = self._control if control else self._idle if idle else self._bulk
-        lane.queue.append(message)
-        lane.queued_bytes += len(message) + MESSAGE_OVERHEAD_BYTES
+        queue = self._control if control else self._idle if idle else self._bulk
+        queue.queue.append(message)
+        queue.queued_bytes += len(message) + MESSAGE_OVERHEAD_BYTES
 
     @property
     def has_control(self) -> bool:
@@ -140,9 +140,9 @@ class Outbound:
 
     def clear(self) -> None:
         """Forget everything."""
-        self._bulk = _Lane(Kind.BULK, SEND_QUEUE_BYTES_MAX)
-        self._control = _Lane(Kind.CTRL, CONTROL_QUEUE_BYTES_MAX)
-        self._idle = _Lane(Kind.BULK, IDLE_QUEUE_BYTES_MAX)
+        self._bulk = _FrameQueue(Kind.BULK, SEND_QUEUE_BYTES_MAX)
+        self._control = _FrameQueue(Kind.CTRL, CONTROL_QUEUE_BYTES_MAX)
+        self._idle = _FrameQueue(Kind.BULK, IDLE_QUEUE_BYTES_MAX)
 
 
 class Assembly:

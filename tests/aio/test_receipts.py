@@ -24,8 +24,8 @@ async def test_only_those_are_asked_whom_the_news_has_reached() -> None:
     await asyncio.sleep(0)
     asked.clear()
     final = 3
-    waiters.moved(entries[0].lane, 10, copies=True)
-    waiters.moved(entries[0].lane, 3)
+    waiters.moved(entries[0].log_key, 10, copies=True)
+    waiters.moved(entries[0].log_key, 3)
     assert asked == [0, 1, 2]
     await asyncio.gather(*tasks[:3])
     tasks[5].cancel()

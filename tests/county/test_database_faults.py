@@ -88,7 +88,7 @@ async def test_a_restart_and_a_failover_that_lost_commits(tmp_path):
                 await county.caught_up(seat)
                 assert told.keys() <= ids_of(seat) == await county.ids()
                 assert {name: seat.find(name).raw for name in told} == told
-                assert not any(lane.frozen for lane in seat.inner.replica.logs)
+                assert not any(log_key.frozen for log_key in seat.inner.replica.logs)
                 views = await all_views(county.database)
                 assert [row[1] for row in views["packs"]] == ["A0001", "B0001", "C0001", "D0001"]
                 assert not views["forks"]

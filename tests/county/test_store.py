@@ -92,7 +92,7 @@ def within_reach(store: Store, seat: str) -> bytes:
 def secrets_of(node) -> tuple[list[bytes], list[bytes]]:
     """A piece of each entry of a node, and their loose keys."""
     logs = node.inner.replica.logs
-    entries = [entry for lane, end in logs.frontier() for entry in logs.entries(lane, 0, end)]
+    entries = [entry for log_key, end in logs.frontier() for entry in logs.entries(log_key, 0, end)]
     return [e.raw[-80:-48] for e in entries], [e.loose for e in entries if any(e.loose)]
 
 

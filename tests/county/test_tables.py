@@ -21,8 +21,8 @@ from p2pmed.testing import until
 
 
 def _own(node):
-    logs, lane = node.inner.replica.logs, node.inner.replica.local_log.key
-    return lane, list(logs.entries(lane, 0, logs.next_seq(lane)))
+    logs, log_key = node.inner.replica.logs, node.inner.replica.local_log.key
+    return log_key, list(logs.entries(log_key, 0, logs.next_seq(log_key)))
 
 
 def _signed(node, entry, **changes):
@@ -37,16 +37,16 @@ async def test_the_seats_branch_counts_and_stubs_are_filled(county):
     for village in (mu, li):
         await packs(village, "A")
         await packs(village, "B")
-    (lane, own), (li_lane, li_own) = _own(mu), _own(li)
+    (log_key, own), (li_lane, li_own) = _own(mu), _own(li)
     other = _signed(mu, own[-2], wall=own[-2].envelope.wall + 1)
     stub = Place(*place_of(li_own[1])[:3], None)
     runs = {
-        lane: [*map(place_of, own[:-2]), place_of(other), place_of(own[-1])],
+        log_key: [*map(place_of, own[:-2]), place_of(other), place_of(own[-1])],
         li_lane: [place_of(li_own[0]), stub, *map(place_of, li_own[2:])],
     }
     for _ in range(2):
         found = await county.database.run(partial(entries.append, runs=runs))
-        assert (found[lane].head, found[li_lane].head) == (other.id, li_own[-1].id)
+        assert (found[log_key].head, found[li_lane].head) == (other.id, li_own[-1].id)
     assert await county.database.rows("SELECT missing FROM county.progress") == [(1,)]
 
     await seat.import_entries([entry.raw for entry in (*own, *li_own)])
@@ -66,13 +66,13 @@ async def test_a_month_is_closed_exported_and_dropped(county, tmp_path):
     await county.caught_up(seat)
     run, rows = county.database.run, county.database.rows
     await rows("UPDATE p2pmed.county SET first_open = 202001 RETURNING 1")
-    lane, [last] = _own(mu)[0], _own(mu)[1][:1]
+    log_key, [last] = _own(mu)[0], _own(mu)[1][:1]
     written = [last]
 
     async def write(wall: int) -> int:
         last = written[-1]
         written.append(_signed(mu, last, seq=last.seq + 1, prev=last.id, wall=wall))
-        await run(partial(entries.append, runs={lane: [*map(place_of, written)]}))
+        await run(partial(entries.append, runs={log_key: [*map(place_of, written)]}))
         return (
             await rows("SELECT month FROM county.transactions WHERE id = %s", [written[-1].id])
         )[0][0]
@@ -229,7 +229,7 @@ async def test_a_ledger_that_ended_names_the_next_and_takes_no_room(county):
     await until(lambda: li.mesh.status()["could_merge"], "the other mesh")
     admitted, theirs = (await li.mesh.admit("Mu")).receipt.entry, mu.inner.replica
     await until(lambda: theirs.village_blocks.height_of(li.ledger, admitted), "the admission")
-    await until(lambda: theirs.logs.next_seq(admitted.lane) > admitted.seq, "its entry")
+    await until(lambda: theirs.logs.next_seq(admitted.log_key) > admitted.seq, "its entry")
     await mu.mesh.merge("Li")
     query = "SELECT ledger, continued_in FROM county.villages WHERE continued_in IS NOT NULL"
 

@@ -63,12 +63,14 @@ async def cross(inbox: Path, outbox: Path, *, patience_s: float) -> dict[str, fl
 
 
 async def arrived(source: Node, target: Node, patience_s: float) -> None:
-    lane = source.inner.replica.local_log.key
+    log_key = source.inner.replica.local_log.key
 
     def all_there() -> bool:
         logs = target.inner.replica.logs
-        found = logs.lane(lane)
-        return found is not None and found.durable_next >= source.inner.replica.logs.next_seq(lane)
+        found = logs.author_log(log_key)
+        return found is not None and found.durable_next >= source.inner.replica.logs.next_seq(
+            log_key
+        )
 
     await until(all_there, "everything is at the second node", seconds=patience_s)
 

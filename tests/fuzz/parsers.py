@@ -543,7 +543,9 @@ def _upload(n: int) -> bytes:
     """A bundle of ``n`` frames, cut off before its manifest."""
     entry = open_entry(_ENTRY, network=NETWORK)
     writer = bundles.BundleWriter(bytes, network=NETWORK, author=entry.author, created_ms=0)
-    frames = (each for at in range(n) for each in writer.lane(entry.lane, 4 * at, [_ENTRY] * 4))
+    frames = (
+        each for at in range(n) for each in writer.author_log(entry.log_key, 4 * at, [_ENTRY] * 4)
+    )
     return b"".join((writer.header(), *frames))
 
 
@@ -552,7 +554,7 @@ def _uploaded(raw: bytes) -> object:
     reader = bundles.BundleReader(NETWORK)
     for at in range(0, len(raw), gateway.PIECE):
         for frame in reader.feed(raw[at : at + gateway.PIECE]):
-            for each in frame.entries if isinstance(frame, bundles.LaneFrame) else ():
+            for each in frame.entries if isinstance(frame, bundles.AuthorLogFrame) else ():
                 open_entry(each, network=NETWORK)
     if reader.fault:
         raise ConfigError(reader.fault.reason)

@@ -9,22 +9,22 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import Grew, PeerUp, Received, SendMessage
 from p2pmed.gossip.messages import Have, Want, mark
 from p2pmed.gossip.wants import HOLD_MS, HOLDS_MAX
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 
 ME, AUTHOR = bytes(32), bytes([1]) * 32
-LANE = LaneKey(AUTHOR, bytes(16))
+LANE = LogKey(AUTHOR, bytes(16))
 
 
 class EmptyStore:
     """Nothing is durable here."""
 
-    def frontier(self) -> list[tuple[LaneKey, int]]:
+    def frontier(self) -> list[tuple[LogKey, int]]:
         return []
 
-    def next_seq(self, lane: LaneKey) -> int:
+    def next_seq(self, log_key: LogKey) -> int:
         return 0
 
-    def read(self, lane: LaneKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
+    def read(self, log_key: LogKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
         return []
 
 
@@ -38,7 +38,7 @@ class SlowNode:
             store=EmptyStore(),
             rng=random.Random(1),
             now=Instant(0),
-            arriving=lambda lane: self.arrived if lane == LANE else 0,
+            arriving=lambda log_key: self.arrived if log_key == LANE else 0,
         )
         self.wants: list[tuple[int, int]] = []
         self.step(PeerUp(AUTHOR), 0)

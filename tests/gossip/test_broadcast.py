@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.broadcast import HAVE_LATE_MS, HAVE_MS_PER_PEER, Broadcast
-from p2pmed.gossip.messages import HAVE_LANES_MAX, Have, Push
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.gossip.messages import HAVE_LOGS_MAX, Have, Push
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 
 ME, P, Q = (bytes([n]) * 32 for n in range(3))
-LANE = LaneKey(ME, bytes(16))
+LANE = LogKey(ME, bytes(16))
 
 
-def entries(start: int, count: int, size: int = 10) -> list[tuple[LaneKey, int, bytes]]:
+def entries(start: int, count: int, size: int = 10) -> list[tuple[LogKey, int, bytes]]:
     return [
         (LANE, seq, seq.to_bytes(4, "big") + bytes(size)) for seq in range(start, start + count)
     ]
@@ -51,8 +51,8 @@ def test_the_same_push_is_one_object_for_all() -> None:
 
 def test_entries_of_others_are_not_pushed() -> None:
     """A relay is a Have and a Want, so a payload never comes twice unasked."""
-    lane = LaneKey(P, bytes(16))
-    assert cell().pushes([(lane, 0, b"x")], lambda *_: 0) == []
+    log_key = LogKey(P, bytes(16))
+    assert cell().pushes([(log_key, 0, b"x")], lambda *_: 0) == []
 
 
 def test_a_burst_is_cut_into_batches() -> None:
@@ -90,7 +90,7 @@ def test_the_first_word_is_at_once_and_the_next_waits() -> None:
     assert not cast.due(Instant(now + 1))
     have = cast.haves(lambda _: 3, Instant(now + 10))[0].message
     assert isinstance(have, Have)
-    assert [mark.next_seq for mark in have.lanes] == [3]
+    assert [mark.next_seq for mark in have.author_logs] == [3]
 
 
 def test_many_lanes_are_told_in_pages() -> None:
@@ -98,12 +98,12 @@ def test_many_lanes_are_told_in_pages() -> None:
     cast = Broadcast(ME)
     cast.up(P)
     cast.grew(
-        [(LaneKey(n.to_bytes(32, "big"), bytes(16)), 1) for n in range(HAVE_LANES_MAX + 1)],
+        [(LogKey(n.to_bytes(32, "big"), bytes(16)), 1) for n in range(HAVE_LOGS_MAX + 1)],
         0,
         can_wait=False,
     )
-    pages = [len(e.message.lanes) for e in cast.haves(lambda _: 1, Instant(0))]
-    assert pages == [HAVE_LANES_MAX, 1]
+    pages = [len(e.message.author_logs) for e in cast.haves(lambda _: 1, Instant(0))]
+    assert pages == [HAVE_LOGS_MAX, 1]
 
 
 def test_a_word_that_can_wait_leaves_late_or_with_the_next() -> None:
@@ -112,7 +112,7 @@ def test_a_word_that_can_wait_leaves_late_or_with_the_next() -> None:
     cast.grew([(LANE, 1)], 1_000, can_wait=True)
     cast.grew([(LANE, 2)], 1_050, can_wait=True)
     assert cast.deadline() == 1_000 + HAVE_LATE_MS
-    cast.grew([(LaneKey(P, bytes(16)), 1)], 1_060, can_wait=False)
+    cast.grew([(LogKey(P, bytes(16)), 1)], 1_060, can_wait=False)
     assert cast.due(1_060)
-    assert [len(each.message.lanes) for each in cast.haves(lambda _: 2, 1_060)] == [2, 2]
+    assert [len(each.message.author_logs) for each in cast.haves(lambda _: 2, 1_060)] == [2, 2]
     assert cast.deadline() is None

@@ -14,12 +14,12 @@ from p2pmed.gossip.events import Grew, PeerUp, SendMessage
 from p2pmed.gossip.messages import Entries, Want
 from p2pmed.gossip.overlay_messages import Disconnect, Neighbor, Parting, Wish
 from p2pmed.gossip.views import NEIGHBOURS, NEIGHBOURS_MAX, Views
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 
 from .test_gossip_engine import MemoryStore
 
 ME, TELLER, ECHO, BOASTER = (bytes([n]) * 32 for n in (255, 1, 2, 3))
-LANE = LaneKey(b"a" * 32, bytes(16))
+LANE = LogKey(b"a" * 32, bytes(16))
 
 
 def test_merit_fades_and_has_an_end() -> None:

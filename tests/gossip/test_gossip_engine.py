@@ -30,10 +30,10 @@ from p2pmed.gossip.events import (
     SendMessage,
     SendRefused,
 )
-from p2pmed.gossip.frontier import FOREIGN_LANES_MAX, LaneTable
+from p2pmed.gossip.frontier import FOREIGN_LOGS_MAX, LogTable
 from p2pmed.gossip.membership import REST_PING_MS
 from p2pmed.gossip.messages import (
-    HAVE_LANES_MAX,
+    HAVE_LOGS_MAX,
     WANT_RANGES_MAX,
     AskEnds,
     AskFrontier,
@@ -43,7 +43,7 @@ from p2pmed.gossip.messages import (
     GossipMessage,
     Have,
     HaveAt,
-    LaneRange,
+    LogRange,
     Mark,
     More,
     Ping,
@@ -52,7 +52,7 @@ from p2pmed.gossip.messages import (
     Want,
     mark,
 )
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import (
     BATCH_BYTES_MAX,
     BATCH_ENTRIES_MAX,
@@ -71,9 +71,9 @@ def key(number: int) -> bytes:
     return bytes([number * 37 % 256]) + number.to_bytes(31, "big")
 
 
-def raw_entry(lane: LaneKey, seq: int, size: int = 200) -> bytes:
+def raw_entry(log_key: LogKey, seq: int, size: int = 200) -> bytes:
     """An entry whose place anybody can read; signatures are not gossip's business."""
-    return lane.to_bytes() + seq.to_bytes(8, "big") + bytes(size)
+    return log_key.to_bytes() + seq.to_bytes(8, "big") + bytes(size)
 
 
 FRAMING_BYTES = 3 + 16 + 4
@@ -84,17 +84,17 @@ class MemoryStore:
     """Author logs that survive the restart of an engine."""
 
     def __init__(self) -> None:
-        self.lanes: dict[LaneKey, list[bytes]] = {}
+        self.author_logs: dict[LogKey, list[bytes]] = {}
 
-    def frontier(self) -> list[tuple[LaneKey, int]]:
-        return sorted((lane, len(log)) for lane, log in self.lanes.items())
+    def frontier(self) -> list[tuple[LogKey, int]]:
+        return sorted((log_key, len(log)) for log_key, log in self.author_logs.items())
 
-    def next_seq(self, lane: LaneKey) -> int:
-        return len(self.lanes.get(lane, ()))
+    def next_seq(self, log_key: LogKey) -> int:
+        return len(self.author_logs.get(log_key, ()))
 
-    def read(self, lane: LaneKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
+    def read(self, log_key: LogKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
         found: list[bytes] = []
-        for raw in self.lanes.get(lane, [])[start:end]:
+        for raw in self.author_logs.get(log_key, [])[start:end]:
             if found and sum(map(len, found)) + len(raw) > bytes_max:
                 break
             found.append(raw)
@@ -112,12 +112,12 @@ class Node:
     """Peer -> number of the connection."""
     payloads: int = 0
     """Entries that arrived, new or not."""
-    holds: dict[tuple[bytes, LaneKey], int] = field(default_factory=dict)
+    holds: dict[tuple[bytes, LogKey], int] = field(default_factory=dict)
     sent_bytes: int = 0
     sent: Counter[str] = field(default_factory=Counter)
     dropped: list[str] = field(default_factory=list)
     honest: bool = True
-    staged: dict[LaneKey, int] = field(default_factory=dict)
+    staged: dict[LogKey, int] = field(default_factory=dict)
     """Where lanes end with what is being flushed."""
 
 
@@ -178,10 +178,12 @@ class Net:
 
     def write(self, a: bytes, count: int = 1, size: int = 200) -> None:
         node = self.nodes[a]
-        lane = LaneKey(a, node.boot.to_bytes(16, "big"))
-        start = node.store.next_seq(lane)
+        log_key = LogKey(a, node.boot.to_bytes(16, "big"))
+        start = node.store.next_seq(log_key)
         self._flush(
-            a, [(lane, start + n, raw_entry(lane, start + n, size)) for n in range(count)], None
+            a,
+            [(log_key, start + n, raw_entry(log_key, start + n, size)) for n in range(count)],
+            None,
         )
 
     def _flush(self, a: bytes, fresh, source: bytes | None) -> None:
@@ -192,17 +194,17 @@ class Net:
             if node.boot != boot:
                 return
             kept = []
-            for lane, seq, raw in fresh:
-                log = node.store.lanes.setdefault(lane, [])
+            for log_key, seq, raw in fresh:
+                log = node.store.author_logs.setdefault(log_key, [])
                 if seq == len(log):
                     log.append(raw)
-                    kept.append((lane, seq, raw))
+                    kept.append((log_key, seq, raw))
                 elif not log:
-                    del node.store.lanes[lane]
+                    del node.store.author_logs[log_key]
             if kept:
-                ends = dict.fromkeys(lane for lane, _, _ in kept)
-                lanes = tuple((lane, node.store.next_seq(lane)) for lane in ends)
-                self.step(a, Grew(lanes, tuple(kept), source))
+                ends = dict.fromkeys(log_key for log_key, _, _ in kept)
+                author_logs = tuple((log_key, node.store.next_seq(log_key)) for log_key in ends)
+                self.step(a, Grew(author_logs, tuple(kept), source))
 
         self.at(FSYNC_MS, durable)
 
@@ -240,10 +242,10 @@ class Net:
         elif isinstance(effect, Ingest):
             self.ingest(node, effect)
         elif isinstance(effect, Holds):
-            held = self.nodes[effect.peer].store.next_seq(effect.lane)
+            held = self.nodes[effect.peer].store.next_seq(effect.log_key)
             honest = self.nodes[effect.peer].honest
             assert effect.next_seq <= held or not honest, "a receipt was reported early"
-            node.holds[effect.peer, effect.lane] = effect.next_seq
+            node.holds[effect.peer, effect.log_key] = effect.next_seq
         elif isinstance(effect, DropPeer):
             node.dropped.append(effect.reason)
             self.at(0, lambda: self.cut(node.me, effect.peer))
@@ -262,9 +264,9 @@ class Net:
         for _ in range(copies):
             delay = self.rng.randint(*self.latency)
             if not self.loss and not self.repeat:  # a stream: in order, control apart from bulk
-                lane = (node.me, effect.peer, effect.control)
-                self.last_arrival[lane] = max(self.last_arrival[lane], self.now + delay)
-                delay = self.last_arrival[lane] - self.now
+                log_key = (node.me, effect.peer, effect.control)
+                self.last_arrival[log_key] = max(self.last_arrival[log_key], self.now + delay)
+                delay = self.last_arrival[log_key] - self.now
 
             def arrive() -> None:
                 receiver = self.nodes.get(effect.peer)
@@ -277,13 +279,13 @@ class Net:
         node.payloads += len(effect.entries)
         fresh = []
         for raw in effect.entries:
-            lane, seq = LaneKey.from_bytes(raw[:48]), int.from_bytes(raw[48:56], "big")
-            due = max(node.store.next_seq(lane), node.staged.get(lane, 0))
+            log_key, seq = LogKey.from_bytes(raw[:48]), int.from_bytes(raw[48:56], "big")
+            due = max(node.store.next_seq(log_key), node.staged.get(log_key, 0))
             if seq == due:
-                fresh.append((lane, seq, raw))
-                node.staged[lane] = due + 1
+                fresh.append((log_key, seq, raw))
+                node.staged[log_key] = due + 1
             elif seq > due:
-                gap = Gap(lane, due, seq, effect.peer)
+                gap = Gap(log_key, due, seq, effect.peer)
                 self.at(0, lambda gap=gap: self.step(node.me, gap))
                 break
         if fresh:
@@ -315,8 +317,8 @@ def pair(seed: int = 1, **options) -> tuple[Net, bytes, bytes]:
     return net, key(0), key(1)
 
 
-def lane_of(author: bytes, boot: int = 0) -> LaneKey:
-    return LaneKey(author, boot.to_bytes(16, "big"))
+def lane_of(author: bytes, boot: int = 0) -> LogKey:
+    return LogKey(author, boot.to_bytes(16, "big"))
 
 
 def only(effects, kind):
@@ -358,8 +360,8 @@ def test_redundancy_in_a_cell_of_eight_without_loss() -> None:
     delivered = sum(
         len(log)
         for node in net.nodes.values()
-        for lane, log in node.store.lanes.items()
-        if lane.author != node.me
+        for log_key, log in node.store.author_logs.items()
+        if log_key.author != node.me
     )
     extra = sum(node.payloads for node in net.nodes.values()) / delivered - 1
     print(f"redundancy n=8: {extra:.4f} over {delivered} deliveries")
@@ -556,7 +558,7 @@ def test_all_lanes_equal_after_any_trouble(seed: int) -> None:
     net.run(1)
     assert len({node.engine.frontier_digest() for node in net.nodes.values()}) == 1
     first = net.nodes[names[0]]
-    assert first.engine.frontier_digest() == LaneTable(first.store.frontier()).digest()
+    assert first.engine.frontier_digest() == LogTable(first.store.frontier()).digest()
 
 
 @pytest.mark.parametrize("hours", [0, 1, 24 * 10])
@@ -624,8 +626,8 @@ def test_backlog_is_shared_among_sources() -> None:
     names = list(net.nodes)
     logs = [lane_of(key(100 + n)) for n in range(200)]
     for name in names[:3]:
-        net.nodes[name].store.lanes = {
-            lane: [raw_entry(lane, s) for s in range(5)] for lane in logs
+        net.nodes[name].store.author_logs = {
+            log_key: [raw_entry(log_key, s) for s in range(5)] for log_key in logs
         }
         net.restart(name)
     net.mesh()
@@ -642,10 +644,10 @@ def test_a_full_queue_pauses_pushes_and_the_digest_repairs() -> None:
     net.run(1_000)
     net.step(a, SendRefused(b))
     assert net.nodes[a].engine.peers()[0].behind
-    lane = lane_of(a)
-    net.nodes[a].store.lanes[lane] = [raw_entry(lane, 0)]
+    log_key = lane_of(a)
+    net.nodes[a].store.author_logs[log_key] = [raw_entry(log_key, 0)]
     effects = net.nodes[a].engine.step(
-        Grew(((lane, 1),), ((lane, 0, raw_entry(lane, 0)),), None), Instant(net.now)
+        Grew(((log_key, 1),), ((log_key, 0, raw_entry(log_key, 0)),), None), Instant(net.now)
     )
     assert not sent(effects, Push)
     net.settle(5_000)
@@ -713,9 +715,9 @@ def random_message(rng: random.Random, sets: list[bytes]) -> GossipMessage:
     def raws() -> tuple[bytes, ...]:
         return tuple(rng.randbytes(rng.choice([60, 500])) for _ in range(rng.randrange(20)))
 
-    def ranges() -> tuple[LaneRange, ...]:
+    def ranges() -> tuple[LogRange, ...]:
         return tuple(
-            LaneRange(author(), bytes(16), number(), number()) for _ in range(rng.randint(1, 64))
+            LogRange(author(), bytes(16), number(), number()) for _ in range(rng.randint(1, 64))
         )
 
     def counts() -> tuple[int, ...]:
@@ -728,7 +730,7 @@ def random_message(rng: random.Random, sets: list[bytes]) -> GossipMessage:
         lambda: HaveAt(rng.choice(sets), tuple(map(rng.randrange, (2, 2, 3))), ends()),
         lambda: AskEnds(number(), rng.randbytes(16 * rng.randrange(1, 33))),
         lambda: Push(raws()),
-        lambda: Have(marks(HAVE_LANES_MAX)),
+        lambda: Have(marks(HAVE_LOGS_MAX)),
         lambda: AskFrontier(number(), rng.choice([b"", rng.randbytes(4_096)]), b""),
         lambda: AskFrontier(number(), b"", rng.randbytes(48)),
         lambda: Frontier(rng.randrange(40), marks(1_024), rng.random() < 0.5, rng.randbytes(32)),
@@ -763,11 +765,11 @@ def test_a_hostile_peer_gains_nothing(seed: int) -> None:
             elif isinstance(each, SendMessage):
                 net.send(net.nodes[a], each)
             elif isinstance(each, Holds):
-                assert each.next_seq <= net.nodes[a].store.next_seq(each.lane)
+                assert each.next_seq <= net.nodes[a].store.next_seq(each.log_key)
         mirror = engine._repair.mirrors.get(liar)
-        assert mirror is None or mirror._foreign_count <= FOREIGN_LANES_MAX
-        assert engine.lacking <= FOREIGN_LANES_MAX + WANT_RANGES_MAX + 10
-        assert len(engine._repair.wants._timers) <= 4 * (FOREIGN_LANES_MAX + 80) + 65
+        assert mirror is None or mirror._foreign_count <= FOREIGN_LOGS_MAX
+        assert engine.lacking <= FOREIGN_LOGS_MAX + WANT_RANGES_MAX + 10
+        assert len(engine._repair.wants._timers) <= 4 * (FOREIGN_LOGS_MAX + 80) + 65
         net.arm(a)
         if turn % 10 == 0:
             net.write(net.rng.choice(names))
@@ -800,15 +802,15 @@ def test_a_flood_is_forgotten_before_it_costs_a_signature_check() -> None:
 def test_a_boast_is_no_receipt_and_yields_to_an_honest_source() -> None:
     """A peer that claims absurd heights is asked, fails, and the honest holder serves the lane."""
     engine, _, liar = lonely()
-    honest, lane = key(2), lane_of(key(9))
+    honest, log_key = key(2), lane_of(key(9))
     engine.step(PeerUp(honest), Instant(0))
-    effects = engine.step(Received(liar, Have((mark(lane, 2**53),))), Instant(10))
+    effects = engine.step(Received(liar, Have((mark(log_key, 2**53),))), Instant(10))
     assert not only(effects, Holds)
     (want,) = sent(effects, Want)
     assert want.ranges[0].end == WANT_ENTRIES_MAX
-    engine.step(Received(honest, Have((mark(lane, 3),))), Instant(20))
+    engine.step(Received(honest, Have((mark(log_key, 3),))), Instant(20))
     effects = engine.step(Received(liar, Entries(want.request, (0,), ())), Instant(30))
-    assert engine.peer_next_seq(liar, lane) == 0
+    assert engine.peer_next_seq(liar, log_key) == 0
     asked = [e.peer for e in only(effects, SendMessage) if isinstance(e.message, Want)]
     assert asked == [honest]
 
@@ -816,10 +818,10 @@ def test_a_boast_is_no_receipt_and_yields_to_an_honest_source() -> None:
 def test_a_want_that_is_not_answered_moves_to_another_peer() -> None:
     """After its patience a request is given up and the next holder is asked."""
     engine, _, first = lonely()
-    second, lane = key(2), lane_of(key(9))
+    second, log_key = key(2), lane_of(key(9))
     engine.step(PeerUp(second), Instant(0))
-    engine.step(Received(first, Have((mark(lane, 3),))), Instant(10))
-    engine.step(Received(second, Have((mark(lane, 3),))), Instant(20))
+    engine.step(Received(first, Have((mark(log_key, 3),))), Instant(10))
+    engine.step(Received(second, Have((mark(log_key, 3),))), Instant(20))
     effects = engine.step(DeadlineReached(), Instant(4_020))
     asked = [e.peer for e in only(effects, SendMessage) if isinstance(e.message, Want)]
     assert asked == [second]
@@ -828,8 +830,8 @@ def test_a_want_that_is_not_answered_moves_to_another_peer() -> None:
 def test_a_lane_that_never_grows_is_asked_for_ever_more_rarely() -> None:
     """A fork or junk, which ingest refuses, costs a few requests a minute and not a loop."""
     engine, _, peer = lonely()
-    lane, now, wants = lane_of(key(9)), 0, 0
-    pending = sent(engine.step(Received(peer, Have((mark(lane, 5),))), Instant(0)), Want)
+    log_key, now, wants = lane_of(key(9)), 0, 0
+    pending = sent(engine.step(Received(peer, Have((mark(log_key, 5),))), Instant(0)), Want)
     while now < 600_000:
         wants += len(pending)
         for want in pending:
@@ -865,8 +867,8 @@ def test_an_impossible_question_drops_the_peer(message: GossipMessage) -> None:
 def test_an_answer_that_does_not_add_up_drops_the_peer() -> None:
     """Counts and entries must agree; the lane is asked for elsewhere."""
     engine, _, peer = lonely()
-    lane = lane_of(key(9))
-    (want,) = sent(engine.step(Received(peer, Have((mark(lane, 5),))), Instant(0)), Want)
+    log_key = lane_of(key(9))
+    (want,) = sent(engine.step(Received(peer, Have((mark(log_key, 5),))), Instant(0)), Want)
     effects = engine.step(Received(peer, Entries(want.request, (2,), (b"one",))), Instant(5))
     assert only(effects, DropPeer)
     assert not only(effects, Ingest)
@@ -901,20 +903,20 @@ def test_the_cell_has_a_last_seat() -> None:
 
 
 class Pair:
-    """Two engines that hold ``lanes`` each, wherever these end."""
+    """Two engines that hold ``author_logs`` each, wherever these end."""
 
     def __init__(
         self,
-        lanes: dict[LaneKey, int],
-        others: dict[LaneKey, int],
+        author_logs: dict[LogKey, int],
+        others: dict[LogKey, int],
     ) -> None:
         self.names = key(0), key(1)
         self.engines = {}
         self.bytes = 0
         self.kinds: Counter[str] = Counter()
-        for me, peer, held in zip(self.names, self.names[::-1], (lanes, others), strict=True):
+        for me, peer, held in zip(self.names, self.names[::-1], (author_logs, others), strict=True):
             store = MemoryStore()
-            store.lanes = {lane: [b"x"] * end for lane, end in held.items()}
+            store.author_logs = {log_key: [b"x"] * end for log_key, end in held.items()}
             engine = GossipEngine(me=me, store=store, rng=random.Random(1), now=Instant(0))
             engine.step(PeerUp(peer), Instant(0))
             self.engines[me] = engine
@@ -941,8 +943,8 @@ class Pair:
         return self.bytes
 
 
-def authors(count: int) -> list[LaneKey]:
-    return [LaneKey(random.Random(n).randbytes(32), bytes(16)) for n in range(count)]
+def authors(count: int) -> list[LogKey]:
+    return [LogKey(random.Random(n).randbytes(32), bytes(16)) for n in range(count)]
 
 
 @pytest.mark.parametrize(
@@ -953,58 +955,62 @@ def test_who_knows_the_same_authors_need_not_name_them(
     known: int, unknown: int, end: int, limit: int
 ) -> None:
     """Question, answer and framing; one author that only one knows costs some names, not all."""
-    lanes = authors(known + unknown)
-    theirs = {lane: end + n % 100 for n, lane in enumerate(lanes)}
-    pair = Pair(dict.fromkeys(lanes[:known], 400), theirs)
+    author_logs = authors(known + unknown)
+    theirs = {log_key: end + n % 100 for n, log_key in enumerate(author_logs)}
+    pair = Pair(dict.fromkeys(author_logs[:known], 400), theirs)
     print(f"{known} authors, {unknown} unknown: {pair.compare()} bytes", pair.kinds)
     assert pair.bytes <= limit
     first, second = pair.names
     engine = pair.engines[first]
-    assert all(engine.peer_next_seq(second, lane) == end for lane, end in theirs.items())
+    assert all(engine.peer_next_seq(second, log_key) == end for log_key, end in theirs.items())
 
 
 def test_twenty_changes_cost_150_bytes() -> None:
     """Who said to hold the same logs is told of growth by their places, and learns it exactly."""
-    lanes = authors(1_000)
-    pair = Pair(dict.fromkeys(lanes, 400), dict.fromkeys(lanes, 400))
+    author_logs = authors(1_000)
+    pair = Pair(dict.fromkeys(author_logs, 400), dict.fromkeys(author_logs, 400))
     first, second = pair.names
     pair.compare()
     pair.bytes = 0
-    grown = [(lane, 1_000 + n) for n, lane in enumerate(lanes[::50])]
+    grown = [(log_key, 1_000 + n) for n, log_key in enumerate(author_logs[::50])]
     effects = pair.engines[first].step(Grew(tuple(grown), (), None), Instant(10))
     pair.carry(first, effects, 11, Have, HaveAt)
     print(f"20 of 1,000 logs grew: {pair.bytes} bytes", pair.kinds)
     assert pair.bytes <= 150
-    told = {lane: pair.engines[second].peer_next_seq(first, lane) for lane in lanes}
-    assert told == dict.fromkeys(lanes, 0) | dict(grown)
+    told = {log_key: pair.engines[second].peer_next_seq(first, log_key) for log_key in author_logs}
+    assert told == dict.fromkeys(author_logs, 0) | dict(grown)
 
 
 def test_who_leaves_logs_out_is_told_by_places_of_the_others() -> None:
     """What it does not want is passed over, and its digest still fits."""
-    lanes = sorted(authors(9))
-    pair = Pair(dict.fromkeys(lanes, 4), dict.fromkeys(lanes, 5))
+    author_logs = sorted(authors(9))
+    pair = Pair(dict.fromkeys(author_logs, 4), dict.fromkeys(author_logs, 5))
     first, second = pair.names
     pair.compare()
     engine = pair.engines[first]
-    engine.step(Received(second, Frontier(0, (mark(lanes[3], 4),), False, bytes(32))), Instant(9))
-    effects = engine.step(Grew(((lanes[3], 9), (lanes[5], 9)), (), None), Instant(10))
+    engine.step(
+        Received(second, Frontier(0, (mark(author_logs[3], 4),), False, bytes(32))), Instant(9)
+    )
+    effects = engine.step(Grew(((author_logs[3], 9), (author_logs[5], 9)), (), None), Instant(10))
     (have,) = sent(effects, HaveAt)
     assert (have.skips, have.ends) == ((5,), (9,))
-    truth = dict.fromkeys(lanes, 4) | {lanes[5]: 9}
-    assert engine.frontier_digest(second) == LaneTable(truth.items()).digest()
+    truth = dict.fromkeys(author_logs, 4) | {author_logs[5]: 9}
+    assert engine.frontier_digest(second) == LogTable(truth.items()).digest()
     (answer,) = sent(engine.step(Received(second, AskEnds(1, bytes(16))), Instant(11)), Ends)
-    assert {each.lane: each.next_seq for each in answer.lanes} == truth
-    assert not sent(engine.step(Grew(((lanes[3], 10),), (), None), Instant(99)), (Have, HaveAt))
+    assert {each.log_key: each.next_seq for each in answer.author_logs} == truth
+    assert not sent(
+        engine.step(Grew(((author_logs[3], 10),), (), None), Instant(99)), (Have, HaveAt)
+    )
 
 
 def test_a_table_that_is_too_large_for_one_answer_comes_in_pages() -> None:
     """A newcomer's question is answered by the first page, and it asks for the next."""
-    lanes = authors(1_500)
-    pair = Pair(dict.fromkeys(lanes[:5], 1), dict.fromkeys(lanes, 1))
+    author_logs = authors(1_500)
+    pair = Pair(dict.fromkeys(author_logs[:5], 1), dict.fromkeys(author_logs, 1))
     first, second = pair.names
     pair.compare()
     assert pair.kinds == Counter(AskEnds=1, Frontier=1)
-    assert pair.engines[first].peer_next_seq(second, min(lanes)) == 1
+    assert pair.engines[first].peer_next_seq(second, min(author_logs)) == 1
 
 
 def test_what_ends_do_not_settle_is_asked_by_buckets() -> None:
@@ -1020,11 +1026,13 @@ def test_what_ends_do_not_settle_is_asked_by_buckets() -> None:
 def test_large_tables_exchange_only_the_buckets_that_differ() -> None:
     """Two stores of 3,000 lanes that differ in ten meet with under 30 kB of frontier."""
     net, a, b = pair(measure=True)
-    lanes = [LaneKey(random.Random(n).randbytes(32), bytes(16)) for n in range(3_000)]
+    author_logs = [LogKey(random.Random(n).randbytes(32), bytes(16)) for n in range(3_000)]
     for name in (a, b):
-        net.nodes[name].store.lanes = {lane: [raw_entry(lane, 0, 20)] for lane in lanes}
-    for lane in lanes[:10]:
-        net.nodes[a].store.lanes[lane].append(raw_entry(lane, 1, 20))
+        net.nodes[name].store.author_logs = {
+            log_key: [raw_entry(log_key, 0, 20)] for log_key in author_logs
+        }
+    for log_key in author_logs[:10]:
+        net.nodes[a].store.author_logs[log_key].append(raw_entry(log_key, 1, 20))
     net.restart(a)
     net.restart(b)
     net.connect(a, b)
@@ -1033,14 +1041,16 @@ def test_large_tables_exchange_only_the_buckets_that_differ() -> None:
     print(f"3,000 lanes, 10 differ: {total} bytes both ways")
     assert total < 45_000
     assert net.nodes[b].payloads == 10
-    assert net.nodes[a].engine.peer_next_seq(b, sorted(lanes)[-1]) >= 1
+    assert net.nodes[a].engine.peer_next_seq(b, sorted(author_logs)[-1]) >= 1
 
 
 def test_a_newcomer_fetches_more_lanes_than_it_has_room_to_list() -> None:
     """With more foreign lanes than one page, pages come as room comes, until all is here."""
     net, a, b = pair()
-    lanes = [LaneKey(random.Random(n).randbytes(32), bytes(16)) for n in range(2_500)]
-    net.nodes[a].store.lanes = {lane: [raw_entry(lane, 0, 20)] for lane in lanes}
+    author_logs = [LogKey(random.Random(n).randbytes(32), bytes(16)) for n in range(2_500)]
+    net.nodes[a].store.author_logs = {
+        log_key: [raw_entry(log_key, 0, 20)] for log_key in author_logs
+    }
     net.restart(a)
     net.connect(a, b)
     print(f"2,500 lanes fetched in {net.settle(60_000)} ms")
@@ -1049,9 +1059,13 @@ def test_a_newcomer_fetches_more_lanes_than_it_has_room_to_list() -> None:
 
 def test_the_store_of_a_test_is_sorted() -> None:
     """Lane keys sort as their bytes do, which the frontier's order relies on."""
-    lanes = [LaneKey(random.Random(n).randbytes(32), bytes([n]) * 16) for n in range(50)]
-    assert sorted(lanes) == [LaneKey.from_bytes(r) for r in sorted(x.to_bytes() for x in lanes)]
-    assert bisect_left(sorted(lanes), lanes[3]) == sorted(lanes).index(lanes[3])
+    author_logs = [LogKey(random.Random(n).randbytes(32), bytes([n]) * 16) for n in range(50)]
+    assert sorted(author_logs) == [
+        LogKey.from_bytes(r) for r in sorted(x.to_bytes() for x in author_logs)
+    ]
+    assert bisect_left(sorted(author_logs), author_logs[3]) == sorted(author_logs).index(
+        author_logs[3]
+    )
 
 
 @pytest.mark.promise("threats.md", "claims, lists and pages")
@@ -1070,11 +1084,11 @@ def test_a_frontier_that_leads_backwards_ends_the_exchange() -> None:
 
 def test_reading_whole_entries_for_a_byte_each_has_its_price() -> None:
     """One byte of a long entry costs the disk all of it: such questions end after the burst."""
-    lane, store, liar = lane_of(key(9)), MemoryStore(), key(1)
-    store.lanes[lane] = [bytes(90_000)]
+    log_key, store, liar = lane_of(key(9)), MemoryStore(), key(1)
+    store.author_logs[log_key] = [bytes(90_000)]
     engine = GossipEngine(me=key(0), store=store, rng=random.Random(1), now=Instant(0))
     engine.step(PeerUp(liar), Instant(0))
-    where = (LaneRange(lane.author, lane.incarnation, 0, 1),)
+    where = (LogRange(log_key.author, log_key.incarnation, 0, 1),)
     engine.step(Received(liar, Want(1, 1, where)), Instant(0))
     answers = sum(
         len(only(engine.step(Received(liar, More(1, part, 1)), Instant(0)), SendMessage))

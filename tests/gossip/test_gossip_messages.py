@@ -10,10 +10,10 @@ import pytest
 
 from p2pmed.errors import DecodeError
 from p2pmed.gossip.admission import cost
-from p2pmed.gossip.frontier import LaneTable
+from p2pmed.gossip.frontier import LogTable
 from p2pmed.gossip.messages import (
-    HAVE_LANES_MAX,
-    PAGE_LANES_MAX,
+    HAVE_LOGS_MAX,
+    PAGE_LOGS_MAX,
     AskEnds,
     AskFrontier,
     Ends,
@@ -23,7 +23,7 @@ from p2pmed.gossip.messages import (
     Have,
     HaveAt,
     Head,
-    LaneRange,
+    LogRange,
     Mark,
     More,
     Part,
@@ -34,7 +34,7 @@ from p2pmed.gossip.messages import (
     Slice,
     Want,
 )
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import (
     BATCH_BYTES_MAX,
     BATCH_ENTRIES_MAX,
@@ -64,13 +64,13 @@ SAMPLES: dict[str, GossipMessage] = {
     "have by places": HaveAt(b"\xe1" * 16, (0, 40), (3, 300)),
     "ask for ends": AskEnds(2, b"\xe2" * 16 + b"\xe3" * 16),
     "ends of the lanes that both know": Ends(2, 0b01, (3, 300), (Mark(B, INC, 7),)),
-    "want": Want(3, 32_768, (LaneRange(A, INC, 3, 10), LaneRange(B, INC, 0, 256))),
+    "want": Want(3, 32_768, (LogRange(A, INC, 3, 10), LogRange(B, INC, 0, 256))),
     "entries": Entries(3, (2, 0), (b"entry 3", b"entry 4")),
     "more of the answer": More(3, 1, 1_024),
     "a further part": Part(3, 1, (1, 1), (b"entry 5", b"entry 0")),
     "the end of an answer": Part(3, 2, (), ()),
     "a slice of a long entry": Slice(3, 2, A, INC, 6, 9_000, 1_024, b"bytes 1,024 to ..."),
-    "want of what is here in part": Resume(4, 1_024, 2_048, (LaneRange(A, INC, 6, 10),)),
+    "want of what is here in part": Resume(4, 1_024, 2_048, (LogRange(A, INC, 6, 10),)),
 }
 
 
@@ -90,9 +90,9 @@ def test_the_frozen_messages_stay_as_they_are(name: str) -> None:
 def test_the_frozen_digests_stay_as_they_are() -> None:
     """A frontier's digest does not depend on the order in which lanes became known."""
     for each in VECTORS["digests"]:
-        marks = [(LaneKey.from_bytes(bytes.fromhex(lane)), end) for lane, end in each["lanes"]]
-        assert LaneTable(marks).digest().hex() == each["digest"], each["name"]
-        assert LaneTable(reversed(marks)).digest().hex() == each["digest"], each["name"]
+        marks = [(LogKey.from_bytes(bytes.fromhex(log_key)), end) for log_key, end in each["lanes"]]
+        assert LogTable(marks).digest().hex() == each["digest"], each["name"]
+        assert LogTable(reversed(marks)).digest().hex() == each["digest"], each["name"]
 
 
 def test_tags_are_ours_and_distinct() -> None:
@@ -118,19 +118,19 @@ HOSTILE: dict[str, Any] = {
     "a mark at zero": [4, [[A, INC, 0]]],
     "a mark beyond 2^53": [4, [[A, INC, 2**53 + 1]]],
     "a short author": [4, [[A[:31], INC, 1]]],
-    "too many lanes told": [4, [[A, INC, 1]] * (HAVE_LANES_MAX + 1)],
+    "too many lanes told": [4, [[A, INC, 1]] * (HAVE_LOGS_MAX + 1)],
     "a name of a set too short": [11, bytes(15), [0], [1]],
-    "a place beyond a page": [11, bytes(16), [PAGE_LANES_MAX], [1]],
+    "a place beyond a page": [11, bytes(16), [PAGE_LOGS_MAX], [1]],
     "an end at zero": [11, bytes(16), [0], [0]],
-    "too many places": [11, bytes(16), [0] * (PAGE_LANES_MAX + 1), [1]],
+    "too many places": [11, bytes(16), [0] * (PAGE_LOGS_MAX + 1), [1]],
     "a question without names": [10, 1, b""],
     "names of too many groups": [10, 1, bytes(33 * 16)],
     "a group beyond the last": [9, 1, 2**32, [], []],
-    "too many ends": [9, 1, 1, [1] * (PAGE_LANES_MAX + 1), []],
-    "too many lanes beside ends": [9, 1, 1, [], [[A, INC, 1]] * (PAGE_LANES_MAX + 1)],
+    "too many ends": [9, 1, 1, [1] * (PAGE_LOGS_MAX + 1), []],
+    "too many lanes beside ends": [9, 1, 1, [], [[A, INC, 1]] * (PAGE_LOGS_MAX + 1)],
     "prefixes too long": [5, 1, bytes(4_097), b""],
     "a page without its bitmap": [6, 1, [], False, b""],
-    "a page too long": [6, 1, [[A, INC, 1]] * (PAGE_LANES_MAX + 1), False, bytes(32)],
+    "a page too long": [6, 1, [[A, INC, 1]] * (PAGE_LOGS_MAX + 1), False, bytes(32)],
     "a want of nothing": [7, 1, 100, []],
     "a want of too much": [7, 1, BATCH_BYTES_MAX + 1, [[A, INC, 0, 1]]],
     "a want of too many ranges": [7, 1, 100, [[A, INC, 0, 1]] * 65],
@@ -152,10 +152,10 @@ def test_what_is_out_of_bounds_is_refused(name: str) -> None:
 
 def test_the_largest_messages_fit_their_lanes() -> None:
     """A full Have fits the control queue several times, a full page and batch fit a frame."""
-    marks = tuple(Mark(A, INC, 2**53) for _ in range(PAGE_LANES_MAX))
-    assert 8 * len(codec.encode(Have(marks[:HAVE_LANES_MAX]))) <= CONTROL_QUEUE_BYTES_MAX
+    marks = tuple(Mark(A, INC, 2**53) for _ in range(PAGE_LOGS_MAX))
+    assert 8 * len(codec.encode(Have(marks[:HAVE_LOGS_MAX]))) <= CONTROL_QUEUE_BYTES_MAX
     assert len(codec.encode(Frontier(2**53, marks, True, bytes(32)))) <= FRAME_BYTES_MAX // 2
-    ends = (2**53,) * PAGE_LANES_MAX
+    ends = (2**53,) * PAGE_LOGS_MAX
     assert len(codec.encode(Ends(2**53, 2**32 - 1, ends, marks))) <= FRAME_BYTES_MAX // 2
     assert 8 * len(codec.encode(HaveAt(A[:16], (1_023,) * 1_024, ends))) <= CONTROL_QUEUE_BYTES_MAX
     raws = (bytes(BATCH_BYTES_MAX // 255),) * 255 + (bytes(ENTRY_BYTES_MAX),)
@@ -166,7 +166,7 @@ def test_every_message_has_its_price() -> None:
     """A flood of any kind empties the budget; what costs us more costs the sender more."""
     assert all(cost(message) > 0 for message in SAMPLES.values())
     assert cost(Push((bytes(50_000),))) > cost(Push((bytes(500),)))
-    assert cost(Want(1, BATCH_BYTES_MAX, (LaneRange(A, INC, 0, 1),))) >= BATCH_BYTES_MAX >> 10
+    assert cost(Want(1, BATCH_BYTES_MAX, (LogRange(A, INC, 0, 1),))) >= BATCH_BYTES_MAX >> 10
 
 
 def test_no_message_shows_its_contents() -> None:

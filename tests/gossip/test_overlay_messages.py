@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.errors import DecodeError
 from p2pmed.gossip.admission import cost
-from p2pmed.gossip.messages import LaneRange
+from p2pmed.gossip.messages import LogRange
 from p2pmed.gossip.overlay_messages import (
     ADDRESS_CHARS_MAX,
     HEARD_MS_MAX,
@@ -40,7 +40,7 @@ VECTORS = json.loads(
 A, B, INC = b"\xaa" * 32, b"\xbb" * 32, b"\x01" * 16
 
 SAMPLES: dict[str, OverlayMessage] = {
-    "relay": Relay((LaneRange(A, INC, 3, 5), LaneRange(B, INC, 0, 1)), (b"a3", b"a4", b"b0")),
+    "relay": Relay((LogRange(A, INC, 3, 5), LogRange(B, INC, 0, 1)), (b"a3", b"a4", b"b0")),
     "prune": Prune(),
     "graft": Graft(),
     "neighbor, asked by somebody new": Neighbor(Wish.JOIN, 7431),

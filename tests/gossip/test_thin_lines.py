@@ -24,7 +24,7 @@ from p2pmed.gossip.messages import (
     Entries,
     GossipMessage,
     Have,
-    LaneRange,
+    LogRange,
     More,
     Part,
     Resume,
@@ -34,14 +34,14 @@ from p2pmed.gossip.messages import (
 )
 from p2pmed.gossip.slices import SLICED_MAX, Slices
 from p2pmed.gossip.sources import PART_BYTES_MIN, PART_BYTES_START
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.transport.compression import Packing
 from p2pmed.wire import codec
 
 CLINIC, COUNTY, VAN = (bytes([n]) * 32 for n in (1, 2, 3))
-LOG = LaneKey(CLINIC, bytes(16))
-FAR = LaneKey(bytes([9]) * 32, bytes(16))
+LOG = LogKey(CLINIC, bytes(16))
+FAR = LogKey(bytes([9]) * 32, bytes(16))
 """The log of somebody who is not connected."""
 
 
@@ -52,18 +52,18 @@ DIAL_WAYS = 6
 class Store:
     """Author logs in memory."""
 
-    def __init__(self, logs: dict[LaneKey, list[bytes]] | None = None) -> None:
+    def __init__(self, logs: dict[LogKey, list[bytes]] | None = None) -> None:
         self.logs = logs or {}
 
-    def frontier(self) -> list[tuple[LaneKey, int]]:
-        return sorted((lane, len(log)) for lane, log in self.logs.items())
+    def frontier(self) -> list[tuple[LogKey, int]]:
+        return sorted((log_key, len(log)) for log_key, log in self.logs.items())
 
-    def next_seq(self, lane: LaneKey) -> int:
-        return len(self.logs.get(lane, ()))
+    def next_seq(self, log_key: LogKey) -> int:
+        return len(self.logs.get(log_key, ()))
 
-    def read(self, lane: LaneKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
+    def read(self, log_key: LogKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
         found: list[bytes] = []
-        for raw in self.logs.get(lane, [])[start:end]:
+        for raw in self.logs.get(log_key, [])[start:end]:
             if found and sum(map(len, found)) + len(raw) > bytes_max:
                 break
             found.append(raw)
@@ -258,7 +258,7 @@ def test_a_thin_line_is_remembered() -> None:
 # --- who answers -----------------------------------------------------------------------------
 
 
-def served(serving: Serving, bytes_max: int, *ranges: LaneRange) -> list[GossipMessage]:
+def served(serving: Serving, bytes_max: int, *ranges: LogRange) -> list[GossipMessage]:
     """Every part of one answer."""
     parts: list[GossipMessage] = [serving.answer(VAN, Want(1, bytes_max, ranges))]
     while not isinstance(parts[-1], Part) or parts[-1].entries:
@@ -268,10 +268,10 @@ def served(serving: Serving, bytes_max: int, *ranges: LaneRange) -> list[GossipM
 
 def test_an_answer_goes_on_where_it_ended() -> None:
     """Parts together are the ranges, in order, each entry once; long entries come in slices."""
-    other = LaneKey(VAN, bytes(16))
+    other = LogKey(VAN, bytes(16))
     logs = {LOG: log_of([300] * 9 + [9_000] + [300]), other: log_of([50] * 600)}
     serving = Serving(Store(logs))
-    ranges = (LaneRange(*LOG, 2, 11), LaneRange(*other, 0, 256), LaneRange(*other, 256, 600))
+    ranges = (LogRange(*LOG, 2, 11), LogRange(*other, 0, 256), LogRange(*other, 256, 600))
     slices, got = Slices(), []
     for part in served(serving, 1_000, *ranges):
         if isinstance(part, Slice):
@@ -287,7 +287,7 @@ def test_an_answer_goes_on_where_it_ended() -> None:
 def test_a_part_after_a_lost_one_is_empty() -> None:
     """Whoever asks for a part out of turn, or after the queue overflowed, learns to ask anew."""
     serving = Serving(Store({LOG: log_of([300] * 100)}))
-    serving.answer(VAN, Want(1, 1_000, (LaneRange(*LOG, 0, 100),)))
+    serving.answer(VAN, Want(1, 1_000, (LogRange(*LOG, 0, 100),)))
     assert serving.answer(VAN, More(1, 2, 1_000)) == Part(1, 2, (), ())
     serving.forget(VAN)
     assert serving.answer(VAN, More(1, 1, 1_000)) == Part(1, 1, (), ())

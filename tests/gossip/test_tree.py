@@ -4,29 +4,29 @@ from __future__ import annotations
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.duty import Neighbour
-from p2pmed.gossip.messages import LaneRange
+from p2pmed.gossip.messages import LogRange
 from p2pmed.gossip.overlay_messages import Graft, Prune, Relay
 from p2pmed.gossip.tree import Tree
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX
 
 A, B, C = (bytes([n]) * 32 for n in range(3))
-LANE, OTHER = LaneKey(A, bytes(16)), LaneKey(B, bytes(16))
+LANE, OTHER = LogKey(A, bytes(16)), LogKey(B, bytes(16))
 
 
 def tree() -> Tree:
     return Tree({peer: Neighbour(Instant(0), eager=True) for peer in (A, B, C)})
 
 
-def relayed(of: Tree, *entries: tuple[LaneKey, int], source: bytes | None = None) -> dict:
-    raws = [(lane, seq, b"%d" % seq) for lane, seq in entries]
-    sent = of.relays(raws, source, lambda peer, lane: 0, lambda peer: peer == C)
+def relayed(of: Tree, *entries: tuple[LogKey, int], source: bytes | None = None) -> dict:
+    raws = [(log_key, seq, b"%d" % seq) for log_key, seq in entries]
+    sent = of.relays(raws, source, lambda peer, log_key: 0, lambda peer: peer == C)
     return {each.peer: each.message for each in sent}
 
 
 def test_entries_go_to_every_eager_neighbour_but_where_they_came_from() -> None:
     """A neighbour whose queue overflowed is left out too: its digest will tell what it lacks."""
-    fresh = Relay((LaneRange(A, bytes(16), 0, 2),), (b"0", b"1"))
+    fresh = Relay((LogRange(A, bytes(16), 0, 2),), (b"0", b"1"))
     assert relayed(tree(), (LANE, 0), (LANE, 1)) == {A: fresh, B: fresh}
     assert relayed(tree(), (LANE, 0), (LANE, 1), source=A) == {B: fresh}
 
@@ -73,7 +73,7 @@ def test_a_long_run_is_cut_into_messages_that_fit() -> None:
     """Every entry is in exactly one range of exactly one message."""
     count = 2 * BATCH_ENTRIES_MAX + 10
     raws = [(LANE, seq, b"x") for seq in range(count)]
-    sent = tree().relays(raws, B, lambda peer, lane: 0, lambda peer: peer == C)
+    sent = tree().relays(raws, B, lambda peer, log_key: 0, lambda peer: peer == C)
     messages = [each.message for each in sent]
     assert [len(each.entries) for each in messages] == [256, 256, 10]
     assert [(each.ranges[0].start, each.ranges[0].end) for each in messages] == [

@@ -142,7 +142,7 @@ async def day(node: Any, client: aiohttp.ClientSession, origin: str) -> dict[str
     seen["chart"] = [len(each) for each in chart.values() if isinstance(each, list)]
     seen["pregnant"] = [(await node.visits.before(patient)).pregnant]
     written = (
-        entry for lane in node.desk.logs for entry in node.desk.logs.entries(lane.key, 0, 999)
+        entry for log_key in node.desk.logs for entry in node.desk.logs.entries(log_key.key, 0, 999)
     )
     seen["written"] = sorted(e.kind for e in written if not e.kind.startswith("audit."))
     return {"seen": seen, "is_english": "Allerg" in record.partition("<main")[2]}

@@ -70,7 +70,7 @@ async def all_views(database: Database) -> dict[str, list[tuple]]:
 
 def ids_of(node: Node) -> set[bytes]:
     logs = node.inner.replica.logs
-    return {entry.id for lane, end in logs.frontier() for entry in logs.entries(lane, 0, end)}
+    return {entry.id for log_key, end in logs.frontier() for entry in logs.entries(log_key, 0, end)}
 
 
 class County:

@@ -18,7 +18,7 @@ from unittest.mock import patch
 from p2pmed.app.drives import notes, parts
 from p2pmed.app.drives.quota import Quota
 from p2pmed.ledger.author_log import copy_log_of, is_side_log
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.record.access.wanted_names import WantedNames
 from p2pmed.mesh.copies import WANT
 from p2pmed.node.node import Node
@@ -32,7 +32,7 @@ from p2pmed.replica.events import FromDrive
 from p2pmed.values import replace
 from p2pmed.wire import codec
 
-Logs = dict[LaneKey, Sequence[bytes]]
+Logs = dict[LogKey, Sequence[bytes]]
 WAIT_S = 60
 
 
@@ -77,7 +77,7 @@ class CountyPost:
         await _in_turn(county, note)
         await county.inner.changes.until(lambda: not county.status()["pending"], WAIT_S)
         own = (log.key for log in core.logs.of_author(county.key) if not is_side_log(log.key))
-        return {lane: _read(county, lane) for lane in own}
+        return {log_key: _read(county, log_key) for log_key in own}
 
     async def _to_villages(self, county: Node, villages: Sequence[Node], logs: Logs) -> None:
         for village in villages:
@@ -100,7 +100,7 @@ class CountyPost:
             self._bundle.with_suffix(parts.SUFFIX).write_bytes(await listed.make())
         for village in villages:
             part = await parts.own_part(village, self._bundle, None)
-            due, is_needed = part.lanes, village.desk.scope.is_needed
+            due, is_needed = part.author_logs, village.desk.scope.is_needed
             await _take(village, {e: raws for e, raws in logs.items() if e in due or is_needed(e)})
             await part.finish()
             await village.catch_up()
@@ -111,7 +111,7 @@ async def _share_copies(nodes: Sequence[Node]) -> None:
     for node in (each for each in nodes if each.desk.logs.copies.are_coming):
         keeper = node.inner.core.component(CopyKeeper)
         for copies in (each.desk.logs.copies for each in nodes if each is not node):
-            raws = [entry.raw for entry in copies.between(0, copies.lane.next_seq)]
+            raws = [entry.raw for entry in copies.between(0, copies.log_key.next_seq)]
             await _in_turn(node, partial(keeper.offer, raws=raws))
         await node.catch_up()
 
@@ -123,7 +123,7 @@ def _only_of(logs: Logs):
     def only_these(server, place, known):
         for listing, entries in listings(server, place, {}):
             pairs = zip(listing.entries, entries, strict=True)
-            if met := [e for e in pairs if e[1].seq < len(logs.get(e[1].lane, ()))]:
+            if met := [e for e in pairs if e[1].seq < len(logs.get(e[1].log_key, ()))]:
                 start = replace(listing.start, number=0)
                 yield Listing(start, 0, tuple(e for e, _ in met)), [e for _, e in met]
 
@@ -136,10 +136,10 @@ async def _new_wants(county: Node, villages: Sequence[Node]) -> Logs:
     for village in villages:
         if village.sessions.unlocked and village.desk.syncs_by_need:
             await WantedNames(village).look_at_all()
-        lane, logs = copy_log_of(village.desk.own_log), village.desk.logs
-        new = logs.entries(lane, county.desk.logs.next_seq(lane), logs.next_seq(lane))
+        log_key, logs = copy_log_of(village.desk.own_log), village.desk.logs
+        new = logs.entries(log_key, county.desk.logs.next_seq(log_key), logs.next_seq(log_key))
         if any(entry.kind == WANT for entry in new):
-            found[lane] = _read(village, lane)
+            found[log_key] = _read(village, log_key)
     return found
 
 
@@ -167,25 +167,25 @@ def _visitor(village: Node) -> notes.Visitor:
     return notes.Visitor(village.key, village.desk.scope.own_place, note, held, note.place)
 
 
-def _read(node: Node, lane: LaneKey) -> Sequence[bytes]:
+def _read(node: Node, log_key: LogKey) -> Sequence[bytes]:
     logs = node.inner.core.logs
-    return logs.read(lane, 0, logs.next_seq(lane), bytes_max=2**30)
+    return logs.read(log_key, 0, logs.next_seq(log_key), bytes_max=2**30)
 
 
 def _logs_of(node: Node) -> Logs:
-    return {lane: _read(node, lane) for lane, _ in node.inner.core.logs.frontier()}
+    return {log_key: _read(node, log_key) for log_key, _ in node.inner.core.logs.frontier()}
 
 
 def _longest(copies: Iterable[Logs]) -> Logs:
     found: Logs = {}
-    for lane, raws in (each for copy in copies for each in copy.items()):
-        found[lane] = max(found.get(lane, ()), raws, key=len)
+    for log_key, raws in (each for copy in copies for each in copy.items()):
+        found[log_key] = max(found.get(log_key, ()), raws, key=len)
     return found
 
 
 async def _take(node: Node, logs: Logs) -> None:
-    for lane, raws in logs.items():
-        if new := raws[node.inner.core.logs.next_seq(lane) :]:
+    for log_key, raws in logs.items():
+        if new := raws[node.inner.core.logs.next_seq(log_key) :]:
             await node.import_entries(new)
     await node.catch_up()
 

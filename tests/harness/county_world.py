@@ -162,8 +162,8 @@ class World:
         """By sender and receiver: the connection on which a message is stuck."""
         send, settle = Links.send, Links._settle
 
-        def send_on_line(links, peer, message, **lane):
-            return self._is_stuck(links, peer, message) or send(links, peer, message, **lane)
+        def send_on_line(links, peer, message, **log_key):
+            return self._is_stuck(links, peer, message) or send(links, peer, message, **log_key)
 
         def settle_on_line(links, peer, new):
             is_dead = self._line_of(links, peer)[0] == "is dead"

@@ -60,7 +60,7 @@ class Hamlet:
         self.registry = Registry([*kinds(), *extra])
         self.keys: dict[str, tuple[bytes, bytes]] = {}
         self.members: dict[str, Member] = {}
-        self.lanes: dict[str, tuple[int, bytes]] = {}
+        self.author_logs: dict[str, tuple[int, bytes]] = {}
         self.past: list[tuple[Entry, BlockContext]] = []
         self.time_ms = 1_000 * DAY_MS
         self.height = 0
@@ -130,7 +130,7 @@ class Hamlet:
 
     def sign(self, who: str, body: Wire | list[Any], kind: str = "", **fields: Any) -> Entry:
         """The next entry of a device's log; ``fields`` replace the envelope's."""
-        seq, prev = self.lanes.get(who, (0, GENESIS_PREV))
+        seq, prev = self.author_logs.get(who, (0, GENESIS_PREV))
         envelope = Envelope(
             version=1,
             incarnation=bytes(16),
@@ -152,7 +152,7 @@ class Hamlet:
         self.key(who)
         seed, author = self.keys[who]
         entry = sign_entry(envelope, seed=seed, author=author, network=NETWORK)
-        self.lanes[who] = (seq + 1, entry.id)
+        self.author_logs[who] = (seq + 1, entry.id)
         return entry
 
     def context(self, ledger: bytes = LEDGER) -> BlockContext:

@@ -86,7 +86,7 @@ def synced_to(node):
     logs = node.desk.logs
     ids = {e.id for log, end in logs.frontier() for e in logs.entries(log, 0, end)}
     if copies := getattr(logs, "copies", None):  # 0.8.0 has none
-        ids |= {each.id for each in copies.between(0, copies.lane.next_seq)}
+        ids |= {each.id for each in copies.between(0, copies.log_key.next_seq)}
     return ids
 
 

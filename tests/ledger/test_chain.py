@@ -89,7 +89,7 @@ def test_checking_is_repeatable_and_writes_nothing() -> None:
 def test_nothing_to_order_is_no_block() -> None:
     """Without news there is no content; with news that too few hold there is none either."""
     held = {"next": 0}
-    node = ToyNode(GENESIS, available=lambda lane: held["next"])
+    node = ToyNode(GENESIS, available=lambda log_key: held["next"])
     assert not node.chain.pending()
     assert node.propose() is None
     node.hold(*Writer(SEATS[0]).many(3))
@@ -302,7 +302,7 @@ def test_what_is_not_ordered_has_no_verdict_and_no_height() -> None:
     assert node.chain.height_of(entries[0]) is None
     node.take(block)
     assert node.chain.height_of(entries[0]) == 1
-    assert node.chain.ordered_next(writer.lane) == 2
+    assert node.chain.ordered_next(writer.log_key) == 2
     assert not node.chain.pending()
 
 
@@ -388,7 +388,7 @@ def test_a_restart_stands_where_the_disk_stood() -> None:
     node.open()
     assert (node.chain.head_digest, node.chain.time_ms, node.chain.state_root) == before
     assert node.chain.height == 3
-    assert node.chain.ordered_next(writer.lane) == 6
+    assert node.chain.ordered_next(writer.log_key) == 6
     node.hold(*writer.many(1))
     assert node.order().header.height == 4
 
@@ -482,7 +482,7 @@ def test_a_backlog_is_ordered_in_few_blocks_and_a_short_log_is_not_kept_waiting(
     node.hold(*short.many(3))
     decided = node.order()
     assert len(decided.entries) == PROPOSED_ENTRIES_MAX
-    assert node.chain.ordered_next(short.lane) == 3
+    assert node.chain.ordered_next(short.log_key) == 3
     assert len(node.order().entries) == 903 - PROPOSED_ENTRIES_MAX
     assert node.propose() is None
 
@@ -490,11 +490,13 @@ def test_a_backlog_is_ordered_in_few_blocks_and_a_short_log_is_not_kept_waiting(
 def test_heavy_entries_fill_a_block_sooner_and_leave_the_others_their_share() -> None:
     """The log of heavy entries is the shorter one, which is served first."""
     heavy, light = Writer(SEATS[0]), Writer(SEATS[1])
-    node = ToyNode(GENESIS, weight=lambda entry, state: 128 if entry.lane == heavy.lane else 1)
+    node = ToyNode(
+        GENESIS, weight=lambda entry, state: 128 if entry.log_key == heavy.log_key else 1
+    )
     node.hold(*heavy.many(10))
     node.hold(*light.many(20))
     decided = node.order()
-    assert [node.chain.ordered_next(each.lane) for each in (heavy, light)] == [2, 20]
+    assert [node.chain.ordered_next(each.log_key) for each in (heavy, light)] == [2, 20]
     assert node.chain.weight_of(decided.header) == 276
     assert [len(node.order().entries) for _ in range(2)] == [4, 4]
 

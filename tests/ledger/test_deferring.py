@@ -11,7 +11,7 @@ from p2pmed.engine import Instant
 from p2pmed.ledger import entry_choice
 from p2pmed.ledger.chain import Decided
 from p2pmed.ledger.deferrals import AWAY_MS, LOOK_LATER_MS, LOOK_MS, VAIN_MS, WAIT_MS
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.wire.hashing import hash_bytes
 
 SEATS = devices(4)
@@ -23,7 +23,7 @@ class Builder:
     """A node that builds, a clock that goes when told, and logs that a quorum holds only so far."""
 
     at_ms: int = 0
-    held: dict[LaneKey, int] = field(default_factory=dict)
+    held: dict[LogKey, int] = field(default_factory=dict)
     claimed: int = 0
     """How much of each log somebody in reach says he holds."""
     halfway: bool = False
@@ -34,12 +34,12 @@ class Builder:
             GENESIS,
             now=lambda: Instant(self.at_ms),
             available=self.available,
-            heard=lambda lane: self.claimed,
+            heard=lambda log_key: self.claimed,
             halfway=lambda entry: self.halfway,
         )
 
-    def available(self, lane: LaneKey) -> int:
-        return self.held.get(lane, self.node.logs.next_seq(lane))
+    def available(self, log_key: LogKey) -> int:
+        return self.held.get(log_key, self.node.logs.next_seq(log_key))
 
     def wait(self, ms: int) -> None:
         """As a node does: come back at each deadline, and not before."""
@@ -86,11 +86,11 @@ def test_a_log_is_ordered_up_to_what_refers_to_something_on_its_way() -> None:
 def test_what_is_here_and_not_at_a_quorum_is_waited_for() -> None:
     """The entry that is named may be on this very disk."""
     clinic, away = map(Writer, SEATS[:2])
-    builder = Builder(held={away.lane: 0})
+    builder = Builder(held={away.log_key: 0})
     named = away.write()
     builder.node.hold(named, about := clinic.write(refs=(named.id,)))
     assert builder.order() == {}
-    builder.held[away.lane] = 1
+    builder.held[away.log_key] = 1
     assert builder.order() == applied(named, about)
 
 
@@ -193,7 +193,7 @@ def test_an_entry_that_waited_with_others_waits_again_while_more_is_coming():
 def test_what_gets_here_late_is_waited_for_anew() -> None:
     """A long log is on its way for an hour: its last entry is here, and not ordered yet."""
     clinic, away = map(Writer, SEATS[:2])
-    builder = Builder(held={away.lane: 0}, claimed=9)
+    builder = Builder(held={away.log_key: 0}, claimed=9)
     named = away.write()
     builder.node.hold(about := clinic.write(refs=(named.id,)))
     assert builder.order() == {}
@@ -202,7 +202,7 @@ def test_what_gets_here_late_is_waited_for_anew() -> None:
     assert builder.order() == {}
     builder.wait(LOOK_MS)
     assert builder.order() == {}
-    builder.held[away.lane] = 1
+    builder.held[away.log_key] = 1
     assert builder.order() == applied(named, about)
 
 
@@ -259,7 +259,7 @@ def test_a_village_that_is_gone_holds_up_a_county_for_a_month() -> None:
 @pytest.mark.promise("threats.md", "a log that arrives before")
 def test_what_never_reaches_a_quorum_is_waited_for_a_bounded_time() -> None:
     clinic, away = map(Writer, SEATS[:2])
-    builder = Builder(held={away.lane: 0})
+    builder = Builder(held={away.log_key: 0})
     named = away.write()
     builder.node.hold(named, about := clinic.write(refs=(named.id,)))
     assert builder.order() == {}

@@ -46,7 +46,7 @@ def test_a_block_on_another_branch_waits_and_is_no_lie() -> None:
     one, two, writer, left, _ = forked()
     block = block_of(one)
     assert two.chain.check(block) is BlockCheck.MISSING
-    assert list(two.logs.wanted) == [(writer.lane, 4, left[-1].id)]
+    assert list(two.logs.wanted) == [(writer.log_key, 4, left[-1].id)]
 
 
 def test_an_ordered_branch_is_executed_where_another_is_read() -> None:
@@ -138,7 +138,7 @@ def test_a_tip_that_does_not_follow_what_is_ordered_is_invalid() -> None:
     honest = block_of(two)
     shown = decode_body(honest.content, limit=BLOCK_CONTENT_BYTES_MAX)
     tip = Tip(author=above.author, incarnation=bytes(16), seq=above.seq, id=above.id)
-    tips = tuple(sorted([*shown.tips, tip], key=lambda tip: tip.lane))
+    tips = tuple(sorted([*shown.tips, tip], key=lambda tip: tip.log_key))
     summary = msgspec.structs.replace(shown.summary, tips=tips_root(tips), count=2)
     content = codec.encode(msgspec.structs.replace(shown, summary=summary, tips=tips))
     header = msgspec.structs.replace(honest.header, content=content_hash(summary))
@@ -147,7 +147,7 @@ def test_a_tip_that_does_not_follow_what_is_ordered_is_invalid() -> None:
 
 def test_a_full_table_of_logs_refuses_and_goes_on(monkeypatch: pytest.MonkeyPatch) -> None:
     """A stranger's log too many is not opened; nothing is raised, and known logs go on."""
-    monkeypatch.setattr(logs_module, "LANES_MAX", logs_module.INCARNATIONS_MAX + 2)
+    monkeypatch.setattr(logs_module, "AUTHOR_LOGS_MAX", logs_module.INCARNATIONS_MAX + 2)
     logs = AuthorLogs(MemoryDisk(), GENESIS.network)
     intake = Intake(logs, GENESIS.network, lambda entry: True)
     writers = [Writer(Device(str(n))) for n in range(4)]

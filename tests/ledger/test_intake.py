@@ -37,7 +37,7 @@ class Gate:
         return self.answer(offered) if offered.token else Admitted(PEER)
 
     def ids(self, writer: Writer) -> list[bytes]:
-        return [entry.id for entry in self.logs.entries(writer.lane, 0, 999)]
+        return [entry.id for entry in self.logs.entries(writer.log_key, 0, 999)]
 
 
 def forged(entry: Entry) -> bytes:
@@ -141,10 +141,10 @@ def test_a_second_entry_at_one_place_freezes_the_log() -> None:
     gate.take(*shared, *mine)
     admitted = gate.take(theirs[0])
     assert [entry.id for entry in admitted.forks] == [theirs[0].id]
-    lane = gate.logs.lane(writer.lane)
-    assert lane is not None
-    assert lane.frozen
-    assert gate.logs.forks(writer.lane) == [theirs[0].raw]
+    log_key = gate.logs.author_log(writer.log_key)
+    assert log_key is not None
+    assert log_key.frozen
+    assert gate.logs.forks(writer.log_key) == [theirs[0].raw]
     assert gate.ids(writer) == [entry.id for entry in shared + mine]
     assert gate.take(*theirs, writer.write()).entries == []
 
@@ -169,10 +169,10 @@ def test_a_forged_fork_freezes_nobody() -> None:
         offered = gate.offer(forged(entry))
         if offered.token:
             assert gate.answer(offered).forks == []
-    lane = gate.logs.lane(writer.lane)
-    assert lane is not None
-    assert not lane.frozen
-    assert gate.logs.forks(writer.lane) == []
+    log_key = gate.logs.author_log(writer.log_key)
+    assert log_key is not None
+    assert not log_key.frozen
+    assert gate.logs.forks(writer.log_key) == []
 
 
 def test_one_piece_of_evidence_is_kept_and_no_more() -> None:
@@ -184,7 +184,7 @@ def test_one_piece_of_evidence_is_kept_and_no_more() -> None:
     branches = [base.fork().write(body=[b"b", bytes([n])]) for n in range(100)]
     admitted = gate.take(*branches)
     assert len(admitted.forks) == 1
-    assert len(gate.logs.forks(writer.lane)) == 1
+    assert len(gate.logs.forks(writer.log_key)) == 1
 
 
 def test_a_fork_at_the_very_first_entry_is_a_fork() -> None:
@@ -263,7 +263,7 @@ def test_whatever_branch_comes_first_both_end_frozen_with_the_other_as_evidence(
         for _ in range(2):
             for entry in order:
                 gate.take(entry)
-        lane = gate.logs.lane(writer.lane)
-        assert lane is not None
-        assert lane.frozen
-        assert len(gate.logs.forks(writer.lane)) == 1
+        log_key = gate.logs.author_log(writer.log_key)
+        assert log_key is not None
+        assert log_key.frozen
+        assert len(gate.logs.forks(writer.log_key)) == 1

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from toy_ledger import NETWORK, Device, Writer, devices
 
 from p2pmed.errors import LocalProtocolError, StorageError
-from p2pmed.ledger.author_log import LaneRow
+from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.transaction import Entry
 from p2pmed.storage.memory import MemoryDisk
@@ -22,7 +22,7 @@ def logs_with(*entries: Entry, disk: MemoryDisk | None = None) -> AuthorLogs:
     logs = AuthorLogs(disk or MemoryDisk(), NETWORK)
     for entry in entries:
         logs.append(entry)
-        logs.settle(entry.lane, entry.seq + 1)
+        logs.settle(entry.log_key, entry.seq + 1)
     return logs
 
 
@@ -35,18 +35,18 @@ def test_entries_are_read_back_as_they_were_written() -> None:
     writer = Writer(Device("a"))
     written = writer.many(5)
     logs = logs_with(*written)
-    assert ids(logs.entries(writer.lane, 1, 4)) == ids(written[1:4])
-    assert ids(logs.entries(writer.lane, 0, 99)) == ids(written)
-    assert logs.read(writer.lane, 0, 99, bytes_max=10**6) == [entry.raw for entry in written]
+    assert ids(logs.entries(writer.log_key, 1, 4)) == ids(written[1:4])
+    assert ids(logs.entries(writer.log_key, 0, 99)) == ids(written)
+    assert logs.read(writer.log_key, 0, 99, bytes_max=10**6) == [entry.raw for entry in written]
     third = logs.find(written[2].id)
     assert third is not None
     assert third.raw == written[2].raw
-    assert logs.place(written[2].id) == (writer.lane, 2)
-    assert logs.entry(writer.lane, 5) is None
-    assert logs.entry(writer.lane, -1) is None
+    assert logs.place(written[2].id) == (writer.log_key, 2)
+    assert logs.entry(writer.log_key, 5) is None
+    assert logs.entry(writer.log_key, -1) is None
     assert logs.find(bytes(32)) is None
     assert logs.place(bytes(32)) is None
-    assert logs.lane(Writer(Device("b")).lane) is None
+    assert logs.author_log(Writer(Device("b")).log_key) is None
 
 
 def test_a_log_has_no_gap_and_no_second_head() -> None:
@@ -58,11 +58,11 @@ def test_a_log_has_no_gap_and_no_second_head() -> None:
     for wrong in (first, third, other):
         with pytest.raises(LocalProtocolError):
             logs.append(wrong)
-    assert logs.next_seq(writer.lane) == 1
+    assert logs.next_seq(writer.log_key) == 1
     logs.append(second)
-    lane = logs.lane(writer.lane)
-    assert lane is not None
-    assert (lane.next_seq, lane.head) == (2, second.id)
+    log_key = logs.author_log(writer.log_key)
+    assert log_key is not None
+    assert (log_key.next_seq, log_key.head) == (2, second.id)
 
 
 @pytest.mark.promise("README.md", "replicated(k)")
@@ -72,14 +72,14 @@ def test_others_are_told_of_what_is_durable_only() -> None:
     first, second = writer.many(2)
     logs = logs_with(first)
     logs.append(second)
-    assert logs.frontier() == [(writer.lane, 1)]
-    assert logs.next_seq(writer.lane) == 1
-    assert logs.read(writer.lane, 0, 2, bytes_max=10**6) == [first.raw]
-    assert ids(logs.entries(writer.lane, 0, 2)) == [first.id, second.id]
-    logs.settle(writer.lane, 2)
-    assert logs.frontier() == [(writer.lane, 2)]
-    logs.settle(writer.lane, 1)
-    assert logs.next_seq(writer.lane) == 2, "an older flush takes nothing back"
+    assert logs.frontier() == [(writer.log_key, 1)]
+    assert logs.next_seq(writer.log_key) == 1
+    assert logs.read(writer.log_key, 0, 2, bytes_max=10**6) == [first.raw]
+    assert ids(logs.entries(writer.log_key, 0, 2)) == [first.id, second.id]
+    logs.settle(writer.log_key, 2)
+    assert logs.frontier() == [(writer.log_key, 2)]
+    logs.settle(writer.log_key, 1)
+    assert logs.next_seq(writer.log_key) == 2, "an older flush takes nothing back"
 
 
 def test_a_read_stops_at_its_bound_but_gives_one_at_least() -> None:
@@ -88,10 +88,10 @@ def test_a_read_stops_at_its_bound_but_gives_one_at_least() -> None:
     written = writer.many(4)
     logs = logs_with(*written)
     size = len(written[0].raw)
-    assert len(logs.read(writer.lane, 0, 4, bytes_max=2 * size + 1)) == 2
-    assert len(logs.read(writer.lane, 0, 4, bytes_max=1)) == 1
-    assert logs.read(writer.lane, 4, 9, bytes_max=1) == []
-    assert logs.read(Writer(Device("b")).lane, 0, 9, bytes_max=1) == []
+    assert len(logs.read(writer.log_key, 0, 4, bytes_max=2 * size + 1)) == 2
+    assert len(logs.read(writer.log_key, 0, 4, bytes_max=1)) == 1
+    assert logs.read(writer.log_key, 4, 9, bytes_max=1) == []
+    assert logs.read(Writer(Device("b")).log_key, 0, 9, bytes_max=1) == []
 
 
 def test_a_patient_s_entries_are_found_in_every_log() -> None:
@@ -113,12 +113,12 @@ def test_a_restart_changes_nothing(turns: list[int], data: st.DataObject) -> Non
     for turn in turns:
         entry = writers[turn].write(subject=WANG if turn % 2 else b"")
         logs.append(entry)
-        logs.settle(entry.lane, entry.seq + 1)
+        logs.settle(entry.log_key, entry.seq + 1)
     disk.commit()
     again = AuthorLogs(disk, NETWORK)
     assert again.frontier() == logs.frontier()
-    assert [(lane.key, lane.head, lane.number) for lane in again] == [
-        (lane.key, lane.head, lane.number) for lane in logs
+    assert [(log_key.key, log_key.head, log_key.number) for log_key in again] == [
+        (log_key.key, log_key.head, log_key.number) for log_key in logs
     ]
     assert ids(again.about(WANG)) == ids(logs.about(WANG))
     if turns:
@@ -126,7 +126,7 @@ def test_a_restart_changes_nothing(turns: list[int], data: st.DataObject) -> Non
         again.append(writer.write())
         new = Writer(Device("a newcomer"))
         again.append(new.write())
-        numbers = [lane.number for lane in again]
+        numbers = [log_key.number for log_key in again]
         assert len(set(numbers)) == len(numbers), "a new log takes no other's number"
 
 
@@ -140,12 +140,12 @@ def test_a_forked_log_is_frozen_with_its_evidence() -> None:
     logs.freeze(theirs)
     disk.commit()
     for seen in (logs, AuthorLogs(disk, NETWORK)):
-        assert ids(seen.entries(writer.lane, 0, 9)) == [first.id, mine.id]
-        assert seen.forks(writer.lane) == [theirs.raw]
+        assert ids(seen.entries(writer.log_key, 0, 9)) == [first.id, mine.id]
+        assert seen.forks(writer.log_key) == [theirs.raw]
         assert seen.find(theirs.id) is None
-        lane = seen.lane(writer.lane)
-        assert lane is not None
-        assert lane.frozen
+        log_key = seen.author_log(writer.log_key)
+        assert log_key is not None
+        assert log_key.frozen
         with pytest.raises(LocalProtocolError):
             seen.append(writer.fork().write())
 
@@ -156,14 +156,14 @@ def test_a_forked_log_whose_row_says_too_much_ends_with_its_last_entry() -> None
     written = writer.many(3)
     logs = logs_with(*written, disk=disk)
     logs.freeze(Writer(Device("a"), seq=2, prev=written[1].id).write(body=[b"k", b"2"]))
-    logs.leap(writer.lane, 5, bytes([5]) * 32)
+    logs.leap(writer.log_key, 5, bytes([5]) * 32)
     disk.commit()
     for _ in range(2):
-        lane = AuthorLogs(disk, NETWORK).lane(writer.lane)
-        assert lane is not None
-        assert (lane.next_seq, lane.durable_next, lane.head) == (3, 3, written[2].id)
+        log_key = AuthorLogs(disk, NETWORK).author_log(writer.log_key)
+        assert log_key is not None
+        assert (log_key.next_seq, log_key.durable_next, log_key.head) == (3, 3, written[2].id)
         disk.commit()
-    row = codec.decode(disk.get(Space.LANE, writer.lane.to_bytes()) or b"", LaneRow)
+    row = codec.decode(disk.get(Space.LANE, writer.log_key.to_bytes()) or b"", AuthorLogRow)
     assert row.next_seq == 3
 
 
@@ -174,7 +174,7 @@ def test_a_missing_row_is_the_disk_s_fault() -> None:
     disk.stage(Space.ENTRY, bytes(4) + (1).to_bytes(8, "big"), None)
     disk.commit()
     with pytest.raises(StorageError):
-        list(AuthorLogs(disk, NETWORK).entries(writer.lane, 0, 3))
+        list(AuthorLogs(disk, NETWORK).entries(writer.log_key, 0, 3))
 
 
 def test_many_entries_of_one_log_are_appended_in_one_go() -> None:
@@ -184,10 +184,10 @@ def test_many_entries_of_one_log_are_appended_in_one_go() -> None:
     logs = AuthorLogs(MemoryDisk(), NETWORK)
     logs.extend(written)
     logs.extend([])
-    assert ids(logs.entries(writer.lane, 0, 10)) == ids(written)
-    lane = logs.lane(writer.lane)
-    assert lane is not None
-    assert lane.next_seq == 10
+    assert ids(logs.entries(writer.log_key, 0, 10)) == ids(written)
+    log_key = logs.author_log(writer.log_key)
+    assert log_key is not None
+    assert log_key.next_seq == 10
 
 
 @pytest.mark.parametrize("is_cached", [True, False])
@@ -199,4 +199,4 @@ def test_a_subjects_entries_come_newest_first_and_each_once(last, is_cached):
     if not is_cached:
         logs.forget(written[-1].id)
     expected = [each for each in reversed(written) if each.envelope.subject == WANG]
-    assert ids(logs.newest_about(writer.lane, WANG)) == ids(expected)
+    assert ids(logs.newest_about(writer.log_key, WANG)) == ids(expected)

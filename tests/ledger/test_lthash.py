@@ -12,7 +12,7 @@ from p2pmed.ledger import lthash
 rows = st.dictionaries(st.binary(max_size=8), st.binary(max_size=8), max_size=6)
 
 
-def lanes(total: int) -> list[int]:
+def author_logs(total: int) -> list[int]:
     raw = lthash.to_bytes(total)
     return [int.from_bytes(raw[i : i + 2], "big") for i in range(0, len(raw), 2)]
 
@@ -22,9 +22,9 @@ def defined(state: dict[bytes, bytes]) -> list[int]:
     total = [0] * 1_024
     for key, value in state.items():
         raw = shake_128(len(key).to_bytes(4, "big") + key + value).digest(2_048)
-        for lane in range(1_024):
-            number = int.from_bytes(raw[2 * lane : 2 * lane + 2], "big")
-            total[lane] = (total[lane] + number) % 65_536
+        for log_key in range(1_024):
+            number = int.from_bytes(raw[2 * log_key : 2 * log_key + 2], "big")
+            total[log_key] = (total[log_key] + number) % 65_536
     return total
 
 
@@ -36,7 +36,7 @@ def commitment(state: dict[bytes, bytes]) -> int:
 @given(state=rows)
 def test_the_commitment_is_the_sum_that_the_definition_says(state: dict[bytes, bytes]) -> None:
     """No carry leaves its lane, however many rows are added in one integer."""
-    assert lanes(commitment(state)) == defined(state)
+    assert author_logs(commitment(state)) == defined(state)
 
 
 @settings(max_examples=40, deadline=None)

@@ -271,12 +271,15 @@ def test_worked_out_afresh_it_depends_on_the_set_and_not_on_the_arrival(
     looking, quiet = overlay_of(one), overlay_of(two)
     for entry in entries[:kept]:
         two.hold(entry)
-    lanes = {
-        writer.lane: [e for e in entries[:kept] if e.lane == writer.lane] for writer in writers
+    author_logs = {
+        writer.log_key: [e for e in entries[:kept] if e.log_key == writer.log_key]
+        for writer in writers
     }
-    while any(lanes.values()):
-        lane = data.draw(st.sampled_from([lane for lane in lanes if lanes[lane]]))
-        one.hold(lanes[lane].pop(0))
+    while any(author_logs.values()):
+        log_key = data.draw(
+            st.sampled_from([log_key for log_key in author_logs if author_logs[log_key]])
+        )
+        one.hold(author_logs[log_key].pop(0))
         looking.state()
     looking.restart()
     rows = [list(overlay.state().scan(b"toy")) for overlay in (looking, quiet)]

@@ -119,7 +119,7 @@ def test_a_log_extended_is_a_log_appended_to() -> None:
             logs.append(first)
             logs.append(second)
         rows.append([disk.scan(space, b"", b"\xff" * 64, limit=9) for space in Space])
-        assert [entry.id for entry in logs.entries(first.lane, 0, 9)] == [first.id, second.id]
+        assert [entry.id for entry in logs.entries(first.log_key, 0, 9)] == [first.id, second.id]
     assert rows[0] == rows[1]
 
 
@@ -136,12 +136,14 @@ def test_entries_are_remembered_within_bounds_of_number_and_size(
         entries.append(_sign(_envelope([b"x" * size], seq=seq, prev=entries[-1].id)))
     for entry in entries[:8]:
         logs.append(entry)
-    assert [logs.entry(entry.lane, entry.seq) is entry for entry in entries[:8]] == [
+    assert [logs.entry(entry.log_key, entry.seq) is entry for entry in entries[:8]] == [
         *[False] * 4,
         *[False] * 4,  # reading the old ones back has pushed the new ones out
     ]
     for entry in entries[8:]:
         logs.append(entry)
-    kept = [logs.entry(entry.lane, entry.seq) is entry for entry in reversed(entries[8:])]
+    kept = [logs.entry(entry.log_key, entry.seq) is entry for entry in reversed(entries[8:])]
     assert kept == [True, True, False, False]
-    assert [entry.id for entry in logs.entries(entries[0].lane, 0, 12)] == [e.id for e in entries]
+    assert [entry.id for entry in logs.entries(entries[0].log_key, 0, 12)] == [
+        e.id for e in entries
+    ]

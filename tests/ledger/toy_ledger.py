@@ -19,7 +19,7 @@ from p2pmed.ledger.chain import Chain, Decided
 from p2pmed.ledger.genesis import Founding, Genesis, sign_genesis
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View, Weight, ordinary
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LaneKey, sign_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LogKey, sign_entry
 from p2pmed.quorum.certificate import (
     Certificate,
     Epoch,
@@ -80,8 +80,8 @@ class Writer:
     prev: bytes = GENESIS_PREV
 
     @property
-    def lane(self) -> LaneKey:
-        return LaneKey(self.device.key, self.incarnation)
+    def log_key(self) -> LogKey:
+        return LogKey(self.device.key, self.incarnation)
 
     def envelope(self, kind: str, body: list[Any], **fields: Any) -> Envelope:
         values: dict[str, Any] = {
@@ -209,10 +209,10 @@ class ToyNode:
     seat: int = 0
     wall_ms: int = CREATED_MS + 1_000
     disk: MemoryDisk = field(default_factory=MemoryDisk)
-    available: Callable[[LaneKey], int] | None = None
+    available: Callable[[LogKey], int] | None = None
     ready: Callable[[Entry], bool] = field(default=lambda entry: True)
     now: Callable[[], Instant] | None = None
-    heard: Callable[[LaneKey], int] = field(default=lambda lane: 0)
+    heard: Callable[[LogKey], int] = field(default=lambda log_key: 0)
     halfway: Callable[[Entry], bool] = field(default=lambda entry: False)
 
     machine_type: type[ToyMachine] = ToyMachine
@@ -235,7 +235,7 @@ class ToyNode:
             ready=lambda entry: self.ready(entry),
             seat=self.seat,
             now=self.now,
-            heard=lambda lane: self.heard(lane),
+            heard=lambda log_key: self.heard(log_key),
             halfway=lambda entry: self.halfway(entry),
             weight=self.weight,
         )
@@ -246,7 +246,7 @@ class ToyNode:
             self.logs.append(entry)
         self.disk.commit()
         for entry in entries:
-            self.logs.settle(entry.lane, entry.seq + 1)
+            self.logs.settle(entry.log_key, entry.seq + 1)
 
     def propose(
         self, *, parent: Header | None = None, view: int | None = None, **fields: Any

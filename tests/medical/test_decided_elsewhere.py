@@ -44,8 +44,8 @@ async def places(opened_at: Any, meet: Any) -> tuple[Theatre, Any, Any]:
         await meet(theatre.node, village)
         for node in (theatre.node, village):
             logs = node.desk.logs
-            for lane, end in list(logs.frontier()):
-                await node.receipt(logs.id_at(lane, end - 1)).decided(timeout=30)
+            for log_key, end in list(logs.frontier()):
+                await node.receipt(logs.id_at(log_key, end - 1)).decided(timeout=30)
 
     await settle()
     await theatre.node.patients._grant(theatre.patient, village.keys.box_public)

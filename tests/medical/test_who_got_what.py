@@ -219,4 +219,4 @@ def beside(node: Any, patient: bytes) -> set[bytes]:
 def entries(node: Any) -> list[Any]:
     """All that a node's disk holds."""
     logs = node.inner.replica.logs
-    return [entry for lane in logs for entry in logs.entries(lane.key, 0, lane.next_seq)]
+    return [entry for log_key in logs for entry in logs.entries(log_key.key, 0, log_key.next_seq)]

@@ -28,12 +28,12 @@ CLINICS = ("Mu", "Nan", "Hpa", "Kyi")
 
 def forked(hamlet: Any, who: str) -> bytes:
     """Two entries that ``who`` signed for one place."""
-    before = dict(hamlet.lanes)
+    before = dict(hamlet.author_logs)
     raws = []
     for word in ("one", "two"):
-        hamlet.lanes[who] = before[who]
+        hamlet.author_logs[who] = before[who]
         raws.append(hamlet.sign(who, [word], "x.word").raw)
-    hamlet.lanes.update(before)
+    hamlet.author_logs.update(before)
     network = hamlet.context().network
     return codec.encode(log_fork(network, *raws))
 

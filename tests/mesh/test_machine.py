@@ -47,7 +47,7 @@ def commission(h: Any, serial: str) -> Commission:
 def test_refusals_are_told_in_the_order_of_their_rank(h: Any) -> None:
     """An entry with every fault at once names the highest; each repair uncovers the next."""
     h.enrol("stranger", "insurer", not_after=0)
-    h.lanes["stranger"] = (1, bytes([1] * 32))
+    h.author_logs["stranger"] = (1, bytes([1] * 32))
     right = [GTIN, "A", b""]
     write = h.write
     assert write("stranger", [1], "drug.nothing", ledger=ELSEWHERE).code == "unknown_type"
@@ -55,11 +55,11 @@ def test_refusals_are_told_in_the_order_of_their_rank(h: Any) -> None:
     assert write("stranger", [1], "drug.dispense", ledger=ELSEWHERE).code == "malformed"
     assert write("stranger", right, "drug.dispense", ledger=ELSEWHERE).code == "carried"
     assert write("stranger", right, "drug.dispense").code == "author_unknown"
-    del h.lanes["stranger"]
+    del h.author_logs["stranger"]
     assert write("stranger", h.opening("stranger")).code == "applied"
     assert write("stranger", right, "drug.dispense").code == "author_expired"
     h.members["stranger"] = msgspec.structs.replace(h.members["stranger"], not_after=2**50)
-    del h.lanes["stranger"]
+    del h.author_logs["stranger"]
     assert write("stranger", h.opening("stranger"), incarnation=b"2" * 16).code == "applied"
     assert write("stranger", right, "drug.dispense").code == "role_missing"
     gone = Revocation(

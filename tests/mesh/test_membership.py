@@ -21,7 +21,7 @@ def revoke(h: Any, who: str, whom: str, serial: bytes = EVERY_SERIAL) -> str:
 
 def reopen(h: Any, who: str, number: int) -> str:
     """Open another log of the device."""
-    h.lanes.pop(who, None)
+    h.author_logs.pop(who, None)
     return h.write(who, h.opening(who), incarnation=bytes([number] * 16)).code
 
 
@@ -175,7 +175,7 @@ def test_a_stolen_countys_key_makes_no_members_once_it_is_revoked(hamlet: Any) -
     assert hamlet.write("clinic", below(hamlet, "county", "clinic")).code == "applied"
     assert revoke(hamlet, "authority", "county") == "applied"
     assert hamlet.write("late", below(hamlet, "county", "late")).code == "applied"
-    hamlet.lanes.pop("clinic")
+    hamlet.author_logs.pop("clinic")
     again = hamlet.write("clinic", below(hamlet, "county", "clinic"), incarnation=bytes([1] * 16))
     assert again.code == "applied"
     standing = {name: member(hamlet.view, hamlet.key(name)).revoked for name in ("clinic", "late")}

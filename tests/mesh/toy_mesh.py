@@ -9,7 +9,7 @@ from p2pmed.identity.keys import VoteSigner
 from p2pmed.kinds.registry import Act, Member
 from p2pmed.ledger.epochs import begin, epoch_of, next_epoch_of, note_block
 from p2pmed.ledger.state import BlockContext, EmptyState, Layer
-from p2pmed.ledger.transaction import Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.mesh import elections, seat_changes
 from p2pmed.mesh.membership import _INCARNATIONS, MEMBERS, Incarnation
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshKeys
@@ -117,7 +117,7 @@ class Mesh:
         )
         entry = Entry(
             id=bytes(32),
-            lane=LaneKey(device(author), bytes(16)),
+            log_key=LogKey(device(author), bytes(16)),
             envelope=envelope,
             raw=b"",
             signature=b"",

@@ -10,12 +10,12 @@ import pytest
 
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.replica.transfer.bundle import (
+    AuthorLogFrame,
     BlockFrame,
     BundleFrame,
     BundleReader,
     BundleWriter,
     HeaderFrame,
-    LaneFrame,
     LedgerFrame,
     ManifestFrame,
     bundle_external,
@@ -45,8 +45,8 @@ def _forge(path: Path, into: Path, change: Change) -> Path:
     pieces = [writer.header()]
     for frame in change([f for f in frames if not isinstance(f, HeaderFrame | ManifestFrame)]):
         match frame:
-            case LaneFrame():
-                pieces += writer.lane(frame.lane, frame.start, frame.entries)
+            case AuthorLogFrame():
+                pieces += writer.author_log(frame.log_key, frame.start, frame.entries)
             case LedgerFrame():
                 pieces.append(writer.ledger(frame.genesis))
             case BlockFrame(ledger, height, block, certificate):

@@ -58,8 +58,8 @@ def reports(node: SimNode) -> list[EvidenceReport]:
     """Reports in all author logs of a node."""
     assert node.replica is not None
     logs, found = node.replica.logs, []
-    for lane in logs:
-        for entry in logs.entries(lane.key, 0, lane.next_seq):
+    for log_key in logs:
+        for entry in logs.entries(log_key.key, 0, log_key.next_seq):
             body = node.replica.registry.body(entry)
             if isinstance(body, EvidenceReport):
                 found.append(body)

@@ -9,7 +9,7 @@ import pytest
 from p2pmed.consensus.interface import header_digest
 from p2pmed.gossip.messages import Push
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LaneKey, sign_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LogKey, sign_entry
 from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor, Refused, anchored_height
 from p2pmed.mesh.membership import LogOpen
@@ -151,8 +151,8 @@ def test_an_impossible_anchor_holds_up_no_log_and_costs_no_reading(start: int, h
     )
     assert county.hospital.home is not None
     chain = county.hospital.home.chain
-    lane = LaneKey(county.liar.key, FORGED)
-    assert chain.ordered_next(lane) == 2, "ordered, and refused"
+    log_key = LogKey(county.liar.key, FORGED)
+    assert chain.ordered_next(log_key) == 2, "ordered, and refused"
     assert all(0 < each <= BLOCKS_PER_ANCHOR_MAX for each in asked)
 
 

@@ -106,7 +106,7 @@ async def test_there_and_back(lived_in: Path, backup: Path, tmp_path: Path) -> N
     async with running(tmp_path / "again") as node:
         assert node.status()["muted"]
         assert node.status()["height"] == 4
-        [old, new] = sorted(node.inner.replica.logs, key=lambda lane: lane.number)
+        [old, new] = sorted(node.inner.replica.logs, key=lambda log_key: log_key.number)
         await until(lambda: new.durable_next == 1, "the new log is open")
         first = node.inner.replica.logs.entry(new.key, 0)
         assert first is not None

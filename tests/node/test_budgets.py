@@ -80,8 +80,10 @@ def test_urgent_entries_that_nobody_asked_for_cost_no_signature_check(pair) -> N
     urgent = one.replica.admission.urgent
     checks: list[bytes] = []
     urgent._verify = lambda author, signature, signed: bool(checks.append(author))
-    lane = next(lane for lane, _ in other.replica.logs.frontier() if lane.author == other.key)
-    entry = other.replica.logs.entry(lane, 0)
+    log_key = next(
+        log_key for log_key, _ in other.replica.logs.frontier() if log_key.author == other.key
+    )
+    entry = other.replica.logs.entry(log_key, 0)
     told = UrgentEntry(entry.raw, entry.raw)
     assert not [each for each in tell(pair, told) if isinstance(each, events.DropLink)]
     assert not checks

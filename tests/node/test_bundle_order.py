@@ -21,7 +21,7 @@ from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
 from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.postponed_steps import all_postponed, has_turn
-from p2pmed.replica.transfer.bundle import BlockFrame, LaneFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame
 from p2pmed.testing.homes import local_network, until
 from tests.medical.patient.erasure.test_erasure import answered, condition, two
 from tests.node.test_province import patient_at
@@ -77,8 +77,8 @@ async def _bundles(villages, folder, forge, *, own_logs_only=False):
     for number, village in enumerate(villages):
 
         def is_kept(frame, village=village):
-            if isinstance(frame, LaneFrame):
-                return not own_logs_only or frame.lane.author == village.key
+            if isinstance(frame, AuthorLogFrame):
+                return not own_logs_only or frame.log_key.author == village.key
             return not isinstance(frame, BlockFrame) or frame.ledger == village.ledger
 
         await export_bundle(village, whole := folder / f"whole {number}")

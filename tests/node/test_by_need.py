@@ -165,7 +165,7 @@ def test_a_recall_and_an_answer_overtake_what_else_is_listed():
             answer = await town.referrals.return_result(referral, result(patient, "Urea"))
             recall = (await town.drugs.recall(GTIN, "L1", "mould")).receipt
             await rest()
-            before = mu.desk.logs.copies.lane.next_seq
+            before = mu.desk.logs.copies.log_key.next_seq
             mu.inner.shell.set_online(True)
             await asyncio.sleep(120)
             came = [each.id for each in mu.desk.logs.copies.between(before, 2**20)]
@@ -224,7 +224,7 @@ def test_a_village_proves_an_entry_that_it_has_as_a_copy():
             proven = check_proof(raw, network=mu.network).record
             assert (proven.entry.id, proven.author.subject) == (answer.id, town.key)
             assert (proven.ledger, proven.verdict) == (mu.ledger, "carried")
-            never_taken = town.find(town.desk.logs.id_at(answer.entry.lane, 0))
+            never_taken = town.find(town.desk.logs.id_at(answer.entry.log_key, 0))
             other = replace(decode_proof(raw), entry=never_taken.raw)
             with pytest.raises(CredentialError, match="does not take"):
                 check_proof(codec.encode(other))

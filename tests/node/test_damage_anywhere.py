@@ -71,7 +71,7 @@ async def live(home, county_home, *, first=False):
         for patient in node.patients.known():
             assert b"Hla" in await node.people.details(patient)
         await node.drugs.commission("09506000134352", "L1", "2090-03-31", [f"A{first}"])
-        head = node.receipt(node.desk.logs.lane(node.desk.own_log).head)
+        head = node.receipt(node.desk.logs.author_log(node.desk.own_log).head)
         await until(lambda: head.level == "anchored", "the county", seconds=60)
 
 

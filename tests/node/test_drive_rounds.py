@@ -26,7 +26,7 @@ from p2pmed.ledger.author_log import copy_log_of, is_side_log
 from p2pmed.ledger.copies import COPIES
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.replica.county_sync.anchors import rounds
-from p2pmed.replica.transfer.bundle import BundleReader, LaneFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BundleReader
 from p2pmed.storage.new_file import NewFile
 from p2pmed.system.files import temporary_name
 from p2pmed.testing import PASSPHRASE, local_network
@@ -116,7 +116,11 @@ def entries(told):
 def authors(told, node):
     """Whose entries the bundle has that ``node`` wrote."""
     frames = BundleReader(node.network).feed(Path(told["file"]).read_bytes())
-    return {each.author for each in frames if isinstance(each, LaneFrame) and each.lane != COPIES}
+    return {
+        each.author
+        for each in frames
+        if isinstance(each, AuthorLogFrame) and each.log_key != COPIES
+    }
 
 
 async def refer(county, sender, receiver):
@@ -234,7 +238,7 @@ async def test_a_village_sends_its_records_before_its_copy_log(county):
     """A log's name is random, and must not decide what a small drive carries. Blocks come last."""
     mu = await county.open("clinic", "shan/mu")
     await county.drives.visit(county.drives.new(), mu, county.office, mu)
-    main = (await work(mu, 20)).lane
+    main = (await work(mu, 20)).log_key
     assert mu.desk.logs.next_seq(copy_log_of(main))
     order = [main.to_bytes(), copy_log_of(main).to_bytes(), mu.ledger, county.office.ledger]
     for room, expected in ((4096, order[:1]), (2**20, order)):
@@ -253,10 +257,10 @@ async def test_each_round_of_a_tiny_drive_brings_every_village_forward(county, s
     last = [await work(each, 60) for each in villages]
     drive = drives.new(size)
     for _ in range(20):
-        before = [office.desk.logs.next_seq(each.lane) for each in last]
+        before = [office.desk.logs.next_seq(each.log_key) for each in last]
         await drives.visit(drive, *villages, office)
         for entry, was in zip(last, before, strict=True):
-            assert office.desk.logs.next_seq(entry.lane) > min(was, entry.seq)
+            assert office.desk.logs.next_seq(entry.log_key) > min(was, entry.seq)
         if all(node.is_anchored(entry) for node, entry in zip(villages, last, strict=True)):
             return
     pytest.fail("not anchored")
@@ -285,7 +289,9 @@ async def test_a_backlog_arrives_in_rounds_that_fit_its_size(county, size, busy,
         await drives.visit(drive, *present, office)
         if all(has_all(office, each) for each in present):
             return
-    pytest.fail(f"{[(office.desk.logs.next_seq(e.lane), e.seq) for e in last]} of {backlog} bytes")
+    pytest.fail(
+        f"{[(office.desk.logs.next_seq(e.log_key), e.seq) for e in last]} of {backlog} bytes"
+    )
 
 
 async def test_a_list_after_a_whole_round_gives_the_date_of_the_countys_news(county):

@@ -169,9 +169,9 @@ def test_a_fork_does_not_hold_up_the_revocation(seed: int) -> None:
     for node in story.mesh(stolen, (fork(story, stolen, 2),), near, office):
         assert node.replica is not None
         assert node.home is not None
-        lane = node.replica.logs.lane(story.stolen.replica.local_log.key)  # type: ignore[union-attr]
-        assert lane is not None
-        assert lane.frozen
+        log_key = node.replica.logs.author_log(story.stolen.replica.local_log.key)  # type: ignore[union-attr]
+        assert log_key is not None
+        assert log_key.frozen
         revoked = member(node.home.chain.state, story.stolen.key)
         assert revoked is not None
         assert revoked.revoked

@@ -5,11 +5,11 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any, cast
 
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.membership.log_sources import RUNS_MAX, LogSources
 
-LOG = LaneKey(b"a" * 32, b"1" * 16)
-REVOCATION = cast("Any", SimpleNamespace(lane=LaneKey(b"c" * 32, b"1" * 16), seq=7))
+LOG = LogKey(b"a" * 32, b"1" * 16)
+REVOCATION = cast("Any", SimpleNamespace(log_key=LogKey(b"c" * 32, b"1" * 16), seq=7))
 
 
 def test_what_peers_gave_who_know_of_the_revocation_is_theirs() -> None:
@@ -29,7 +29,7 @@ def test_a_file_that_tells_of_the_revocation_proves_nothing() -> None:
     given = LogSources(lambda peer, _: 0)
     given.came(LOG, 30, None)
     assert given.held(LOG, 60, REVOCATION) == 60
-    given.came(REVOCATION.lane, REVOCATION.seq, None)
+    given.came(REVOCATION.log_key, REVOCATION.seq, None)
     assert given.held(LOG, 60, REVOCATION) == 30
 
 

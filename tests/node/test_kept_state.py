@@ -122,8 +122,8 @@ async def test_a_revocation_that_comes_later_changes_what_is_kept(
 
 async def bring(source: Node, node: Node) -> None:
     """All that one holds."""
-    for lane, end in source.inner.replica.logs.frontier():
-        await node.import_entries(source.inner.replica.logs.read(lane, 0, end, bytes_max=2**30))
+    for log_key, end in source.inner.replica.logs.frontier():
+        await node.import_entries(source.inner.replica.logs.read(log_key, 0, end, bytes_max=2**30))
 
 
 async def test_a_ledger_ends_it(home: Path) -> None:

@@ -168,21 +168,23 @@ def test_no_peer_can_give_another_branch_than_the_block_means() -> None:
     simulation.run_for(1_000)
     assert victim.replica is not None
     logs = victim.replica.logs
-    wish = (left.lane, 1, right.id)
+    wish = (left.log_key, 1, right.id)
     logs.wanted[wish] = None
     simulation.run_for(1_100)  # it asks somebody
     (third,) = liar.reports(opening, 90, 1)
     for node in nodes[1:]:
         answer = codec.encode(BranchEntries((third.raw,)))
         simulation._step(victim, events.Frame(node.key, answer))
-    assert not logs.stands(left.lane, 1, third.id)
+    assert not logs.stands(left.log_key, 1, third.id)
     simulation.run_for(30_000)
     assert wish not in logs.wanted, "what nobody has is not looked for for ever"
     forged = right.raw[:-1] + bytes([right.raw[-1] ^ 1])
-    logs.wanted[left.lane, 1, open_entry(forged, network=victim.replica.identity.network).id] = None
+    logs.wanted[left.log_key, 1, open_entry(forged, network=victim.replica.identity.network).id] = (
+        None
+    )
     for node in nodes[1:] * 2:  # one of them is being asked
         simulation._step(victim, events.Frame(node.key, codec.encode(BranchEntries((forged,)))))
-    assert not logs.lane(left.lane).frozen
+    assert not logs.author_log(left.log_key).frozen
     assert alarms(victim, "fork") == 0
 
 
@@ -191,11 +193,11 @@ def test_a_branch_is_told_to_whoever_asks_and_not_too_often() -> None:
     simulation, nodes = village("bft")
     node, peer = nodes[0], nodes[1]
     assert node.replica is not None
-    lane = node.replica.local_log.key
-    (first,) = node.replica.logs.read(lane, 0, 1, bytes_max=1)
-    entry = node.replica.logs.entry(lane, 0)
+    log_key = node.replica.local_log.key
+    (first,) = node.replica.logs.read(log_key, 0, 1, bytes_max=1)
+    entry = node.replica.logs.entry(log_key, 0)
     assert entry is not None
-    ask = BranchAsk(author=lane.author, incarnation=lane.incarnation, seq=0, id=entry.id)
+    ask = BranchAsk(author=log_key.author, incarnation=log_key.incarnation, seq=0, id=entry.id)
     now = simulation.agenda.now
     effects = [node.replica.step(events.Frame(peer.key, codec.encode(ask)), now) for _ in range(3)]
     sent = [e for made in effects for e in made if isinstance(e, events.SendFrame)]

@@ -49,7 +49,7 @@ def test_a_neighbours_prescription_comes_while_the_county_is_away():
             await tam.prescriptions.issue(patient, "Zinc 20 mg", "1", days=10)
             await rest()
             copies = mu.desk.logs.copies
-            every = copies.between(0, copies.lane.next_seq)
+            every = copies.between(0, copies.log_key.next_seq)
             [issued] = [each for each in every if each.kind == "prescription.issue"]
             [line] = (await mu.charts.show(patient)).medicines.lines
             assert line.text.startswith("Zinc")

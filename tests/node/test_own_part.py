@@ -220,13 +220,13 @@ async def test_an_erasure_and_a_lost_card_reach_a_village_that_holds_them_by_cha
     await county.comes([tam], [mu], lambda: mu.referrals._by_id(sent.receipt.id).row.closed)
     mu.inner.replica.admission.urgent._known.clear()  # as after 256 newer ones
     mu.inner.replica.admission.urgent.came += 1
-    lane = mu.find(made.receipt.id).lane
-    await county.comes([mu], [], lambda: not mu.desk.scope.holds(lane))
+    log_key = mu.find(made.receipt.id).log_key
+    await county.comes([mu], [], lambda: not mu.desk.scope.holds(log_key))
     await tam.cards.report_lost(lost.patient, lost.card.card, reason="lost")
-    end = tam.desk.logs.next_seq(lane)
-    await county.comes([tam], [mu], lambda: mu.desk.logs.next_seq(lane) >= end)
+    end = tam.desk.logs.next_seq(log_key)
+    await county.comes([tam], [mu], lambda: mu.desk.logs.next_seq(log_key) >= end)
     assert mu.cards.scan(lost.card.text).revoked
-    await county.comes([mu], [], lambda: not mu.desk.scope.holds(lane))
+    await county.comes([mu], [], lambda: not mu.desk.scope.holds(log_key))
     hand = await tam.cards.open(made.card.text)
     await tam.erasure.shred(made.patient, reason=ShredReason.PATIENT_WISH, by=hand)
     await county.comes([tam], [mu], lambda: is_erased(mu.state(), made.patient))

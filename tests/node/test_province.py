@@ -145,7 +145,9 @@ async def test_what_two_counties_spent_is_a_discrepancy_in_both(land: Land) -> N
     said = "\n".join(answers.status(namesakes))
     assert "Hospital (shan/east), Hospital (shan/west)" in said
     assert f"Hospital (shan/west) reports by the device {land.west.key.hex()}" in said
-    assert {lane.author for lane, _ in land.province.desk.logs.frontier()} == {land.province.key}
+    assert {log_key.author for log_key, _ in land.province.desk.logs.frontier()} == {
+        land.province.key
+    }
     assert land.west.find(receipts[0].id) is None
     assert not land.east.desk.logs.of_author(nam.key)
     report = Parcel(land.province, BytesIO(await land.east.service("province")._report()))._label
@@ -388,8 +390,8 @@ async def test_a_withdrawn_qualification_ends_wherever_it_is_or_becomes_known(la
     assert not west.qualifications.overview().elsewhere
 
     def notice(name: bytes, until_ms: int | None, seq: int) -> QualificationNotice:
-        lane = east.desk.own_log
-        return QualificationNotice(name, doctor, until_ms, "x", *lane, seq, 0, "shan/east", True)
+        log_key = east.desk.own_log
+        return QualificationNotice(name, doctor, until_ms, "x", *log_key, seq, 0, "shan/east", True)
 
     await land.province.submit(notice(own, None, 999))
     await land.letters()

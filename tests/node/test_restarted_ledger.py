@@ -41,7 +41,7 @@ async def test_heights_stay_and_nothing_is_taken_for_another_meshs(network, tmp_
     async with first_life(home, tmp_path) as node:
         await patient_at(node)
         await node.drugs.commission(GTIN, "L1", "2090-03-31", ["A"])
-        entry = node.find(node.desk.logs.lane(node.desk.own_log).head)
+        entry = node.find(node.desk.logs.author_log(node.desk.own_log).head)
         place = await node.receipt(entry.id).final()
     height = status_at_rest(home)["height"]
     node = await second_life(network, home)

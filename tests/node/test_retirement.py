@@ -60,9 +60,9 @@ async def opened(authority: Path, tmp_path: Path) -> AsyncIterator[Any]:
 async def carry(source: Node, target: Node) -> None:
     while source.status()["own_next"] == 0:
         await asyncio.sleep(0.01)  # its log is being opened
-    for lane, next_seq in source.inner.replica.logs.frontier():
-        have = target.inner.replica.logs.next_seq(lane)
-        raws = source.inner.replica.logs.read(lane, have, next_seq, bytes_max=2**30)
+    for log_key, next_seq in source.inner.replica.logs.frontier():
+        have = target.inner.replica.logs.next_seq(log_key)
+        raws = source.inner.replica.logs.read(log_key, have, next_seq, bytes_max=2**30)
         if raws:
             await target.import_entries(raws)
     await target.catch_up()

@@ -70,7 +70,7 @@ def test_a_revocation_holds_before_the_log_it_speaks_of_is_here() -> None:
     simulation.run_for(10_000)
     for clinic in clinics:
         assert clinic.replica is not None
-        assert all(lane.key.author != stolen.key for lane in clinic.replica.logs)
+        assert all(log_key.key.author != stolen.key for log_key in clinic.replica.logs)
         with pytest.raises(CredentialError, match="blocked"):
             clinic.replica.authenticate(stolen.key, stolen.identity.chain)
 

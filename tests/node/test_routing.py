@@ -13,7 +13,7 @@ from p2pmed.kinds.declarations import accept
 from p2pmed.kinds.entry_ids import EntryId, NamedEntryId, UndoneEntryId
 from p2pmed.kinds.registry import Kind, Member, Registry
 from p2pmed.ledger.state import EmptyState, Layer
-from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, LogKey
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.replica.county_sync import routing
 from p2pmed.replica.county_sync.routing import EntryRoute, Priority, facility_topic, route
@@ -121,7 +121,7 @@ class Facts:
         )
         entry_id = next(self.numbers).to_bytes(32)
         self.entries[entry_id] = Entry(
-            entry_id, LaneKey(key(by), bytes(16)), envelope, b"", b"", b""
+            entry_id, LogKey(key(by), bytes(16)), envelope, b"", b"", b""
         )
         return entry_id
 

@@ -84,8 +84,8 @@ def test_a_peer_that_asks_for_a_rotten_entry_stops_nobody() -> None:
     assert simulation.run_until_settled(20_000)
     one = nodes[1]
     assert one.replica is not None
-    lane = next(lane for lane in one.replica.logs if lane.key.author == nodes[0].key)
-    place = place_of(lane.number, 3)
+    log_key = next(log_key for log_key in one.replica.logs if log_key.key.author == nodes[0].key)
+    place = place_of(log_key.number, 3)
     before = one.disk.durable(Space.ENTRY, place)
     one.disk.rot(Space.ENTRY, place)
     late = simulation.add_node("late")
@@ -107,13 +107,13 @@ def test_an_entry_that_lacks_and_that_nobody_asks_for_is_found() -> None:
     one = nodes[1]
     assert one.replica is not None
     logs = one.replica.logs
-    lane = next(lane for lane in logs if lane.key.author == nodes[0].key)
-    entry = logs.entry(lane.key, 2)
+    log_key = next(log_key for log_key in logs if log_key.key.author == nodes[0].key)
+    entry = logs.entry(log_key.key, 2)
     assert entry is not None
-    one.disk.stage(Space.ENTRY, place_of(lane.number, 2), make_stub(entry.id, Why.AWAITED))
+    one.disk.stage(Space.ENTRY, place_of(log_key.number, 2), make_stub(entry.id, Why.AWAITED))
     logs.forget(entry.id)
-    assert logs.entry(lane.key, 2) is None
-    assert simulation.run_until(lambda: logs.entry(lane.key, 2) is not None, 120_000)
+    assert logs.entry(log_key.key, 2) is None
+    assert simulation.run_until(lambda: logs.entry(log_key.key, 2) is not None, 120_000)
 
 
 @pytest.mark.parametrize(
@@ -126,19 +126,19 @@ def test_long_entries_are_read_in_more_goes(monkeypatch, share: float, goes: lis
     for _ in range(6):
         simulation.submit(node, Draft(body=AttachmentAdd(file=b"f" * 32, size=1, copies=1)))
     simulation.run_for(1_000)
-    [lane] = node.core.logs
-    size = len(node.disk.get(Space.ENTRY, place_of(lane.number, 6)))
+    [log_key] = node.core.logs
+    size = len(node.disk.get(Space.ENTRY, place_of(log_key.number, 6)))
     monkeypatch.setattr(scrubbing, "ENTRIES", 6)
     monkeypatch.setattr(scrubbing, "ENTRY_BYTES", int(1.5 * size * share))
     scrubber = make_scrubbing(node.core, node.disk, active=True)
-    scrubber._lanes, scrubber._seq, look, read = [lane], 1, scrubber._look, []
+    scrubber._author_logs, scrubber._seq, look, read = [log_key], 1, scrubber._look, []
 
-    def noted(turn, lane, seq):
+    def noted(turn, log_key, seq):
         read[-1].append(seq)
-        return look(turn, lane, seq)
+        return look(turn, log_key, seq)
 
     monkeypatch.setattr(scrubber, "_look", noted)
-    while scrubber._lanes:
+    while scrubber._author_logs:
         read.append([])
         scrubber.on_deadline(StepEffects(scrubber.deadline))
     assert read == goes

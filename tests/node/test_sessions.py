@@ -77,9 +77,9 @@ def note(text: str) -> bytes:
 async def carry(source: Node, target: Node) -> None:
     """All that ``source`` holds and ``target`` lacks, brought by hand."""
     await until(lambda: source.status()["own_next"] > 0, "the log is open")
-    for lane, next_seq in source.inner.replica.logs.frontier():
-        have = target.inner.replica.logs.next_seq(lane)
-        raws = source.inner.replica.logs.read(lane, have, next_seq, bytes_max=2**30)
+    for log_key, next_seq in source.inner.replica.logs.frontier():
+        have = target.inner.replica.logs.next_seq(log_key)
+        raws = source.inner.replica.logs.read(log_key, have, next_seq, bytes_max=2**30)
         if raws:
             await target.import_entries(raws)
     await target.catch_up()

@@ -24,7 +24,7 @@ from p2pmed.ledger.transaction import sign_entry
 from p2pmed.medical import Demographics, Encounter, PatientName, Recall
 from p2pmed.node.node import Node
 from p2pmed.replica.ordering import local_ledger as home_ledger
-from p2pmed.replica.transfer.bundle import BlockFrame, BundleFrame, LaneFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame, BundleFrame
 from p2pmed.testing.homes import LocalNetwork, until
 
 Change = Callable[[list[BundleFrame]], list[BundleFrame]]
@@ -177,11 +177,11 @@ async def test_a_list_of_what_is_here(village: Path, tmp_path: Path) -> None:
         await import_bundle(receiver, village / "half.bundle")
         (tmp_path / "has.json").write_text(json.dumps(describe_known(receiver)))
         known = read_known(tmp_path / "has.json", clinic.network)
-        lane, end = max(receiver.inner.replica.logs.frontier(), key=lambda each: each[1])
-        receiver.inner.replica.snapshots.gaps.holes[lane] = (1, end)  # as a snapshot leaves it
+        log_key, end = max(receiver.inner.replica.logs.frontier(), key=lambda each: each[1])
+        receiver.inner.replica.snapshots.gaps.holes[log_key] = (1, end)  # as a snapshot leaves it
         (tmp_path / "holes.json").write_text(json.dumps(describe_known(receiver)))
-        assert read_known(tmp_path / "holes.json", clinic.network).lanes[lane] == 1 < end
-        del receiver.inner.replica.snapshots.gaps.holes[lane]
+        assert read_known(tmp_path / "holes.json", clinic.network).author_logs[log_key] == 1 < end
+        del receiver.inner.replica.snapshots.gaps.holes[log_key]
         told = await export_bundle(clinic, tmp_path / "for-receiver", known=known)
         taken = await import_bundle(receiver, tmp_path / "for-receiver")
         assert taken["waiting"] == 0
@@ -200,12 +200,12 @@ async def test_any_order(
 
     def change(frames: list[BundleFrame]) -> list[BundleFrame]:
         single = [
-            LaneFrame(f.author, f.incarnation, f.start + i, (raw,))
+            AuthorLogFrame(f.author, f.incarnation, f.start + i, (raw,))
             for f in frames
-            if isinstance(f, LaneFrame)
+            if isinstance(f, AuthorLogFrame)
             for i, raw in enumerate(f.entries)
         ]
-        others = [f for f in frames if not isinstance(f, LaneFrame)]
+        others = [f for f in frames if not isinstance(f, AuthorLogFrame)]
         if order == "parts reversed":
             everything = [*others, *single]
             parts = [everything[i : i + 5] for i in range(0, len(everything), 5)]
@@ -239,7 +239,9 @@ async def test_torn_anywhere(village: Path, tmp_path: Path, facts: dict[str, Any
             assert answer["refusals"] == 0
             taken += answer["entries_new"]
             own = sum(
-                end for lane, end in node.inner.replica.logs.frontier() if lane.author == node.key
+                end
+                for log_key, end in node.inner.replica.logs.frontier()
+                if log_key.author == node.key
             )
             here = sum(end for _, end in node.inner.replica.logs.frontier())
             assert here - own == taken
@@ -271,7 +273,7 @@ async def test_another_network(village: Path, tmp_path: Path) -> None:
         assert answer["status"] == "refused"
         assert answer["fault"]["reason"] == "a bundle of another network"
         assert answer["entries"] == 0
-        assert [lane.key.author for lane in node.inner.replica.logs] == [node.key]
+        assert [log_key.key.author for log_key in node.inner.replica.logs] == [node.key]
         assert node.inner.replica.chains.heads() == ()
 
 
@@ -283,11 +285,11 @@ async def test_a_forged_entry(
 
     def change(frames: list[BundleFrame]) -> list[BundleFrame]:
         for i, frame in enumerate(frames):
-            if isinstance(frame, LaneFrame) and frame.author.hex() == facts["clinic"]:
+            if isinstance(frame, AuthorLogFrame) and frame.author.hex() == facts["clinic"]:
                 bad = bytearray(frame.entries[4])
                 bad[-9] ^= 1
                 entries = (*frame.entries[:4], bytes(bad), *frame.entries[5:])
-                frames[i] = LaneFrame(frame.author, frame.incarnation, frame.start, entries)
+                frames[i] = AuthorLogFrame(frame.author, frame.incarnation, frame.start, entries)
         return frames
 
     forged = forge(village / "whole.bundle", tmp_path / "forged", change)
@@ -308,7 +310,7 @@ async def test_garbage_among_entries(
     """Bytes that are no entry cost their own log only, wherever they stand."""
 
     def change(frames: list[BundleFrame]) -> list[BundleFrame]:
-        return [LaneFrame(b"\x07" * 32, b"\x07" * 16, 0, (b"nonsense",)), *frames]
+        return [AuthorLogFrame(b"\x07" * 32, b"\x07" * 16, 0, (b"nonsense",)), *frames]
 
     forged = forge(village / "whole.bundle", tmp_path / "forged", change)
     async with newcomer(village, "insurer") as [node]:
@@ -349,11 +351,11 @@ async def test_a_fork_travels(village: Path) -> None:
     """The proof that a device forked its log freezes that log wherever the stick arrives."""
     async with newcomer(village, "insurer") as [node]:
         await import_bundle(node, village / "whole.bundle")
-        assert not any(lane.frozen for lane in node.inner.replica.logs)
+        assert not any(log_key.frozen for log_key in node.inner.replica.logs)
         for _ in range(2):
             answer = await import_bundle(node, village / "forked.bundle")
             assert answer["complete"]
-            [frozen] = [lane for lane in node.inner.replica.logs if lane.frozen]
+            [frozen] = [log_key for log_key in node.inner.replica.logs if log_key.frozen]
             assert len(node.inner.replica.logs.forks(frozen.key)) == 1
         assert answer["forked_logs"] > 0
 

@@ -37,9 +37,9 @@ async def forget(node: Node) -> None:
     """Let go of all old entries, as if other seats kept them."""
     home, snapshots = node.inner.replica.home, node.inner.replica.snapshots
     assert home is not None
-    lane = node.inner.replica.local_log.key
-    for seq in range(1, node.inner.replica.logs.next_seq(lane) - 2):
-        entry = node.inner.replica.logs.entry(lane, seq)
+    log_key = node.inner.replica.local_log.key
+    for seq in range(1, node.inner.replica.logs.next_seq(log_key) - 2):
+        entry = node.inner.replica.logs.entry(log_key, seq)
         if entry is not None:
             assert node.inner.replica.pruning._note_order(home, entry)
             snapshots.gaps.prune(entry)

@@ -63,8 +63,8 @@ def test_only_a_strangers_keys_go_and_a_later_grant_brings_them_back(monkeypatch
             )
             issued = [
                 e
-                for lane, end in mu.desk.logs.frontier()
-                for e in mu.desk.logs.entries(lane, 0, end)
+                for log_key, end in mu.desk.logs.frontier()
+                for e in mu.desk.logs.entries(log_key, 0, end)
             ]
             assert [bool(e.loose) for e in issued if e.kind == "prescription.issue"] == [True]
             with monkeypatch.context() as nobody_answers:

@@ -28,7 +28,7 @@ class Node:
         self.disk = MemoryDisk()
         self.logs = AuthorLogs(self.disk, NETWORK)
         self.logs.extend(ENTRIES)
-        self.logs.settle(ENTRIES[0].lane, len(ENTRIES))
+        self.logs.settle(ENTRIES[0].log_key, len(ENTRIES))
         self.gaps = Gaps(self.disk, self.logs)
         self.replica: Any = SimpleNamespace(logs=self.logs, gaps=self.gaps)
 
@@ -36,7 +36,7 @@ class Node:
         for entry in ENTRIES[start:end]:
             self.disk.stage(Space.ENTRY, place_of(0, entry.seq), make_stub(entry.id, why))
             self.logs.forget(entry.id)
-        self.gaps.open_hole(ENTRIES[0].lane, start, end)
+        self.gaps.open_hole(ENTRIES[0].log_key, start, end)
 
 
 def told(reader: Unread) -> list[int]:

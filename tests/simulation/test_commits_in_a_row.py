@@ -40,15 +40,15 @@ def test_a_lost_view_brings_the_quorum_rule_back_until_a_decision() -> None:
     simulation, author = mesh.simulation, mesh.leader
     following = mesh.seats[(author.home.seat + 1) % 4]
     others = [node for node in mesh.seats if node not in (author, following)]
-    lane, view = author.replica.local_log.key, author.home.engine.status()["view"]
-    ordered = author.home.chain.ordered_next(lane)
+    log_key, view = author.replica.local_log.key, author.home.engine.status()["view"]
+    ordered = author.home.chain.ordered_next(log_key)
     mesh.lost = lambda source, target, name: (
         target in others and source not in others and name in ("Push", "Entries", "Part", "Slice")
     )
     mesh.write(author)
     simulation.run_for(3_000)
     assert [node.home.engine.status()["view"] for node in mesh.seats] == [view + 1] * 4
-    assert author.home.chain.ordered_next(lane) == ordered
+    assert author.home.chain.ordered_next(log_key) == ordered
     mesh.lost = lambda source, target, name: False
     assert simulation.run_until_settled(30_000)
     mesh.lone(mesh.followers[0])  # a voter that got the entry late may have lost more views
@@ -85,7 +85,7 @@ def test_an_entry_waits_for_a_proposal_only_so_long_and_is_not_announced_before(
     (entry,) = simulation.replies[request].entries
     assert voter.replica.logs.find(entry.id) is not None
     assert voter.disk.durable(Space.ENTRY_ID, entry.id) is None
-    assert author.replica.gossip.holders(entry.lane, entry.seq) == 0
+    assert author.replica.gossip.holders(entry.log_key, entry.seq) == 0
     simulation.run_for(2 * FLUSH_MS)
     assert voter.disk.durable(Space.ENTRY_ID, entry.id) is not None
-    assert author.replica.gossip.holders(entry.lane, entry.seq) == 2
+    assert author.replica.gossip.holders(entry.log_key, entry.seq) == 2

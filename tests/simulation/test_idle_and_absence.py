@@ -163,8 +163,8 @@ def _anchors(node: SimNode) -> int:
     logs = node.replica.logs
     return sum(
         entry.kind == ANCHOR
-        for lane, next_seq in logs.frontier()
-        for entry in logs.entries(lane, 0, next_seq)
+        for log_key, next_seq in logs.frontier()
+        for entry in logs.entries(log_key, 0, next_seq)
     )
 
 

@@ -131,11 +131,11 @@ def test_a_writer_that_has_heard_the_refusal_writes_again_much_later(restarts: b
     work = Workload(simulation, nodes, Random(1))
     work._register(away)
     simulation.run_for(500)
-    registration = away.core.logs.lane(away.core.local_log.key).head
+    registration = away.core.logs.author_log(away.core.local_log.key).head
     work._known = lambda _: (work._patients[0], (registration,))  # by its id alone
     work._record(writer)
     simulation.run_for(500)
-    early = writer.core.logs.lane(writer.core.local_log.key).head
+    early = writer.core.logs.author_log(writer.core.local_log.key).head
     assert simulation.run_until(lambda: early in verdicts(writer), 60_000)
     assert verdicts(writer)[early] == "reference_missing"
     if restarts:

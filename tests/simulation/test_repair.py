@@ -243,8 +243,8 @@ def test_a_seat_that_comes_back_to_a_successor_by_snapshot_votes_again() -> None
         simulation.run_for(200)
     assert simulation.run_until_settled(60_000)
     assert seat.replica is not None
-    for lane in list(seat.replica.logs):
-        for entry in list(seat.replica.logs.entries(lane.key, 1, 99)):
+    for log_key in list(seat.replica.logs):
+        for entry in list(seat.replica.logs.entries(log_key.key, 1, 99)):
             if entry.kind == "record.add":
                 seat.replica.snapshots.gaps.prune(entry)
     seat.disk.commit()

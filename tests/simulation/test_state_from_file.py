@@ -72,8 +72,8 @@ class Stick:
         logs = self.replica.logs
         return tuple(
             raw
-            for lane, end in logs.frontier()
-            for raw in logs.read(lane, 0, 1 if openings else end, bytes_max=1 << 24)
+            for log_key, end in logs.frontier()
+            for raw in logs.read(log_key, 0, 1 if openings else end, bytes_max=1 << 24)
         )
 
     def commands(self) -> list[Make]:

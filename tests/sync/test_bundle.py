@@ -15,9 +15,10 @@ from nacl import bindings
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.block_order import Ordering
 from p2pmed.ledger.parts import pack
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.transfer import bundle
 from p2pmed.replica.transfer.bundle import (
+    AuthorLogFrame,
     BlockFrame,
     BundleReader,
     BundleStatus,
@@ -25,7 +26,6 @@ from p2pmed.replica.transfer.bundle import (
     Counts,
     CredentialFrame,
     HeaderFrame,
-    LaneFrame,
     LedgerFrame,
     ManifestFrame,
     OrderFrame,
@@ -43,7 +43,7 @@ VECTORS = json.loads(
 NETWORK = b"\x11" * 32
 SEED = bytes(range(32))
 AUTHOR = bindings.crypto_sign_seed_keypair(SEED)[0]
-LANES = [LaneKey(bytes([n]) * 32, bytes([n]) * 16) for n in (1, 2)]
+LANES = [LogKey(bytes([n]) * 32, bytes([n]) * 16) for n in (1, 2)]
 LEDGER = b"\x33" * 32
 
 
@@ -68,8 +68,8 @@ def pieces() -> list[bytes]:
     return [
         made.header(),
         made.credential([b"county", b"clinic", b"device"]),
-        *made.lane(LANES[0], 7, [b"entry-7", b"entry-8", b"entry-9"]),
-        *made.lane(LANES[1], 0, [b"entry-0", b"entry-1"]),
+        *made.author_log(LANES[0], 7, [b"entry-7", b"entry-8", b"entry-9"]),
+        *made.author_log(LANES[1], 0, [b"entry-0", b"entry-1"]),
         made.ledger(b"a founding"),
         made.block(LEDGER, 1, b"block one", b""),
         made.block(LEDGER, 2, b"block two", b"a certificate"),
@@ -108,8 +108,8 @@ def test_a_whole_bundle_gives_every_frame_and_is_complete() -> None:
     assert [type(f) for f in frames] == [
         HeaderFrame,
         CredentialFrame,
-        LaneFrame,
-        LaneFrame,
+        AuthorLogFrame,
+        AuthorLogFrame,
         LedgerFrame,
         BlockFrame,
         BlockFrame,
@@ -117,7 +117,7 @@ def test_a_whole_bundle_gives_every_frame_and_is_complete() -> None:
     ]
     assert frames[0].created == 1_760_000_000_000
     assert frames[1].chain == (b"county", b"clinic", b"device")
-    assert (frames[2].lane, frames[2].start) == (LANES[0], 7)
+    assert (frames[2].log_key, frames[2].start) == (LANES[0], 7)
     assert frames[2].entries == (b"entry-7", b"entry-8", b"entry-9")
     assert (frames[6].height, frames[6].certificate) == (2, b"a certificate")
 
@@ -263,7 +263,7 @@ def test_a_huge_length_is_refused_before_its_bytes_are_waited_for() -> None:
 def test_the_reader_keeps_one_frame_at_most() -> None:
     """However large the chunk, the buffer is bounded by the largest frame."""
     made = writer()
-    raw = made.header() + b"".join(made.lane(LANES[0], 0, [bytes(60_000)] * 50))
+    raw = made.header() + b"".join(made.author_log(LANES[0], 0, [bytes(60_000)] * 50))
     reader = BundleReader(NETWORK)
     most = 0
     for at in range(0, len(raw), 100_000):
@@ -350,7 +350,7 @@ def test_the_writer_refuses_what_no_reader_would_take() -> None:
 def test_long_logs_are_cut_into_frames_and_come_back_whole(entries: list[bytes]) -> None:
     """Batches follow the limits, seqs stay consecutive, nothing is lost."""
     made = writer()
-    raw = made.header() + b"".join(made.lane(LANES[0], 5, iter(entries))) + made.finish()
+    raw = made.header() + b"".join(made.author_log(LANES[0], 5, iter(entries))) + made.finish()
     reader, frames = read(raw, step=10_000)
     back, due = [], 5
     for frame in frames[1:-1]:
@@ -368,7 +368,7 @@ def test_inspect_tells_what_is_inside_and_how_it_ended() -> None:
     assert summary.header is not None
     assert summary.header.author == AUTHOR
     assert (summary.entries, summary.credentials, summary.foundings) == (5, 1, 1)
-    span = summary.lanes[LANES[0]]
+    span = summary.author_logs[LANES[0]]
     assert (span.start, span.end, span.entries) == (7, 10, 3)
     heights = summary.ledgers[LEDGER]
     assert (heights.lowest, heights.highest, heights.blocks) == (1, 2, 2)
@@ -402,7 +402,11 @@ def test_speed_is_printed() -> None:
     """20,000 entries out and in: bytes per second of this machine, for the record."""
     made = writer()
     began = time.perf_counter()
-    raw = made.header() + b"".join(made.lane(LANES[0], 0, [bytes(400)] * 20_000)) + made.finish()
+    raw = (
+        made.header()
+        + b"".join(made.author_log(LANES[0], 0, [bytes(400)] * 20_000))
+        + made.finish()
+    )
     out = time.perf_counter()
     reader, frames = read(raw, step=1 << 16)
     done = time.perf_counter()

@@ -26,7 +26,7 @@ def logs_of(entries: list[Entry]) -> tuple[MemoryDisk, AuthorLogs]:
     logs = AuthorLogs(disk, NETWORK)
     for entry in entries:
         logs.append(entry)
-    logs.settle(entries[0].lane, len(entries))
+    logs.settle(entries[0].log_key, len(entries))
     return disk, logs
 
 
@@ -39,16 +39,16 @@ class Loser:
         self.disk, self.logs = logs_of(self.entries)
         self.gaps = Gaps(self.disk, self.logs)
         self.filling = Filling(self.gaps, NETWORK, cose.verify)
-        lane = self.logs.lane(self.entries[0].lane)
-        assert lane is not None
-        self.lane = lane
+        log_key = self.logs.author_log(self.entries[0].log_key)
+        assert log_key is not None
+        self.log_key = log_key
 
     def lose(self, seq: int) -> None:
         name = self.entries[seq].id
-        place = place_of(self.lane.number, seq)
+        place = place_of(self.log_key.number, seq)
         self.disk.stage(Space.ENTRY, place, make_stub(name, Why.AWAITED))
         self.logs.forget(name)
-        self.gaps.open_hole(self.lane.key, seq, seq + 1)
+        self.gaps.open_hole(self.log_key.key, seq, seq + 1)
         self.filling.wake(Instant(0))
 
     def fill(self, peer: bytes, asked: tuple[bytes, BodyAsk] | None) -> None:
@@ -61,7 +61,7 @@ class Loser:
             asked = self.filling.turn(Instant(now))
 
     def has(self, seq: int) -> bool:
-        return self.logs.entry(self.lane.key, seq) is not None
+        return self.logs.entry(self.log_key.key, seq) is not None
 
 
 def test_a_hole_that_opens_while_another_is_filled_is_filled_too() -> None:
@@ -109,7 +109,7 @@ def test_only_the_signed_entry_with_the_stub_s_id_fills_a_hole() -> None:
 def test_what_one_peer_calls_pruned_is_asked_of_the_next(is_old: bool) -> None:
     """Also if it is old enough for that to be true."""
     node, hider = Loser(), Loser()
-    node.filling = Filling(node.gaps, NETWORK, cose.verify, lambda lane, seq: is_old)
+    node.filling = Filling(node.gaps, NETWORK, cose.verify, lambda log_key, seq: is_old)
     node.lose(10)
     hider.lose(10)
     giving = {PEER: Giving(disk=hider.disk, logs=hider.logs, home=lambda: None), OTHER: node.giving}

@@ -30,7 +30,7 @@ class Forking:
 
     def __init__(self) -> None:
         self.disk, writer = MemoryDisk(), Writer(Device("restored"))
-        self.lane = writer.lane
+        self.log_key = writer.log_key
         self.logs = AuthorLogs(self.disk, NETWORK)
         self.logs.extend(writer.many(2))
         twin = writer.fork()
@@ -38,7 +38,7 @@ class Forking:
         self.ordered = [twin.write(body=[b"k", b"there"]), twin.write(body=[b"k", b"more"])]
         self.next = twin.write(body=[b"k", b"next"])
         self.logs.append(self.here)
-        self.logs.settle(self.lane, 3)
+        self.logs.settle(self.log_key, 3)
         self.logs.freeze(self.ordered[0])
         self.logs.keep_branch(self.ordered[1])
         self.disk.commit()
@@ -46,7 +46,7 @@ class Forking:
     def tip_row(self) -> tuple[bytes, bytes]:
         """What the state says of the log."""
         last = self.ordered[-1]
-        return TIP_ROWS + self.lane.to_bytes(), (last.seq + 1).to_bytes(8, "big") + last.id
+        return TIP_ROWS + self.log_key.to_bytes(), (last.seq + 1).to_bytes(8, "big") + last.id
 
 
 def _place(story: Forking) -> list[tuple[object, int]]:
@@ -69,13 +69,13 @@ def test_a_snapshot_does_not_lengthen_a_log_by_another_branch() -> None:
     assert _place(story) == []
     story.disk.commit()
     for logs in (story.logs, AuthorLogs(story.disk, NETWORK)):
-        entries = [entry.id for entry in logs.entries(story.lane, 0, 9)]
+        entries = [entry.id for entry in logs.entries(story.log_key, 0, 9)]
         assert entries[2:] == [story.here.id]
         last = story.ordered[-1]
         tip = last.seq, last.id
 
         def leads(entry: Entry, logs: AuthorLogs = logs, tip: tuple[int, bytes] = tip) -> bool:
-            return leads_to(story.disk, logs, NETWORK, story.lane, entry.seq, entry.id, tip)
+            return leads_to(story.disk, logs, NETWORK, story.log_key, entry.seq, entry.id, tip)
 
         assert leads(story.ordered[0])
         assert not leads(story.here)
@@ -88,7 +88,7 @@ def test_an_ordering_above_another_branch_does_not_lengthen_the_log() -> None:
     state.write(*story.tip_row())
     last = story.ordered[-1]
     story.disk.stage(
-        Space.TIP, LEDGER + story.lane.to_bytes() + last.seq.to_bytes(8, "big"), bytes(8)
+        Space.TIP, LEDGER + story.log_key.to_bytes() + last.seq.to_bytes(8, "big"), bytes(8)
     )
     entry = story.next
     tip = Tip(author=entry.author, incarnation=bytes(16), seq=entry.seq, id=entry.id)

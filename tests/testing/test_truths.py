@@ -8,7 +8,7 @@ import pytest
 from p2pmed.ledger import lthash
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
-from p2pmed.ledger.transaction import Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.replica import events
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.truths import Truths, certificate_fault, sum_of_rows
@@ -97,8 +97,8 @@ def _entry(author: int, seq: int, *refs: Entry, subject: bytes = b"wang") -> Ent
         clock=0, kind="access.grant", kind_version=1, actor=b"", subject=subject,
         refs=tuple(each.id for each in refs), body=[],
     )  # fmt: skip
-    lane = LaneKey(bytes([author]) * 32, bytes(16))
-    return Entry(bytes([author, seq]) * 16, lane, envelope, b"", b"", b"")
+    log_key = LogKey(bytes([author]) * 32, bytes(16))
+    return Entry(bytes([author, seq]) * 16, log_key, envelope, b"", b"", b"")
 
 
 @pytest.mark.parametrize(

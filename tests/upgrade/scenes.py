@@ -85,7 +85,7 @@ def test_rare_entries(world):
     world.write(mu, body("epcis.location", gln="9506000134352"))
     world.write(insurer, body("scheme.standing"))
     world.write(mu, body("county.ask"), subject=PATIENT)
-    world.write(mu, body("log.witness"), refs=(mu.core.logs.lane(mu.core.own_log).head,))
+    world.write(mu, body("log.witness"), refs=(mu.core.logs.author_log(mu.core.own_log).head,))
 
 
 def test_detailed_rules(world):

@@ -14,7 +14,7 @@ from p2pmed.wire import cbor
 def test_the_logs_of_a_county_fit_into_a_header() -> None:
     """What came back is the cursor that it was; without one of its logs it is none."""
     logs = sorted(os.urandom(48) for _ in range(250))
-    cursor = cbor.encode([[lane, 70_000 + number] for number, lane in enumerate(logs)])
+    cursor = cbor.encode([[log_key, 70_000 + number] for number, log_key in enumerate(logs)])
     text = event_id(cursor)
     assert 0 < len(text) <= 6_000
     assert read_event_id(text, logs) == cursor

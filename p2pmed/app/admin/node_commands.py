@@ -224,8 +224,8 @@ class Itself:
     def logs(self) -> Logs:
         """How many transactions of each device are on this disk."""
         held: dict[str, int] = {}
-        for lane, next_seq in self._node.inner.core.logs.frontier():
-            device = lane.author.hex()
+        for log_key, next_seq in self._node.inner.core.logs.frontier():
+            device = log_key.author.hex()
             held[device] = held.get(device, 0) + next_seq
         return Logs(held)
 

@@ -17,13 +17,13 @@ from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import Manifest, open_manifest
 from p2pmed.identity.roles import Role
 from p2pmed.ledger import lthash
-from p2pmed.ledger.author_log import LaneRow
+from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.execution import tip_in
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STATE_SUM, DurableState, carried_height
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.home.config import read_config
@@ -69,10 +69,10 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
     manifest, network = open_manifest(read_home(folder, HomeFile.MANIFEST))
     device = open_credential(read_chain(folder)[-1], network_id=network).subject
     with look_into(folder) as (disk, incarnation, restored):
-        lanes = dict(_lanes(disk))
+        author_logs = dict(_author_logs(disk))
         ledger = disk.get(Space.META, HOME)
         state = DurableState(disk, ledger or b"")
-        ordered = {lane: tip_in(state, lane)[0] if ledger else 0 for lane in lanes}
+        ordered = {log_key: tip_in(state, log_key)[0] if ledger else 0 for log_key in author_logs}
         known = member(state, device)
         disputes = {(row.first, row.second) for row in open_discrepancies(state)}
         disputes |= {
@@ -80,7 +80,7 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
             for first, second, _ in county_alarms(disk)
             if not is_decided(state, discrepancy_id(first, second))
         }
-        own = LaneKey(device, incarnation)
+        own = LogKey(device, incarnation)
         status: dict[str, Any] = {
             "running": False,
             "device": device.hex(),
@@ -88,15 +88,17 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
             "practice": manifest.is_practice,
             "port": 0,
             "peers": 0,
-            "logs": len(lanes),
-            "entries": sum(lanes.values()),
+            "logs": len(author_logs),
+            "entries": sum(author_logs.values()),
             "catching_up": "",
             "urgent": [],
-            "own_next": lanes.get(own, 0),
-            "pending": sum(max(0, end - ordered[lane]) for lane, end in lanes.items()),
+            "own_next": author_logs.get(own, 0),
+            "pending": sum(max(0, end - ordered[log_key]) for log_key, end in author_logs.items()),
             **_home(disk, ledger, device),
             "muted": restored or disk.get(Space.META, MUTED) is not None,
-            "former_logs": former_logs(state, own, lanes.get, lambda lane: ordered.get(lane, 0)),
+            "former_logs": former_logs(
+                state, own, author_logs.get, lambda log_key: ordered.get(log_key, 0)
+            ),
             "revoked": known is not None and known.revoked,
             **_NO_CONSENSUS,
             "ledgers": {
@@ -183,7 +185,7 @@ def _received_ms(disk: Disk) -> int | None:
     return (received_on(disk) or Received()).time or None
 
 
-def _lanes(disk: Disk) -> Iterator[tuple[LaneKey, int]]:
+def _author_logs(disk: Disk) -> Iterator[tuple[LogKey, int]]:
     """Author logs and their next seqs."""
     for key, raw in rows_under(disk, Space.LANE, b""):
-        yield LaneKey.from_bytes(key), codec.decode(raw, LaneRow).next_seq
+        yield LogKey.from_bytes(key), codec.decode(raw, AuthorLogRow).next_seq

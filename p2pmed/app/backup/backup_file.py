@@ -64,7 +64,7 @@ from p2pmed.errors import (
     StorageError,
 )
 from p2pmed.functions.hooks import load
-from p2pmed.ledger.author_log import LaneRow
+from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.history import runs_of
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.node.home.enrolled_people import FILE as ENROLLED
@@ -341,7 +341,7 @@ def _awaited(backup: sqlite3.Connection) -> int:
     expected = 0
     for (raw,) in backup.execute("SELECT value FROM kv WHERE space = ?", (int(Space.LANE),)):
         with suppress(DecodeError, TypeError):  # it counts as a damaged row
-            expected += codec.decode(raw, LaneRow).next_seq
+            expected += codec.decode(raw, AuthorLogRow).next_seq
     noted = open_notes(disk := ReadOnlyDisk(Reader(backup)))
     with suppress(CorruptRow):
         rows += sum(len(run.dropped) for _, run in runs_of(disk, Space.ENTRY))

@@ -19,10 +19,10 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.backup.backup_file import open_backup
 from p2pmed.app.backup.rotation import Backup, Target
 from p2pmed.errors import CredentialError, DecodeError, StorageError
-from p2pmed.ledger.author_log import LaneRow, place_of
+from p2pmed.ledger.author_log import AuthorLogRow, place_of
 from p2pmed.ledger.history import History
 from p2pmed.ledger.stubs import stub_id
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.home.last_backup import backed_up
 from p2pmed.replica.logs.backfill import Backfill
 from p2pmed.replica.maintenance.damage import sound_row, wanted_rows
@@ -84,7 +84,10 @@ async def _take_from(node: OperatorPort, file: Path) -> bool:
 async def _take_entries(node: OperatorPort, near: Reader, rows: History) -> None:
     wanted = [key for space, key in wanted_rows(node.desk.disk) if space is Space.ENTRY]
     for key, raw in await in_thread(_all_sound, near, Space.LANE):
-        there, here = codec.decode(raw, LaneRow), node.desk.logs.lane(LaneKey.from_bytes(key))
+        there, here = (
+            codec.decode(raw, AuthorLogRow),
+            node.desk.logs.author_log(LogKey.from_bytes(key)),
+        )
         own = (each for each in wanted if here and each[:4] == here.number.to_bytes(4))
         spans = [range(seq, seq + 1) for seq in (int.from_bytes(each[4:]) for each in own)]
         for seqs in (*spans, range(here.next_seq if here else 0, there.next_seq)):
@@ -128,12 +131,12 @@ def _all_sound(rows: Reader, space: Space) -> list[tuple[bytes, bytes]]:
     return [(key, raw) for key, raw, expected in found if checksum(space, key, raw) == expected]
 
 
-def _batches(rows: History, lane: int, seqs: range) -> Iterator[list[bytes]]:
+def _batches(rows: History, log_key: int, seqs: range) -> Iterator[list[bytes]]:
     """Entries of one log, up to the first that the backup lacks too."""
     batch: list[bytes] = []
     size = 0
     for seq in seqs:
-        raw = _sound(rows, Space.ENTRY, place_of(lane, seq))
+        raw = _sound(rows, Space.ENTRY, place_of(log_key, seq))
         if raw is None or stub_id(raw) is not None:
             break
         batch.append(raw)

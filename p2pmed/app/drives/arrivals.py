@@ -16,7 +16,7 @@ from p2pmed.app.drives.notes import Visitor
 from p2pmed.app.drives.questions import DriveQuestions, read_questions
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
 from p2pmed.gossip.messages import mark
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.events import FromDrive
 from p2pmed.replica.transfer.bundle import BundleFrame, StateFrame
@@ -116,7 +116,7 @@ class Arrival:
             self.entries_new += told["entries_new"]
             self.is_needed = not told["waiting_kept"]
             if part is not None:
-                copies = node.desk.logs.copies.lane
+                copies = node.desk.logs.copies.log_key
                 before = copies.next_seq
                 await part.finish()
                 self.entries_new += copies.next_seq - before
@@ -146,9 +146,11 @@ class Arrival:
         node, visitor = self.node, self.visitor
         if not (visitor and visitor.note.is_county and node.key in visitor.note.readers):
             return
-        lanes = {LaneKey.from_bytes(e): end for e, end in visitor.held.items() if len(e) == 48}
-        wanted = self._part.lanes if self._part else lanes
-        marks = [mark(lane, end) for lane, end in lanes.items() if lane in wanted and end]
+        author_logs = {LogKey.from_bytes(e): end for e, end in visitor.held.items() if len(e) == 48}
+        wanted = self._part.author_logs if self._part else author_logs
+        marks = [
+            mark(log_key, end) for log_key, end in author_logs.items() if log_key in wanted and end
+        ]
         times = node.inner.core.component(SyncTimes)
         time_ms = min(visitor.note.time, node.inner.core.county_verdicts.answered_ms)
         if self._has_all and times.has_reached(marks):

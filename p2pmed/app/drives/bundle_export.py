@@ -33,7 +33,7 @@ from p2pmed.app.drives.state import line_of, order_pieces, state_height, state_p
 from p2pmed.app.drives.stored_files import file_pieces
 from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.stored_blocks import Proof, StoredBlock
-from p2pmed.ledger.transaction import LaneKey, open_entry
+from p2pmed.ledger.transaction import LogKey, open_entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import FilesOperatorPort, NodePort
 from p2pmed.replica.transfer.bundle import SNAPSHOT_VERSION, BundleWriter, Counts, bundle_external
@@ -52,7 +52,7 @@ class _Plan(Mutable):
 
     state: int
     """After which block the home ledger's state is that goes with it; 0: none does."""
-    lanes: list[tuple[LaneKey, int, int]]
+    author_logs: list[tuple[LogKey, int, int]]
     ledgers: list[tuple[bytes, int, int]]
     """Ledger, height known there, height here."""
     left_out: int = 0
@@ -61,34 +61,36 @@ class _Plan(Mutable):
     @property
     def counts(self) -> Counts:
         return Counts(
-            lanes=len(self.lanes),
-            entries=sum(end - start for _, start, end in self.lanes),
+            author_logs=len(self.author_logs),
+            entries=sum(end - start for _, start, end in self.author_logs),
             ledgers=len(self.ledgers),
             blocks=sum(top - low for _, low, top in self.ledgers),
         )
 
 
-def _plan(node: NodePort, known: Known, first_only: Container[LaneKey], *, snapshot: bool) -> _Plan:
+def _plan(node: NodePort, known: Known, first_only: Container[LogKey], *, snapshot: bool) -> _Plan:
     takes = known.reads >= SNAPSHOT_VERSION
     state = state_height(node) if snapshot or (takes and wants_bodies(node, known.executed)) else 0
-    lanes = []
-    for lane, end in node.inner.core.logs.frontier():
-        end = min(end, 1) if lane in first_only else end
-        start = min(known.lanes.get(lane, 0), end)
-        if start < end or node.inner.core.logs.carried_beside(lane):
-            lanes.append((lane, start, end))
+    author_logs = []
+    for log_key, end in node.inner.core.logs.frontier():
+        end = min(end, 1) if log_key in first_only else end
+        start = min(known.author_logs.get(log_key, 0), end)
+        if start < end or node.inner.core.logs.carried_beside(log_key):
+            author_logs.append((log_key, start, end))
     ledgers = []
     for ledger, top in node.inner.core.chains.heads():
         low = min(known.ledgers.get(ledger, 0), top)
         if low < top or ledger not in known.ledgers:
             ledgers.append((ledger, low, top))
-    return _Plan(state, lanes, ledgers)
+    return _Plan(state, author_logs, ledgers)
 
 
 def _plan_of(spans: Spans) -> _Plan:
     every = [(series, *span) for series, each in sorted(spans.of.items()) for span in each]
-    lanes = [(LaneKey.from_bytes(e), start, end) for e, start, end in every if not is_ledger(e)]
-    return _Plan(0, lanes, [each for each in every if is_ledger(each[0])])
+    author_logs = [
+        (LogKey.from_bytes(e), start, end) for e, start, end in every if not is_ledger(e)
+    ]
+    return _Plan(0, author_logs, [each for each in every if is_ledger(each[0])])
 
 
 async def export_bundle(
@@ -101,7 +103,7 @@ async def export_bundle(
     files: Iterable[tuple[bytes, int]] = (),
     size_max: float = math.inf,
     snapshot: bool = False,
-    first_only: Container[LaneKey] = (),
+    first_only: Container[LogKey] = (),
     seal: Callable[[bytes], bytes] = bytes,
     tail: Callable[[], bytes] = bytes,
     report: Progress = lambda progress: None,
@@ -147,7 +149,7 @@ async def export_bundle(
         "file": str(path),
         "bytes": sink.file.size,
         "frames": writer.frames,
-        "logs": counts.lanes,
+        "logs": counts.author_logs,
         "entries": counts.entries,
         "ledgers": counts.ledgers,
         "blocks": counts.blocks,
@@ -215,17 +217,19 @@ def _pieces(node: NodePort, plan: _Plan, writer: BundleWriter) -> Iterator[bytes
     yield writer.header()
     if plan.state:
         yield from _snapshot_pieces(node, plan, writer)
-    for lane, start, end in plan.lanes:
-        yield from _lane_pieces(node, plan, writer, lane, start, end)
+    for log_key, start, end in plan.author_logs:
+        yield from _log_pieces(node, plan, writer, log_key, start, end)
     for ledger, low, top in plan.ledgers:
         yield from _ledger_pieces(node, writer, ledger, low, top)
 
 
 def _snapshot_pieces(node: NodePort, plan: _Plan, writer: BundleWriter) -> Iterator[bytes]:
     """The state and all that it needs to be proven, in an order in which it can be used at once."""
-    for lane, start, _ in plan.lanes:
+    for log_key, start, _ in plan.author_logs:
         if not start:
-            yield from writer.lane(lane, 0, node.inner.core.logs.read(lane, 0, 1, bytes_max=1))
+            yield from writer.author_log(
+                log_key, 0, node.inner.core.logs.read(log_key, 0, 1, bytes_max=1)
+            )
     line = line_of(node)
     for ledger, _ in line:
         yield _founding_piece(node, writer, ledger)
@@ -240,20 +244,22 @@ def _snapshot_pieces(node: NodePort, plan: _Plan, writer: BundleWriter) -> Itera
         yield from order_pieces(node, writer, ledger, top)
 
 
-def _lane_pieces(
-    node: NodePort, plan: _Plan, writer: BundleWriter, lane: LaneKey, start: int, end: int
+def _log_pieces(
+    node: NodePort, plan: _Plan, writer: BundleWriter, log_key: LogKey, start: int, end: int
 ) -> Iterator[bytes]:
     logs = node.inner.core.logs
     while start < end:
         stop = min(end, start + BATCH_ENTRIES_MAX)
-        raws = logs.read(lane, start, stop, bytes_max=BATCH_BYTES_MAX)
+        raws = logs.read(log_key, start, stop, bytes_max=BATCH_BYTES_MAX)
         if raws:
-            yield from writer.lane(lane, start, raws)
-            yield from writer.lane(COPIES, 0, copies_behind(logs, lane, start, start + len(raws)))
+            yield from writer.author_log(log_key, start, raws)
+            yield from writer.author_log(
+                COPIES, 0, copies_behind(logs, log_key, start, start + len(raws))
+            )
         plan.left_out += not raws
         start += len(raws) or 1
-    for raw in logs.carried_beside(lane):  # each as a frame of its own
-        yield from writer.lane(lane, open_entry(raw, network=node.network).seq, [raw])
+    for raw in logs.carried_beside(log_key):  # each as a frame of its own
+        yield from writer.author_log(log_key, open_entry(raw, network=node.network).seq, [raw])
 
 
 def _founding_piece(node: NodePort, writer: BundleWriter, ledger: bytes) -> bytes:

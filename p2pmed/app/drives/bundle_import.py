@@ -42,19 +42,19 @@ from p2pmed.errors import REQUEST_ERRORS, ConfigError, CredentialError, DecodeEr
 from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, Proof, StoredBlock
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import FilesOperatorPort
 from p2pmed.replica.county_sync.copies.copy_keeper import CopyKeeper
 from p2pmed.replica.events import FromDrive
 from p2pmed.replica.transfer.bundle import (
+    AuthorLogFrame,
     BlockFrame,
     BundleFault,
     BundleFrame,
     BundleReader,
     BundleStatus,
     FileFrame,
-    LaneFrame,
     LedgerFrame,
     OrderFrame,
     StateFrame,
@@ -137,16 +137,16 @@ async def import_bundle(
     return importer.describe(path, reader) | {"waiting_kept": is_kept}
 
 
-def _early(frames: list[LaneFrame], next_seqs: dict[LaneKey, int]) -> Iterator[bool]:
+def _early(frames: list[AuthorLogFrame], next_seqs: dict[LogKey, int]) -> Iterator[bool]:
     """Yield for each frame of log entries whether it arrived before the entries that precede it.
 
     Such a frame is passed over, and is not at fault if its log ends just below it afterwards.
     """
     reached = dict(next_seqs)
     for frame in frames:
-        is_early = frame.start > reached[frame.lane]
+        is_early = frame.start > reached[frame.log_key]
         if not is_early:
-            reached[frame.lane] = max(reached[frame.lane], frame.start + len(frame.entries))
+            reached[frame.log_key] = max(reached[frame.log_key], frame.start + len(frame.entries))
         yield is_early
 
 
@@ -161,7 +161,7 @@ class _Importer:
         self.new_blocks = 0
         self.files = AttachmentImport(node)
         self._state = StateReader(node)
-        self._frames: list[LaneFrame] = []
+        self._frames: list[AuthorLogFrame] = []
         self._count = self._size = 0
         self._ledger = b""
         self._next_height = 0
@@ -215,10 +215,10 @@ class _Importer:
                 await self._flush_states()
             return
         await self._flush_states()
-        if isinstance(frame, LaneFrame) and frame.lane == COPIES:
+        if isinstance(frame, AuthorLogFrame) and frame.log_key == COPIES:
             await self._flush_entries()  # the takes that name them
             await self._add_copies(frame)
-        elif isinstance(frame, LaneFrame):
+        elif isinstance(frame, AuthorLogFrame):
             await self._flush_blocks()
             await self._add(frame)
         elif isinstance(frame, LedgerFrame):
@@ -235,7 +235,7 @@ class _Importer:
 
     # --- entries ----------------------------------------------------------------------------
 
-    async def _add(self, frame: LaneFrame) -> None:
+    async def _add(self, frame: AuthorLogFrame) -> None:
         size = sum(map(len, frame.entries))
         full = self._count + len(frame.entries) > BATCH_ENTRIES_MAX
         if self._frames and (full or self._size + size > BATCH_BYTES_MAX):
@@ -245,9 +245,9 @@ class _Importer:
         self._size += size
         self.seen.entries += len(frame.entries)
 
-    async def _add_copies(self, frame: LaneFrame) -> None:
+    async def _add_copies(self, frame: AuthorLogFrame) -> None:
         inner = self._node.inner
-        copies, keeper = inner.core.logs.copies.lane, inner.core.component(CopyKeeper)
+        copies, keeper = inner.core.logs.copies.log_key, inner.core.component(CopyKeeper)
         before, offer = copies.next_seq, partial(keeper.offer, raws=frame.entries)
         try:
             await inner.ask(partial(FromDrive, take=offer))
@@ -261,23 +261,25 @@ class _Importer:
         self._count = self._size = 0
         if not frames:
             return
-        before = {frame.lane: self._next_seq(frame.lane) for frame in frames}
+        before = {frame.log_key: self._next_seq(frame.log_key) for frame in frames}
         try:
             self.new_entries += await self._offer(frames)
         except DecodeError:
             # One bad entry ends a batch: what stands in other frames is not its fault.
             reasons = [await self._offer_alone(frame) for frame in frames]
-            self.new_entries += sum(self._next_seq(lane) - seq for lane, seq in before.items())
+            self.new_entries += sum(
+                self._next_seq(log_key) - seq for log_key, seq in before.items()
+            )
         else:
             reasons = [""] * len(frames)
         for frame, reason, is_early in zip(frames, reasons, _early(frames, before), strict=True):
             self._judge(frame, reason, is_early=is_early)
 
-    async def _offer(self, frames: list[LaneFrame]) -> int:
+    async def _offer(self, frames: list[AuthorLogFrame]) -> int:
         entries = [raw for frame in frames for raw in frame.entries]
         return await self._node.import_entries(entries)
 
-    async def _offer_alone(self, frame: LaneFrame) -> str:
+    async def _offer_alone(self, frame: AuthorLogFrame) -> str:
         """Why not all of a frame was taken; empty if it was."""
         try:
             await self._offer([frame])
@@ -285,15 +287,15 @@ class _Importer:
             return str(error)
         return ""
 
-    def _next_seq(self, lane: LaneKey) -> int:
-        return self._node.inner.core.logs.next_seq(lane)
+    def _next_seq(self, log_key: LogKey) -> int:
+        return self._node.inner.core.logs.next_seq(log_key)
 
-    def _judge(self, frame: LaneFrame, reason: str, *, is_early: bool) -> None:
+    def _judge(self, frame: AuthorLogFrame, reason: str, *, is_early: bool) -> None:
         """What became of a frame, told by where its log ends now."""
-        lane = self._node.inner.core.logs.lane(frame.lane)
-        next_seq = lane.durable_next if lane else 0
+        author_log = self._node.inner.core.logs.author_log(frame.log_key)
+        next_seq = author_log.durable_next if author_log else 0
         end = frame.start + len(frame.entries)
-        if lane is not None and lane.frozen:
+        if author_log is not None and author_log.frozen:
             self.seen.forked += 1
         elif next_seq >= end and not reason:
             return

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.ports import FilesOperatorPort
 from p2pmed.replica.transfer.bundle import SNAPSHOT_VERSION, VERSION, BundleFault, BundleReader
 from p2pmed.replica.transfer.bundle_summary import BundleSummary, inspect_bundle
@@ -28,7 +28,7 @@ KNOWN_JSON_BYTES_MAX: Final = 64 * 1024 * 1024
 class Known(Value):
     """What a receiver holds: the next seq of author logs, heights of ledgers, attachments."""
 
-    lanes: Mapping[LaneKey, int] = field(default_factory=dict)
+    author_logs: Mapping[LogKey, int] = field(default_factory=dict)
     ledgers: Mapping[bytes, int] = field(default_factory=dict)
     files: frozenset[bytes] = frozenset()
     """Attachments that are there whole."""
@@ -83,13 +83,13 @@ def describe_summary(summary: BundleSummary) -> dict[str, Any]:
         "entries": summary.entries,
         "logs": [
             {
-                "author": lane.author.hex(),
-                "incarnation": lane.incarnation.hex(),
+                "author": log_key.author.hex(),
+                "incarnation": log_key.incarnation.hex(),
                 "start": span.start,
                 "end": span.end,
                 "entries": span.entries,
             }
-            for lane, span in sorted(summary.lanes.items())
+            for log_key, span in sorted(summary.author_logs.items())
         ],
         "ledgers": [
             {
@@ -116,19 +116,21 @@ def describe_known(node: FilesOperatorPort, *, attachments: bool = True) -> dict
     A log counts up to the first entry that a snapshot left out: a stick may bring it.
     """
     holes, home = node.inner.core.gaps.holes, node.inner.core.home
-    whole = {lane: holes.get(lane, (end,))[0] for lane, end in node.inner.core.logs.frontier()}
+    whole = {
+        log_key: holes.get(log_key, (end,))[0] for log_key, end in node.inner.core.logs.frontier()
+    }
     return {
         "network": node.network.hex(),
         "reads": SNAPSHOT_VERSION,
         "logs": [
             {
-                "author": lane.author.hex(),
-                "incarnation": lane.incarnation.hex(),
+                "author": log_key.author.hex(),
+                "incarnation": log_key.incarnation.hex(),
                 "start": 0,
                 "end": end,
                 "entries": end,
             }
-            for lane, end in whole.items()
+            for log_key, end in whole.items()
         ],
         "ledgers": [
             {
@@ -191,11 +193,11 @@ def _read_list(path: Path, network: bytes) -> dict[str, Any]:
 
 def _known(listed: Mapping[str, Any]) -> Known:
     """Gapless spans only: from a hole on, everything counts as lacking."""
-    lanes = {}
+    author_logs = {}
     for row in listed["logs"]:
-        lane = LaneKey(bytes.fromhex(row["author"]), bytes.fromhex(row["incarnation"]))
+        log_key = LogKey(bytes.fromhex(row["author"]), bytes.fromhex(row["incarnation"]))
         whole = row["entries"] >= row["end"] - row["start"]
-        lanes[lane] = int(row["end"] if whole else row["start"])
+        author_logs[log_key] = int(row["end"] if whole else row["start"])
     ledgers = {}
     for row in listed["ledgers"]:
         whole = row["blocks"] >= row["highest"] - row["lowest"] + 1
@@ -203,4 +205,4 @@ def _known(listed: Mapping[str, Any]) -> Known:
     files = frozenset(bytes.fromhex(name) for name in listed.get("attachments", ()))
     rows = {bytes.fromhex(row["ledger"]): row for row in listed["ledgers"]}
     executed = {ledger: int(row.get("executed", 0)) for ledger, row in rows.items()}
-    return Known(lanes, ledgers, files, executed, int(listed.get("reads", VERSION)))
+    return Known(author_logs, ledgers, files, executed, int(listed.get("reads", VERSION)))

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.app.drives.quota import Quota
 from p2pmed.ledger.author_log import is_copy_log
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import LaneKey, open_entry
+from p2pmed.ledger.transaction import LogKey, open_entry
 from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract
 from p2pmed.replica import events
@@ -58,7 +58,7 @@ async def update_lists(node: OperatorPort) -> bool:
 
 
 def listed_for(
-    node: OperatorPort, place: str, known: dict[LaneKey, int], quota: Quota, *, is_whole: bool
+    node: OperatorPort, place: str, known: dict[LogKey, int], quota: Quota, *, is_whole: bool
 ) -> tuple[list[Extract], int]:
     """A place's listings from these positions on, as far as there is room; and their entries."""
     found, count = [Extract(place, _MARK, 0, b"", _BEGIN)], 0
@@ -101,8 +101,8 @@ def _joined(extracts: Iterable[Extract]) -> Iterator[_Brought]:
             raw = b""
 
 
-def copies_behind(logs: AuthorLogs, lane: LaneKey, start: int, end: int) -> Iterator[bytes]:
+def copies_behind(logs: AuthorLogs, log_key: LogKey, start: int, end: int) -> Iterator[bytes]:
     """The signed bytes of what a stretch of a copy log names; a bundle carries them behind it."""
-    takes = logs.entries(lane, start, end) if is_copy_log(lane) else ()
+    takes = logs.entries(log_key, start, end) if is_copy_log(log_key) else ()
     named = (each.id for take in takes for each in named_by(take))
     return (each.raw for each in map(logs.find_intact, named) if each is not None)

@@ -12,7 +12,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from p2pmed.gossip.messages import mark
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.events import FromDrive
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 async def note_county_blocks(
-    node: OperatorPort, left_out: Mapping[LaneKey, int] = MappingProxyType({})
+    node: OperatorPort, left_out: Mapping[LogKey, int] = MappingProxyType({})
 ) -> None:
     """Take the time of the county's newest block, if all is here that its blocks order.
 
@@ -33,7 +33,7 @@ async def note_county_blocks(
             await node.inner.ask(partial(FromDrive, take=partial(times.note, time_ms=time_ms)))
 
 
-async def _proven_ms(node: OperatorPort, county: bytes, left_out: Mapping[LaneKey, int]) -> int:
+async def _proven_ms(node: OperatorPort, county: bytes, left_out: Mapping[LogKey, int]) -> int:
     """The newest block's time; 0 if an entry is missing, or the node has a later time already."""
     core = node.inner.core
     times, newest_ms = core.component(SyncTimes), 0
@@ -42,8 +42,8 @@ async def _proven_ms(node: OperatorPort, county: bytes, left_out: Mapping[LaneKe
             return 0
         if body.summary.time < times.received_ms:  # what earlier blocks order has arrived
             break
-        due = (tip for tip in body.tips if tip.seq >= left_out.get(tip.lane, 0))
-        if not times.has_reached(mark(tip.lane, tip.seq + 1) for tip in due):
+        due = (tip for tip in body.tips if tip.seq >= left_out.get(tip.log_key, 0))
+        if not times.has_reached(mark(tip.log_key, tip.seq + 1) for tip in due):
             return 0
         newest_ms = newest_ms or body.summary.time
     return newest_ms

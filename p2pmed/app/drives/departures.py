@@ -31,7 +31,7 @@ from p2pmed.app.drives.space import Space, files_of, make_space
 from p2pmed.app.drives.state import is_state_due
 from p2pmed.app.drives.wants import wants_on
 from p2pmed.errors import DiskFull
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.storage.new_file import write_new
 
 if TYPE_CHECKING:
@@ -141,8 +141,10 @@ def _known_to_all(wants: Sequence[Want]) -> Known:
     """What no reader lacks."""
     every = {series for want in wants for series in want.held}
     held = {series: min(want.held.get(series, 0) for want in wants) for series in every}
-    lanes = {LaneKey.from_bytes(each): end for each, end in held.items() if not is_ledger(each)}
-    return Known(lanes, {each: height for each, height in held.items() if is_ledger(each)})
+    author_logs = {
+        LogKey.from_bytes(each): end for each, end in held.items() if not is_ledger(each)
+    }
+    return Known(author_logs, {each: height for each, height in held.items() if is_ledger(each)})
 
 
 def _room_for_files(room: int, own: notes.Note, visitors: Sequence[Visitor]) -> int:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.app.drives.copies import copies_behind
 from p2pmed.app.drives.holdings import Holdings, Spans, end_of, is_held, is_ledger
 from p2pmed.ledger.author_log import is_copy_log
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.values import Mutable, Value, field
 from p2pmed.wire import codec
@@ -108,7 +108,7 @@ def _lacking(
             start += count
         if is_ledger(series) or series in chosen.of:
             continue
-        if beside := core.logs.carried_beside(LaneKey.from_bytes(series)):
+        if beside := core.logs.carried_beside(LogKey.from_bytes(series)):
             yield series, end, end, sum(len(raw) + FRAME_BYTES for raw in beside)
 
 
@@ -121,7 +121,7 @@ def _in_order(series: Iterable[bytes], counties: Mapping[bytes, object]) -> list
     def rank(each: bytes) -> tuple[bool, bool]:
         if is_ledger(each):
             return True, each in counties
-        return False, is_copy_log(LaneKey.from_bytes(each))
+        return False, is_copy_log(LogKey.from_bytes(each))
 
     return sorted(series, key=rank)
 
@@ -131,10 +131,10 @@ def _measure(node: OperatorPort, series: bytes, start: int, end: int, page: int)
     core = node.inner.core
     if not is_ledger(series):
         stop = min(end, start + BATCH_ENTRIES_MAX)
-        lane = LaneKey.from_bytes(series)
+        log_key = LogKey.from_bytes(series)
         # Each take is a page, since the copies that it names go with it.
-        raws = core.logs.read(lane, start, stop, bytes_max=1 if is_copy_log(lane) else page)
-        copies = copies_behind(core.logs, lane, start, start + len(raws))
+        raws = core.logs.read(log_key, start, stop, bytes_max=1 if is_copy_log(log_key) else page)
+        copies = copies_behind(core.logs, log_key, start, start + len(raws))
         return len(raws) or 1, sum(map(len, (*raws, *copies)))
     height, size = start, 0
     while stored := core.chains.block_at(series, height + 1):

@@ -48,7 +48,7 @@ class Early:
                 entry = node.inner.core.component(Erasures).kept(
                     open_entry(raw, network=node.network)
                 )
-                self._add(entry.envelope.subject, entry.lane.to_bytes(), entry.seq, entry.raw)
+                self._add(entry.envelope.subject, entry.log_key.to_bytes(), entry.seq, entry.raw)
 
     def add_blocks(self, blocks: Sequence[StoredBlock]) -> None:
         """Of a ledger whose founding or earlier blocks are not here."""

@@ -14,9 +14,9 @@ from typing import Final, TypeAlias
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding, ledger_id
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.ports import NodePort
-from p2pmed.replica.transfer.bundle import BlockFrame, BundleFrame, LaneFrame, LedgerFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame, BundleFrame, LedgerFrame
 from p2pmed.wire import codec
 
 Holdings: TypeAlias = Mapping[bytes, int]
@@ -34,7 +34,7 @@ def end_of(node: NodePort, series: bytes) -> int:
     core = node.inner.core
     if is_ledger(series):
         return core.chains.height(series)
-    return core.logs.next_seq(LaneKey.from_bytes(series))
+    return core.logs.next_seq(LogKey.from_bytes(series))
 
 
 def is_held(node: NodePort, series: bytes) -> bool:
@@ -47,7 +47,7 @@ def is_held(node: NodePort, series: bytes) -> bool:
 def all_held(node: NodePort) -> list[bytes]:
     """Every series of which ``node`` has anything."""
     core = node.inner.core
-    logs = (lane.to_bytes() for lane, end in core.logs.frontier() if end)
+    logs = (log_key.to_bytes() for log_key, end in core.logs.frontier() if end)
     return [*logs, *(ledger for ledger, _ in core.chains.heads())]
 
 
@@ -79,8 +79,8 @@ class Spans:
 
 def span_of(frame: BundleFrame) -> tuple[bytes, int, int] | None:
     """The series and positions that a frame claims; ``None`` for any other frame."""
-    if isinstance(frame, LaneFrame) and frame.lane != COPIES:
-        return frame.lane.to_bytes(), frame.start, frame.start + len(frame.entries)
+    if isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES:
+        return frame.log_key.to_bytes(), frame.start, frame.start + len(frame.entries)
     if isinstance(frame, BlockFrame):
         return frame.ledger, max(0, frame.height - 1), frame.height
     if isinstance(frame, LedgerFrame):

@@ -127,7 +127,7 @@ def part_wanted(node: OperatorPort) -> str:
 def own_note(node: OperatorPort, series: Iterable[bytes] | None) -> Note:
     """What ``node`` holds of these series, or of all; a log counts up to its first hole."""
     core, place = node.inner.core, part_wanted(node)
-    holes = {lane.to_bytes(): at[0] for lane, at in core.gaps.holes.items()}
+    holes = {log_key.to_bytes(): at[0] for log_key, at in core.gaps.holes.items()}
     named = all_held(node) if series is None else (e for e in series if is_held(node, e))
     return Note(
         time=node.desk.clock.wall_ms(),

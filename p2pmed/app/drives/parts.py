@@ -23,7 +23,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.genesis import Founding, ledger_id
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.extracts import Extract
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
@@ -40,7 +40,7 @@ from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, Extrac
 from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer
 from p2pmed.replica.county_sync.whole_logs.shared_logs import Concerns, SharedLogs
 from p2pmed.replica.effects import StepEffects
-from p2pmed.replica.transfer.bundle import BlockFrame, BundleFrame, LaneFrame, LedgerFrame
+from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame, BundleFrame, LedgerFrame
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
@@ -134,25 +134,25 @@ class PartList:
         parts = [e for e in self._parts if reader.part and place_covers(reader.part, e.place)]
         own = (log.key for log in self._core.logs.of_author(reader.device))
         for_all = () if reader.part in self._listed else self._for_all
-        lanes = (*for_all, *own, *(each.lane for part in parts for each in part.marks))
+        author_logs = (*for_all, *own, *(each.log_key for part in parts for each in part.marks))
         ledgers = (*self._core.watches, *(ledger for part in parts for ledger in part.ledgers))
-        return list(dict.fromkeys((*(lane.to_bytes() for lane in lanes), *ledgers)))
+        return list(dict.fromkeys((*(log_key.to_bytes() for log_key in author_logs), *ledgers)))
 
     def ends_for(self, reader: Visitor) -> dict[bytes, int]:
         """Of other places' logs a reader that syncs by need gets only what its ledgers order."""
         parts = (e for e in self._parts if reader.part in self._listed and e.place == reader.part)
-        return {each.lane.to_bytes(): each.next_seq for part in parts for each in part.marks}
+        return {each.log_key.to_bytes(): each.next_seq for part in parts for each in part.marks}
 
     def _urgent(self) -> Iterator[UrgentEntry]:
         """The newest first; but for those that every reader has in its logs."""
         for entry, message in reversed(list(self._core.component(Urgent).for_all())):
-            held = [each.held.get(entry.lane.to_bytes(), 0) for each in self._readers]
+            held = [each.held.get(entry.log_key.to_bytes(), 0) for each in self._readers]
             if min(held, default=0) <= entry.seq:
                 yield message
 
     def _part(self, concerns: Concerns, place: str, readers: Sequence[Visitor]) -> _Part:
         ledgers = self._ledgers(place, readers)
-        marks: dict[LaneKey, int] = {}
+        marks: dict[LogKey, int] = {}
         for reader in readers:
             marks |= self._marks(concerns, place, ledgers, reader)
         named = tuple(mark(*each) for each in marks.items())
@@ -164,7 +164,7 @@ class PartList:
         # A colleague's note from before the update must not hold a village back.
         readers = [e for e in readers if e.takes_listings and e.part in self._listed] or readers
         known = [{(e.author, e.incarnation): e.number for e in r.note.extracts} for r in readers]
-        least = {LaneKey(*log): min(each.get(log, 0) for each in known) for log in known[0]}
+        least = {LogKey(*log): min(each.get(log, 0) for each in known) for log in known[0]}
         if readers[0].part not in self._listed:
             return self._quota.take(self._core.component(ExtractServer).since(place, least))
         if place not in self._listed:  # the listings of a wider part have this place's too
@@ -177,7 +177,7 @@ class PartList:
     def _ledgers(self, place: str, readers: Sequence[Visitor]) -> tuple[bytes, ...]:
         """Those that the place's devices founded or name, and what follows these."""
         chains = self._core.chains
-        authors = dict.fromkeys(lane.author for lane in self._filters.logs_at([place]))
+        authors = dict.fromkeys(log_key.author for log_key in self._filters.logs_at([place]))
         founded = (ledger for device in authors for ledger in chains.founded_by(device))
         named = [ledger for each in readers for ledger in each.note.ledgers]
         heirs = (heir for ledger in named for heir in chains.successors(ledger))
@@ -186,20 +186,20 @@ class PartList:
 
     def _marks(
         self, concerns: Concerns, place: str, ledgers: Iterable[bytes], reader: Visitor
-    ) -> dict[LaneKey, int]:
+    ) -> dict[LogKey, int]:
         """The logs that concern the place, and those that its ledgers order beyond the reader's."""
 
-        def has(lane: LaneKey) -> int:
-            return reader.held.get(lane.to_bytes(), 0)
+        def has(log_key: LogKey) -> int:
+            return reader.held.get(log_key.to_bytes(), 0)
 
-        core, ordered = self._core, dict[LaneKey, int]()
+        core, ordered = self._core, dict[LogKey, int]()
         for ledger in ledgers:
-            for lane in self._filters.ordered_by(ledger):
-                if has(lane) < (end := core.village_blocks.ordered_next(ledger, lane)):
-                    ordered[lane] = max(end, ordered.get(lane, 0))
+            for log_key in self._filters.ordered_by(ledger):
+                if has(log_key) < (end := core.village_blocks.ordered_next(ledger, log_key)):
+                    ordered[log_key] = max(end, ordered.get(log_key, 0))
         if reader.part in self._listed:
             own = self._filters.logs_at([place])
-            return ordered | {lane: core.logs.next_seq(lane) for lane in own}
+            return ordered | {log_key: core.logs.next_seq(log_key) for log_key in own}
         is_new = reader.takes_listings and not core.scope.is_county
         shared = core.component(SharedLogs).marks(
             concerns, place, has, place, with_copy_logs=is_new
@@ -235,9 +235,9 @@ class OwnPart:
         self._node, self._by, self._listed = node, by, listed
         self._anchors_from = note.anchors_from if note else ()
         self._parts = [e for e in listed.parts if place_covers(node.desk.scope.place, e.place)]
-        self._marks = {each.lane: each.next_seq for part in self._parts for each in part.marks}
+        self._marks = {each.log_key: each.next_seq for part in self._parts for each in part.marks}
         self._listings = [e.extracts for e in self._parts if copies.is_listed(e.extracts)]
-        self._for_all = set() if self._is_by_need else {each.lane for each in listed.for_all}
+        self._for_all = set() if self._is_by_need else {each.log_key for each in listed.for_all}
         self.is_whole = True
         """Whether all has come that the county has listed for this place."""
         own = node.inner.core.component(FilterClient).ledgers()
@@ -255,17 +255,17 @@ class OwnPart:
         return not COUNTY_ROLES.isdisjoint(self._by.roles)
 
     @property
-    def lanes(self) -> set[LaneKey]:
+    def author_logs(self) -> set[LogKey]:
         """The logs that concern this device's place."""
         return {*self._marks, *self._for_all}
 
     def has(self, frame: BundleFrame) -> bool:
         """Whether ``frame`` is to be imported."""
-        if isinstance(frame, LaneFrame):
-            is_named = frame.lane in self._marks or frame.lane in self._for_all
+        if isinstance(frame, AuthorLogFrame):
+            is_named = frame.log_key in self._marks or frame.log_key in self._for_all
             if self._listings:  # the bundle may have more of a log, for other villages
-                is_named = frame.start < self._marks.get(frame.lane, 0)
-            return is_named or self._node.desk.scope.is_needed(frame.lane)
+                is_named = frame.start < self._marks.get(frame.log_key, 0)
+            return is_named or self._node.desk.scope.is_needed(frame.log_key)
         if isinstance(frame, LedgerFrame):
             ledger = ledger_id(codec.decode(frame.genesis, Founding).genesis)
             return ledger in self._ledgers or ledger in self._listed.counties

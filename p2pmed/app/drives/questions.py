@@ -150,7 +150,7 @@ async def read_questions(node: OperatorPort, bundle: Path) -> DriveQuestions | N
         raise DecodeError("other questions than were signed")
 
     def note(turn: StepEffects) -> None:
-        if all(core.logs.next_seq(each.lane) >= each.next_seq for each in head.ends):
+        if all(core.logs.next_seq(each.log_key) >= each.next_seq for each in head.ends):
             core.component(DeviceNews).note_stated(turn, device, head.time)
         relay = core.component(Questions).log_ends
         for stated in (each for each in asked.questions if each.topic == LOG_ENDS):

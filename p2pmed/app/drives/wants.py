@@ -85,12 +85,12 @@ def _of_own_mesh(node: OperatorPort) -> list[bytes]:
     core = node.inner.core
     ledgers, place_of = core.component(FilterClient).ledgers(), core.component(SharedLogs).home
     authors = {node.key: None}
-    for lane, end in core.logs.frontier():
+    for log_key, end in core.logs.frontier():
         with suppress(OutOfReach):
-            last = core.logs.entry(lane, end - 1) if end else None
-            is_here = place_of(lane.author) == core.scope.own_place
+            last = core.logs.entry(log_key, end - 1) if end else None
+            is_here = place_of(log_key.author) == core.scope.own_place
             if is_here or (last and last.envelope.ledger in ledgers):
-                authors[lane.author] = None
+                authors[log_key.author] = None
     logs = (log.key.to_bytes() for author in authors for log in core.logs.of_author(author))
     heirs = (heir for ledger in ledgers for heir in core.chains.successors(ledger))
     founded = (ledger for author in authors for ledger in core.chains.founded_by(author))

@@ -30,8 +30,8 @@ def places_without(node: NodePort, entry: Entry) -> list[str]:
 def _holders(node: NodePort, entry: Entry) -> Iterator[bytes]:
     """Connected peers that say so, and the validators of each ledger that has ordered it."""
     core = node.inner.core
-    yield from (e for e in core.links if core.gossip.peer_next_seq(e, entry.lane) > entry.seq)
+    yield from (e for e in core.links if core.gossip.peer_next_seq(e, entry.log_key) > entry.seq)
     for ledger, _ in core.chains.heads():
         epoch = core.chains.epoch(ledger)
-        if epoch and core.village_blocks.ordered_next(ledger, entry.lane) > entry.seq:
+        if epoch and core.village_blocks.ordered_next(ledger, entry.log_key) > entry.seq:
             yield from nodes_of(epoch)

@@ -107,7 +107,7 @@ class Endings:
         """The marks in this device's logs; with ``former``, without the log that it writes."""
         node, desk = self._node, self._node.desk
         own = (each for each in desk.logs.about(ENDINGS) if each.author == node.key)
-        bodies = (node.body(each) for each in own if not former or each.lane != desk.own_log)
+        bodies = (node.body(each) for each in own if not former or each.log_key != desk.own_log)
         return {each.mark for each in bodies if isinstance(each, AuditEnding)}
 
 

@@ -32,9 +32,9 @@ EARLIER: Final = "earlier key file "
 
 async def _was_used(desk: NodeDesk, key: bytes, before_ms: int) -> bool:
     """Whether this device wrote a transaction with a person's key before that time."""
-    for lane, end in desk.logs.frontier():
-        if lane.author == desk.key:
-            async for entry in desk.paced(desk.logs.entries(lane, 0, end)):
+    for log_key, end in desk.logs.frontier():
+        if log_key.author == desk.key:
+            async for entry in desk.paced(desk.logs.entries(log_key, 0, end)):
                 if entry.envelope.hlc >> 16 < before_ms and key in entry.raw:
                     return True
     return False

@@ -30,16 +30,16 @@ from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
 from p2pmed.ledger.parts import PartRef, open_part
 from p2pmed.ledger.stored_blocks import Proof
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
-from p2pmed.limits import LANES_MAX, LEDGERS_MAX
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
+from p2pmed.limits import AUTHOR_LOGS_MAX, LEDGERS_MAX
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.replica.transfer.bundle import (
+    AuthorLogFrame,
     BlockFrame,
     BundleFrame,
     BundleReader,
     BundleStatus,
-    LaneFrame,
     LedgerFrame,
     StateFrame,
 )
@@ -73,7 +73,7 @@ class _BundleAudit:
         if manifest is not None:
             self._manifest, self._network = open_manifest(manifest)
         self._registry = Registry(built_in_kinds(medicine=True))
-        self._logs: dict[LaneKey, _Log] = {}
+        self._logs: dict[LogKey, _Log] = {}
         self._chains: dict[bytes, BlockChecks] = {}
         self._states: dict[bytes, _State] = {}
         """States that no block has vouched for yet."""
@@ -127,8 +127,8 @@ class _BundleAudit:
             )
 
     def _take(self, frame: BundleFrame, checks: SignatureChecks) -> None:
-        if isinstance(frame, LaneFrame) and frame.lane != COPIES:
-            self._lane(frame, checks)
+        if isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES:
+            self._author_log(frame, checks)
         elif isinstance(frame, LedgerFrame):
             self._founding(frame)
         elif isinstance(frame, BlockFrame):
@@ -141,26 +141,28 @@ class _BundleAudit:
 
     # --- logs -------------------------------------------------------------------------------
 
-    def _lane(self, frame: LaneFrame, checks: SignatureChecks) -> None:
+    def _author_log(self, frame: AuthorLogFrame, checks: SignatureChecks) -> None:
         for at, raw in enumerate(frame.entries):
             seq = frame.start + at
-            name = f"{log_name(frame.lane)}, entry {seq}"
+            name = f"{log_name(frame.log_key)}, entry {seq}"
             try:
                 entry = open_entry(raw, network=self._of)
             except DecodeError as error:
                 self._wrong(name, f"not spelled as an entry is: {error}")
-                self._advance(frame.lane, seq, None)
+                self._advance(frame.log_key, seq, None)
                 continue
             self._findings.counts["entries"] += 1
-            if entry.lane != frame.lane or entry.seq != seq:
-                self._wrong(name, f"the entry of {log_name(entry.lane)}, {entry.seq} stands here")
-                self._advance(frame.lane, seq, None)
+            if entry.log_key != frame.log_key or entry.seq != seq:
+                self._wrong(
+                    name, f"the entry of {log_name(entry.log_key)}, {entry.seq} stands here"
+                )
+                self._advance(frame.log_key, seq, None)
                 continue
             self._link(entry, name)
             checks.add(entry)
 
     def _link(self, entry: Entry, name: str) -> None:
-        log = self._logs.get(entry.lane)
+        log = self._logs.get(entry.log_key)
         before = GENESIS_PREV if entry.seq == 0 else None
         if log is not None and log.next_seq == entry.seq:
             before = log.head
@@ -170,14 +172,14 @@ class _BundleAudit:
             self._wrong(name, "it does not name the entry before it")
         if entry.seq == 0 and not self._opens(entry):
             self._wrong(name, "it shows no credential of this network")
-        self._advance(entry.lane, entry.seq, entry.link)
+        self._advance(entry.log_key, entry.seq, entry.link)
 
-    def _advance(self, lane: LaneKey, seq: int, head: bytes | None) -> None:
-        log = self._logs.get(lane)
+    def _advance(self, log_key: LogKey, seq: int, head: bytes | None) -> None:
+        log = self._logs.get(log_key)
         if log is not None:
             log.next_seq, log.head = max(log.next_seq, seq + 1), head
-        elif len(self._logs) < LANES_MAX:
-            self._logs[lane] = _Log(seq + 1, head)
+        elif len(self._logs) < AUTHOR_LOGS_MAX:
+            self._logs[log_key] = _Log(seq + 1, head)
 
     def _opens(self, entry: Entry) -> bool:
         body = self._registry.body(entry)
@@ -199,7 +201,7 @@ class _BundleAudit:
         return leaf.subject
 
     def _bad_signature(self, entry: Entry) -> None:
-        where = f"{log_name(entry.lane)}, entry {entry.seq}"
+        where = f"{log_name(entry.log_key)}, entry {entry.seq}"
         self._findings.add(where, "its signature does not hold", do=DO_FORGED)
 
     # --- ledgers ----------------------------------------------------------------------------

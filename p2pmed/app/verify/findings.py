@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any, Final
 
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.values import Value
 from p2pmed.world import Space
 
@@ -84,9 +84,9 @@ class Findings:
         }
 
 
-def log_name(lane: LaneKey) -> str:
+def log_name(log_key: LogKey) -> str:
     """An author log, for people."""
-    return f"log {lane.author.hex()[:12]}/{lane.incarnation.hex()[:8]}"
+    return f"log {log_key.author.hex()[:12]}/{log_key.incarnation.hex()[:8]}"
 
 
 def place_name(space: Space, key: bytes) -> str:
@@ -98,12 +98,12 @@ def place_name(space: Space, key: bytes) -> str:
         case Space.BLOCK if len(key) == 40:
             return f"BLOCK: block {int.from_bytes(key[32:], 'big')} of ledger {key[:6].hex()}"
         case Space.LANE if len(key) == 48:
-            return f"LANE: {log_name(LaneKey.from_bytes(key))}"
+            return f"LANE: {log_name(LogKey.from_bytes(key))}"
         case Space.STATE | Space.CONSENSUS | Space.VERDICT if len(key) > 32:
             return f"{space.name}: row {key[32:].hex()[:64]} of ledger {key[:6].hex()}"
         case Space.TIP if len(key) == 88:
-            lane, seq = LaneKey.from_bytes(key[32:80]), int.from_bytes(key[80:], "big")
-            return f"TIP: {log_name(lane)} up to {seq} in ledger {key[:6].hex()}"
+            log_key, seq = LogKey.from_bytes(key[32:80]), int.from_bytes(key[80:], "big")
+            return f"TIP: {log_name(log_key)} up to {seq} in ledger {key[:6].hex()}"
         case Space.META | Space.LOCAL:
             return f"{space.name}: row {key[:32]!r}"
     return f"{space.name}: row {key.hex()[:64]}"

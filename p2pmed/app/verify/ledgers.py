@@ -161,19 +161,19 @@ class _LedgerAudit:
     def _tips(self, ledger: Ledger, height: int, body: Body, where: str) -> int:
         """The tips of a block against the index of tips, and against the logs here."""
         for tip in body.tips:
-            key = ledger.id + tip.lane.to_bytes() + tip.seq.to_bytes(8, "big")
+            key = ledger.id + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")
             if self._source.get(Space.TIP, key) != height.to_bytes(8, "big"):
                 self._findings.add(
-                    f"{where}, {log_name(tip.lane)}",
+                    f"{where}, {log_name(tip.log_key)}",
                     "the index of tips does not lead to this block",
                     at=(Space.TIP, key),
                 )
-            self._check_tip(tip.lane.to_bytes(), tip.seq, tip.id, where)
+            self._check_tip(tip.log_key.to_bytes(), tip.seq, tip.id, where)
         return len(body.tips)
 
-    def _check_tip(self, lane: bytes, seq: int, tip: bytes, where: str) -> None:
+    def _check_tip(self, log_key: bytes, seq: int, tip: bytes, where: str) -> None:
         """Another entry where the block's tip should stand, if the log reaches so far here."""
-        row = self._source.get(Space.LANE, lane)
+        row = self._source.get(Space.LANE, log_key)
         if row is None:
             return
         try:
@@ -184,10 +184,10 @@ class _LedgerAudit:
         if seq >= next_seq or self._source.get(Space.ENTRY_ID, tip) == place:
             return
         # Of a forked log a block may order another branch; it is then kept beside the log.
-        if self._source.get(Space.FORK, lane + place[4:] + tip) is None:
+        if self._source.get(Space.FORK, log_key + place[4:] + tip) is None:
             self._findings.add(
                 where,
-                f"it orders another entry {seq} of author {lane.hex()[:12]} than the one here",
+                f"it orders another entry {seq} of author {log_key.hex()[:12]} than the one here",
                 at=(Space.ENTRY, place),
             )
 
@@ -206,10 +206,10 @@ class _LedgerAudit:
 
 
 def _place_of(row: bytes) -> tuple[int, int]:
-    from p2pmed.ledger.author_log import LaneRow
+    from p2pmed.ledger.author_log import AuthorLogRow
 
-    lane = codec.decode(row, LaneRow)
-    return lane.number, lane.next_seq
+    author_log = codec.decode(row, AuthorLogRow)
+    return author_log.number, author_log.next_seq
 
 
 def audit_ledgers(

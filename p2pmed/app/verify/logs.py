@@ -17,10 +17,10 @@ from typing import Final
 from p2pmed.app.verify.findings import Findings, log_name
 from p2pmed.app.verify.source import Source
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.author_log import LaneRow
+from p2pmed.ledger.author_log import AuthorLogRow
 from p2pmed.ledger.spans import places_in, row_for
 from p2pmed.ledger.stubs import Why, make_stub, stub_id
-from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LogKey, open_entry
 from p2pmed.values import Mutable
 from p2pmed.wire import codec, cose
 from p2pmed.world import Space
@@ -33,8 +33,8 @@ BRANCH: Final = b"branch"
 class _Log(Mutable):
     """One log, as its row tells and as its entries have told so far."""
 
-    key: LaneKey
-    row: LaneRow
+    key: LogKey
+    row: AuthorLogRow
     next_seq: int = 0
     head: bytes | None = GENESIS_PREV
     """Id of the last entry; ``None`` after one that cannot be trusted."""
@@ -60,7 +60,7 @@ class _LogAudit:
 
     def run(self) -> None:
         """All checks."""
-        self._read_lanes()
+        self._read_author_logs()
         with SignatureChecks(self._bad_signature) as checks:
             current: _Log | None = None
             for key, raw in self._source.rows(Space.ENTRY):
@@ -100,14 +100,14 @@ class _LogAudit:
 
     # --- lanes ------------------------------------------------------------------------------
 
-    def _read_lanes(self) -> None:
+    def _read_author_logs(self) -> None:
         for key, raw in self._source.rows(Space.LANE):
             self._findings.counts["logs"] += 1
-            name = log_name(LaneKey.from_bytes(key)) if len(key) == 48 else key.hex()[:64]
+            name = log_name(LogKey.from_bytes(key)) if len(key) == 48 else key.hex()[:64]
             try:
                 if len(key) != 48:
                     raise DecodeError("a key that is not author and incarnation")
-                row = codec.decode(raw, LaneRow)
+                row = codec.decode(raw, AuthorLogRow)
             except DecodeError as error:
                 self._findings.add(name, f"the log's row: {error}", at=(Space.LANE, key))
                 continue
@@ -116,7 +116,7 @@ class _LogAudit:
                     name, f"two logs have the number {row.number}", at=(Space.LANE, key)
                 )
                 continue
-            self._logs[row.number] = _Log(LaneKey.from_bytes(key), row)
+            self._logs[row.number] = _Log(LogKey.from_bytes(key), row)
 
     def _log_of(self, key: bytes) -> _Log | None:
         number = int.from_bytes(key[:4], "big")
@@ -169,8 +169,8 @@ class _LogAudit:
         except DecodeError as error:
             self._findings.add(where, f"not spelled as an entry is: {error}", at=at)
             return
-        if entry.lane != log.key or entry.seq != seq:
-            other = f"{log_name(entry.lane)}, entry {entry.seq}"
+        if entry.log_key != log.key or entry.seq != seq:
+            other = f"{log_name(entry.log_key)}, entry {entry.seq}"
             self._findings.add(where, f"the entry of another place stands here ({other})", at=at)
             return
         if before is not None and entry.envelope.prev != before:
@@ -214,14 +214,14 @@ class _LogAudit:
     def _bad_signature(self, entry: Entry) -> None:
         place = self._place(entry)
         self._findings.add(
-            f"{log_name(entry.lane)}, entry {entry.seq}",
+            f"{log_name(entry.log_key)}, entry {entry.seq}",
             "its signature does not hold",
             at=(Space.ENTRY, place) if place else None,
         )
 
     def _place(self, entry: Entry) -> bytes | None:
         for number, log in self._logs.items():
-            if log.key == entry.lane:
+            if log.key == entry.log_key:
                 return number.to_bytes(4, "big") + entry.seq.to_bytes(8, "big")
         return None
 
@@ -264,35 +264,35 @@ class _LogAudit:
     # --- forks ------------------------------------------------------------------------------
 
     def _forks(self) -> None:
-        by_lane = {log.key.to_bytes(): log for log in self._logs.values()}
+        by_author_log = {log.key.to_bytes(): log for log in self._logs.values()}
         proven: set[bytes] = set()
         for key, raw in self._source.rows(Space.FORK):
             self._findings.counts["forks"] += 1
-            if fault := self._fork_fault(by_lane, key, raw):
+            if fault := self._fork_fault(by_author_log, key, raw):
                 self._findings.add(f"FORK: row {key.hex()[:64]}", fault, at=(Space.FORK, key))
             else:
                 proven.add(key[:48])
-        for lane, log in by_lane.items():
-            if log.row.frozen and lane not in proven:
+        for log_key, log in by_author_log.items():
+            if log.row.frozen and log_key not in proven:
                 self._findings.add(
                     log_name(log.key),
                     "the log is frozen and nothing here proves that it forked",
-                    at=(Space.LANE, lane),
+                    at=(Space.LANE, log_key),
                 )
             elif log.row.frozen:
                 self._findings.notes.append(
                     f"{log_name(log.key)} forked; both branches are kept as evidence"
                 )
 
-    def _fork_fault(self, by_lane: dict[bytes, _Log], key: bytes, raw: bytes) -> str:
+    def _fork_fault(self, by_author_log: dict[bytes, _Log], key: bytes, raw: bytes) -> str:
         """Why a row is no evidence of a fork; empty if it is."""
         try:
             entry = open_entry(raw, network=self._network)
         except DecodeError as error:
             return f"not spelled as an entry is: {error}"
-        if key != entry.lane.to_bytes() + entry.seq.to_bytes(8, "big") + entry.id:
+        if key != entry.log_key.to_bytes() + entry.seq.to_bytes(8, "big") + entry.id:
             return "the evidence of another place stands here"
-        log = by_lane.get(entry.lane.to_bytes())
+        log = by_author_log.get(entry.log_key.to_bytes())
         if log is None or not (log.row.frozen or entry.is_tombstone):
             return "evidence of a fork, and its log is not frozen"
         mine = self._entry_at(log.row.number.to_bytes(4, "big") + entry.seq.to_bytes(8, "big"))

@@ -167,7 +167,7 @@ class _Replay:
             genesis=genesis,
             machine=self._machine,
             wall=lambda: 0,
-            available=lambda lane: 0,  # asked when a block is built, and none is built here
+            available=lambda log_key: 0,  # asked when a block is built, and none is built here
             has_failed=self._is_malformed,
         )
         for key, raw in self._source.rows(Space.BLOCK, self._ledger.id):

@@ -191,7 +191,7 @@ async def _events(node: Node, request: web.Request) -> web.StreamResponse:
 
 def _cursor(node: Node, request: web.Request) -> bytes | None:
     text = request.headers.get("Last-Event-ID", "")
-    logs = (lane.key.to_bytes() for lane in node.desk.logs.readable())
+    logs = (author_log.key.to_bytes() for author_log in node.desk.logs.readable())
     return read_event_id(text, logs) if text else None
 
 

@@ -27,22 +27,24 @@ Name = Annotated[bytes, msgspec.Meta(min_length=2 * SHORT, max_length=2 * SHORT)
 def event_id(cursor: bytes) -> str:
     """The id of the event with this cursor; empty if it has none, or there are too many logs."""
     rows = codec.convert(cbor.decode_own(cursor), list[tuple[bytes, int]]) if cursor else ()
-    text = urlsafe_b64encode(cbor.encode([[_short(lane), seq] for lane, seq in rows])).decode()
+    text = urlsafe_b64encode(
+        cbor.encode([[_short(log_key), seq] for log_key, seq in rows])
+    ).decode()
     return text if rows and len(text) <= CHARS_MAX else ""
 
 
 def read_event_id(text: str, logs: Iterable[bytes]) -> bytes:
     """The cursor behind an id, on a node with these ``logs``. Raises ``Invalid``."""
     names: dict[bytes, list[bytes]] = {}
-    for lane in logs:
-        names.setdefault(_short(lane), []).append(lane)
+    for log_key in logs:
+        names.setdefault(_short(log_key), []).append(log_key)
     try:
         told = codec.convert(cbor.decode(urlsafe_b64decode(text)), list[tuple[Name, Count]])
-        rows = [(lane, seq) for name, seq in told for (lane,) in [names[name]]]
+        rows = [(log_key, seq) for name, seq in told for (log_key,) in [names[name]]]
     except ValueError, KeyError, DecodeError:
         raise Invalid("Last-Event-ID: no id of an event of this node") from None
-    return cbor.encode([[lane, seq] for lane, seq in rows])
+    return cbor.encode([[log_key, seq] for log_key, seq in rows])
 
 
-def _short(lane: bytes) -> bytes:
-    return lane[:SHORT] + lane[32 : 32 + SHORT]
+def _short(log_key: bytes) -> bytes:
+    return log_key[:SHORT] + log_key[32 : 32 + SHORT]

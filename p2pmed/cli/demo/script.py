@@ -616,7 +616,9 @@ def _lost(story: Story, census: Census) -> int:
     for actor in story.actors.values():
         home = census.homes[actor.name]
         held = sum(
-            next_seq for lane, next_seq in home.logs.items() if lane.author.hex() == actor.device
+            next_seq
+            for log_key, next_seq in home.logs.items()
+            if log_key.author.hex() == actor.device
         )
         missing += max(0, story.acknowledged.get(actor.device, 0) - held)
     return missing

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from p2pmed.functions.receipts import Receipt
     from p2pmed.ledger.logs import AuthorLogs
     from p2pmed.ledger.state import Layer, Verdict
-    from p2pmed.ledger.transaction import LaneKey
+    from p2pmed.ledger.transaction import LogKey
     from p2pmed.wire.codec import Wire
 
 
@@ -25,7 +25,7 @@ class LoadingDesk(Desk, Protocol):
     @property
     def logs(self) -> AuthorLogs: ...
     @property
-    def own_log(self) -> LaneKey: ...
+    def own_log(self) -> LogKey: ...
     async def flush(self) -> None: ...
     async def submit_all(
         self,

@@ -8,7 +8,7 @@ from typing import Final
 
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.author_log import accounts_log_of
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.node_types import Node
 from p2pmed.values import Value
 
@@ -31,7 +31,7 @@ class _Noted(Value):
 class OwnEntries:
     def __init__(self, node: Node) -> None:
         self._node = node
-        self._noted: dict[LaneKey, tuple[int, deque[_Noted]]] = {}
+        self._noted: dict[LogKey, tuple[int, deque[_Noted]]] = {}
 
     def copies(self) -> dict[str, int]:
         """How many of today's entries are on other computers, and how many only here."""
@@ -66,7 +66,7 @@ class OwnEntries:
             found is None or self._node.is_anchored(found) or self._node.receipt(entry).copies
         )
 
-    def _by_people(self, log: LaneKey) -> deque[_Noted]:
+    def _by_people(self, log: LogKey) -> deque[_Noted]:
         logs = self._node.desk.logs
         read, noted = self._noted.get(log) or (0, deque(maxlen=COUNTED))
         end = logs.next_seq(log)

@@ -23,7 +23,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.record.envelope import Envelope, Secret
 from p2pmed.medical.record.named_things import READERS_MAX, Told
 from p2pmed.medical.record.traits import SealedFor
@@ -96,10 +96,10 @@ def opened_note(
     return ()
 
 
-def logs_with_notes(state: Readable, place: str) -> Iterator[tuple[LaneKey, range]]:
+def logs_with_notes(state: Readable, place: str) -> Iterator[tuple[LogKey, range]]:
     """Yield each log that has notes for a facility, with the positions among which they are."""
     for key, row in _SPANS.scan(state, f"{place}\0".encode()):
-        yield LaneKey(key[:32], key[32:]), range(row.start, row.stop)
+        yield LogKey(key[:32], key[32:]), range(row.start, row.stop)
 
 
 def _check(act: Act[FacilityNote], view: View) -> Checked:
@@ -119,7 +119,7 @@ def _check(act: Act[FacilityNote], view: View) -> Checked:
 def _note(act: Act[FacilityNote], view: View) -> None:
     """Refused `malformed` if it names a subject. It speaks to its author's place."""
     entry = act.entry
-    key = f"{act.member.place}\0".encode() + entry.author + entry.lane.incarnation
+    key = f"{act.member.place}\0".encode() + entry.author + entry.log_key.incarnation
     known = _SPANS.get(view, key) or _Span(entry.seq, 0)
     _SPANS.put(view, _Span(min(known.start, entry.seq), max(known.stop, entry.seq + 1)), key)
 

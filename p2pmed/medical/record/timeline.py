@@ -100,10 +100,10 @@ def _has_causes_first(entries: Sequence[Entry]) -> bool:
     later, reached = {entry.id for entry in entries}, dict[object, int]()
     for entry in entries:
         envelope = entry.envelope
-        if envelope.seq <= reached.get(entry.lane, -1) or not later.isdisjoint(envelope.refs):
+        if envelope.seq <= reached.get(entry.log_key, -1) or not later.isdisjoint(envelope.refs):
             return False
         later.discard(entry.id)
-        reached[entry.lane] = envelope.seq
+        reached[entry.log_key] = envelope.seq
     return True
 
 
@@ -111,7 +111,7 @@ def _causes(ordered: Sequence[Entry], position: dict[bytes, int]) -> list[list[i
     """By entry: the places of those that it follows from, each once."""
     logs: dict[tuple[bytes, bytes], list[int]] = {}
     for number, entry in enumerate(ordered):
-        logs.setdefault(entry.lane, []).append(number)
+        logs.setdefault(entry.log_key, []).append(number)
     before = [0] * len(ordered)
     for numbers in logs.values():
         numbers.sort(key=lambda number: ordered[number].seq)

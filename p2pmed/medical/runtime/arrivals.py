@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Invalid
 from p2pmed.functions.typed_lookups import moment_text
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class Arrivals:
 
     def __init__(self, node: DeskPort) -> None:
         self._node = node
-        self._noted: dict[LaneKey, int] = {}
+        self._noted: dict[LogKey, int] = {}
 
     async def keep(self) -> None:
         """Background task: record when transactions arrive, as long as the node runs."""
@@ -49,15 +49,15 @@ class Arrivals:
         disk, now = self._node.desk.disk, self._now().to_bytes(8, "big")
         first = disk.get(Space.LOCAL, SINCE) is None
         grown = [
-            (lane, following)
-            for lane, following in self._node.desk.logs.readable_ends()
-            if lane.author != self._node.key and self._last(lane) < following
+            (log_key, following)
+            for log_key, following in self._node.desk.logs.readable_ends()
+            if log_key.author != self._node.key and self._last(log_key) < following
         ]
         if first:
             disk.stage(Space.LOCAL, SINCE, now)
-        for lane, following in grown:
-            self._noted[lane] = following
-            name = CAME + lane.to_bytes() + following.to_bytes(8, "big")
+        for log_key, following in grown:
+            self._noted[log_key] = following
+            name = CAME + log_key.to_bytes() + following.to_bytes(8, "big")
             disk.stage(Space.LOCAL, name, bytes(8) if first else now)
         if first or grown:
             await self._node.desk.flush()
@@ -65,14 +65,14 @@ class Arrivals:
     def _now(self) -> int:
         return max(0, self._node.desk.clock.wall_ms())
 
-    def _last(self, lane: LaneKey) -> int:
+    def _last(self, log_key: LogKey) -> int:
         """How far the log was at its last note."""
-        if lane not in self._noted:
-            own = CAME + lane.to_bytes()
+        if log_key not in self._noted:
+            own = CAME + log_key.to_bytes()
             disk = self._node.desk.disk
             rows = disk.scan(Space.LOCAL, own, own + LAST, limit=1, reverse=True)
-            self._noted[lane] = int.from_bytes(rows[0][0][-8:], "big") if rows else 0
-        return self._noted[lane]
+            self._noted[log_key] = int.from_bytes(rows[0][0][-8:], "big") if rows else 0
+        return self._noted[log_key]
 
     def since_ms(self) -> int:
         """The time since which arrivals are recorded."""
@@ -84,16 +84,16 @@ class Arrivals:
         """
         if entry.author == self._node.key:
             return entry.envelope.hlc >> 16
-        lane, seq = self._node.desk.logs.position(entry.id) or (entry.lane, entry.seq)
-        own = CAME + lane.to_bytes()
+        log_key, seq = self._node.desk.logs.position(entry.id) or (entry.log_key, entry.seq)
+        own = CAME + log_key.to_bytes()
         start = own + (seq + 1).to_bytes(8, "big")
         rows = self._node.desk.disk.scan(Space.LOCAL, start, own + LAST, limit=1)
         return int.from_bytes(rows[0][1], "big") if rows else self._now()
 
     def heard_before_ms(self, entry: Entry) -> int:
         """When its log last grew here before ``entry`` came; 0 if that is not known."""
-        lane, seq = self._node.desk.logs.position(entry.id) or (entry.lane, entry.seq)
-        own = CAME + lane.to_bytes()
+        log_key, seq = self._node.desk.logs.position(entry.id) or (entry.log_key, entry.seq)
+        own = CAME + log_key.to_bytes()
         end = own + (seq + 1).to_bytes(8, "big")
         rows = self._node.desk.disk.scan(Space.LOCAL, own, end, limit=1, reverse=True)
         return int.from_bytes(rows[0][1], "big") if rows else 0

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.errors import REQUEST_ERRORS, Unavailable
 from p2pmed.identity.roots import RetirementSigned
-from p2pmed.ledger.author_log import Lane, rows_of
+from p2pmed.ledger.author_log import AuthorLog, rows_of
 from p2pmed.ledger.copies import COPIES
 from p2pmed.ledger.genesis import Founding
 from p2pmed.mesh.membership import LogOpen
@@ -48,11 +48,11 @@ async def known_retirements(node: DeskPort) -> tuple[RetirementSigned, ...]:
     if now is None:
         return ()
     logs = node.desk.logs
-    for lane in logs.readable():
-        for seq, raw in enumerate(_signed_bytes(node, lane)):
+    for author_log in logs.readable():
+        for seq, raw in enumerate(_signed_bytes(node, author_log)):
             if seq % ENTRIES_A_SLICE == 0:
                 await yield_to_loop()
-            entry = logs.entry(lane.key, seq) if raw and _NAME in raw else None
+            entry = logs.entry(author_log.key, seq) if raw and _NAME in raw else None
             body = None if entry is None else node.body(entry)
             if isinstance(body, RootsRetire):
                 says = body.statement.says
@@ -81,10 +81,10 @@ async def keep_retirements(node: _WithRootNews, home: Path, *, pause_s: float = 
         remember_retirements(home, node.desk.manifest, told)
 
 
-def _signed_bytes(node: DeskPort, lane: Lane) -> Iterable[bytes | None]:
-    if lane.key != COPIES:
-        return rows_of(node.desk.disk, lane, 0, lane.durable_next)
-    copies = (node.desk.logs.entry(COPIES, at) for at in range(lane.durable_next))
+def _signed_bytes(node: DeskPort, author_log: AuthorLog) -> Iterable[bytes | None]:
+    if author_log.key != COPIES:
+        return rows_of(node.desk.disk, author_log, 0, author_log.durable_next)
+    copies = (node.desk.logs.entry(COPIES, at) for at in range(author_log.durable_next))
     return (each.raw if each else None for each in copies)
 
 

@@ -14,7 +14,7 @@ from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 
 if TYPE_CHECKING:
     from p2pmed.ledger.logs import AuthorLogs
-    from p2pmed.ledger.transaction import Entry, LaneKey
+    from p2pmed.ledger.transaction import Entry, LogKey
     from p2pmed.replica.interface import Core
 
 RESTORED: Final = b"restored"
@@ -37,10 +37,10 @@ def has_caught_up(core: Core) -> bool:
 def accounts_logs(logs: AuthorLogs, device: bytes, *, backwards: bool) -> list[Iterator[Entry]]:
     """The entries of each accounts log of a device; the oldest log comes first."""
 
-    def entries(lane: LaneKey) -> Iterator[Entry]:
-        numbers = range(logs.next_seq(lane))
-        return filter(None, (logs.entry(lane, n) for n in numbers[:: -1 if backwards else 1]))
+    def entries(log_key: LogKey) -> Iterator[Entry]:
+        numbers = range(logs.next_seq(log_key))
+        return filter(None, (logs.entry(log_key, n) for n in numbers[:: -1 if backwards else 1]))
 
-    lanes = (log.key for log in logs.of_author(device) if is_accounts_log(log.key))
-    firsts = filter(None, (logs.entry(lane, 0) for lane in lanes))
-    return [entries(each.lane) for each in sorted(firsts, key=lambda each: each.envelope.hlc)]
+    author_logs = (log.key for log in logs.of_author(device) if is_accounts_log(log.key))
+    firsts = filter(None, (logs.entry(log_key, 0) for log_key in author_logs))
+    return [entries(each.log_key) for each in sorted(firsts, key=lambda each: each.envelope.hlc)]

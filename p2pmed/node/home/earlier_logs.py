@@ -11,15 +11,15 @@ from collections.abc import Callable
 
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.membership import incarnations
 
 
 def former_logs(
     state: Readable,
-    own: LaneKey,
-    here: Callable[[LaneKey], int | None],
-    ordered: Callable[[LaneKey], int],
+    own: LogKey,
+    here: Callable[[LogKey], int | None],
+    ordered: Callable[[LogKey], int],
 ) -> dict[str, int]:
     """Entries ``remembered`` when a new log began, ``regained`` since, and known to be ``missing``.
 
@@ -28,14 +28,14 @@ def former_logs(
     """
     counts = {"remembered": 0, "regained": 0, "missing": 0}
     for row in incarnations(state, own.author).values():
-        lane = LaneKey(own.author, row.previous)
-        count = here(lane) if row.previous and lane != own else None
+        log_key = LogKey(own.author, row.previous)
+        count = here(log_key) if row.previous and log_key != own else None
         if count is None:
             continue
         remembered = row.previous_seq + 1
         counts["remembered"] += remembered
         counts["regained"] += max(0, count - remembered)
-        counts["missing"] += max(0, ordered(lane) - count)
-        accounts = accounts_log_of(lane)
+        counts["missing"] += max(0, ordered(log_key) - count)
+        accounts = accounts_log_of(log_key)
         counts["missing"] += max(0, ordered(accounts) - (here(accounts) or 0))
     return counts

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from p2pmed.errors import CorruptRow
-from p2pmed.ledger.author_log import Lane, LaneRow, place_of
+from p2pmed.ledger.author_log import AuthorLog, AuthorLogRow, place_of
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.spans import row_for
@@ -40,15 +40,15 @@ def repair_all(disk: Disk, network: bytes, now_ms: int) -> Iterator[None]:
 
 
 def _repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
-    _repair_lanes(disk, network)
+    _repair_author_logs(disk, network)
     yield
     logs = AuthorLogs(disk, network)
-    lost: dict[bytes, tuple[Lane, int]] = {}
-    for lane in logs:
-        for seq in range(lane.next_seq):
-            place = place_of(lane.number, seq)
+    lost: dict[bytes, tuple[AuthorLog, int]] = {}
+    for author_log in logs:
+        for seq in range(author_log.next_seq):
+            place = place_of(author_log.number, seq)
             if (raw := sound_row(disk, Space.ENTRY, place)) is None:
-                lost[place] = lane, seq
+                lost[place] = author_log, seq
             else:
                 _index(disk, network, place, raw)
             if (seq + 1) % PAGE == 0:
@@ -57,12 +57,12 @@ def _repair_logs(disk: Disk, network: bytes) -> Iterator[None]:
     for name, is_damaged in keys_in(disk, Space.ENTRY_ID) if lost else ():
         found = None if is_damaged else disk.get(Space.ENTRY_ID, name)
         if found is not None and found in lost:
-            lane, seq = lost[found]
+            author_log, seq = lost[found]
             disk.stage(Space.ENTRY, found, make_stub(name, Why.AWAITED))
-            gaps.open_hole(lane.key, seq, seq + 1)
+            gaps.open_hole(author_log.key, seq, seq + 1)
             note_damage(disk, Space.ENTRY, found)
     yield
-    ends = {lane.number: lane.next_seq for lane in logs}
+    ends = {author_log.number: author_log.next_seq for author_log in logs}
     for space in (Space.ENTRY, *INDEXES):
         for key, is_damaged in keys_in(disk, space):
             place = key[16:28] if space is Space.SUBJECT else key[-12:]
@@ -87,27 +87,27 @@ def _index(disk: Disk, network: bytes, place: bytes, raw: bytes) -> None:
     disk.stage(Space.SUBJECT, subject + place, b"")
 
 
-def _repair_lanes(disk: Disk, network: bytes) -> None:
+def _repair_author_logs(disk: Disk, network: bytes) -> None:
     """If any row of a log is damaged, let each log reach to the last entry whose id is known."""
     damaged = [key for key, is_damaged in keys_in(disk, Space.LANE) if is_damaged]
     for key in damaged:
         disk.stage(Space.LANE, key, None)
-    lanes, last = dict[bytes, bytes](), dict[bytes, tuple[int, bytes]]()
+    author_logs, last = dict[bytes, bytes](), dict[bytes, tuple[int, bytes]]()
     for place, _ in keys_in(disk, Space.ENTRY) if damaged else ():
         if raw := sound_row(disk, Space.ENTRY, place):
             last[place[:4]] = int.from_bytes(place[4:]), raw
-            if place[:4] not in lanes and not stub_id(raw):
-                lanes[place[:4]] = open_entry(raw, network=network).lane.to_bytes()
-    for number, lane in lanes.items():
-        (seq, raw), known = last[number], disk.get(Space.LANE, lane)
-        if known is None or codec.decode(known, LaneRow).next_seq <= seq:
+            if place[:4] not in author_logs and not stub_id(raw):
+                author_logs[place[:4]] = open_entry(raw, network=network).log_key.to_bytes()
+    for number, log_key in author_logs.items():
+        (seq, raw), known = last[number], disk.get(Space.LANE, log_key)
+        if known is None or codec.decode(known, AuthorLogRow).next_seq <= seq:
             beside = (
-                sound_row(disk, Space.FORK, key) for key, _ in keys_in(disk, Space.FORK, lane)
+                sound_row(disk, Space.FORK, key) for key, _ in keys_in(disk, Space.FORK, log_key)
             )
-            row = LaneRow(
+            row = AuthorLogRow(
                 number=int.from_bytes(number),
                 next_seq=seq + 1,
                 head=stub_id(raw) or open_entry(raw, network=network).id,
                 frozen=not all(e and open_entry(e, network=network).is_tombstone for e in beside),
             )
-            disk.stage(Space.LANE, lane, codec.encode(row))
+            disk.stage(Space.LANE, log_key, codec.encode(row))

@@ -369,7 +369,7 @@ class Settler:
             return True
         logs = self._core.logs
         ends = ((log.key, logs.next_seq(log.key)) for log in logs.of_author(device))
-        last = (logs.entry(lane, end - 1) for lane, end in ends if end)
+        last = (logs.entry(log_key, end - 1) for log_key, end in ends if end)
         return any(entry and entry.envelope.ledger == home.ledger for entry in last)
 
     def _offer(self, home: LocalLedger) -> Request | None:

@@ -18,7 +18,7 @@ from p2pmed.functions.function import Function
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.node.admin.restored_device import RESTORED
 from p2pmed.node.application import Application, first
 from p2pmed.node.home import restore_gap
@@ -208,7 +208,7 @@ async def _identity(opened: Home, folder: Path, keys: DeviceKeys, settings: Conf
             restore_gap.stage_gap(folder, opened.disk, incarnation, SystemClock().wall_ms())
         await opened.adopt(incarnation)
         (folder / restore_gap.FILE).unlink(missing_ok=True)
-    elif not shows(opened.disk, LaneKey(keys.node_id, opened.incarnation), chain, network):
+    elif not shows(opened.disk, LogKey(keys.node_id, opened.incarnation), chain, network):
         await opened.adopt(SystemEntropy().token(16))
     return NodeIdentity(
         manifest=manifest,

@@ -28,7 +28,7 @@ from p2pmed.errors import CorruptRow, DecodeError
 from p2pmed.ledger.overlay import Kept
 from p2pmed.ledger.state import StateMachine, Verdict
 from p2pmed.ledger.stored_blocks import DurableState
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, Wire
@@ -74,7 +74,7 @@ def kept_state(disk: Disk, machine: StateMachine) -> Kept | None:
         return None
     return Kept(
         state=DurableState(disk, NAME),
-        reached={LaneKey(author, number): end for author, number, end in row.reached},
+        reached={LogKey(author, number): end for author, number, end in row.reached},
         refused={entry: Verdict(code=code, other=other) for entry, code, other in row.refused},
     )
 
@@ -91,7 +91,7 @@ async def keep_state(node: NodePort, disk: SqliteDisk) -> None:
         await _forget(disk)
         if ledgers.overlay.kept is not None:
             ledgers.overlay = ledgers.make_overlay()
-    alone = all(lane.key.author == node.key for lane in logs)
+    alone = all(author_log.key.author == node.key for author_log in logs)
     if ledgers.home is not None or not (alone or ledgers.overlay.is_current):
         return
     while ledgers.overlay.approach(SLICE):  # noqa: ASYNC110 (works, not waits)
@@ -117,7 +117,9 @@ async def _write(
             disk.stage(Space.STATE, NAME + key, value)
     row = _Row(
         program=program,
-        reached=tuple((lane.author, lane.incarnation, end) for lane, end in kept.reached.items()),
+        reached=tuple(
+            (log_key.author, log_key.incarnation, end) for log_key, end in kept.reached.items()
+        ),
         refused=tuple((entry, each.code, each.other) for entry, each in kept.refused.items()),
     )
     disk.stage(Space.META, KEY, codec.encode(row))

@@ -16,7 +16,7 @@ from p2pmed.errors import ConfigError, DecodeError, Invalid
 from p2pmed.gossip.progress import CatchingUp
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county import ANCHOR
 from p2pmed.node.status.progress import progress_text
 from p2pmed.replica import events as node_events
@@ -144,7 +144,7 @@ class News:
         """The node says that something happened."""
         match notice:
             case node_events.PeerHolds():
-                self._waiters.moved(notice.lane, notice.next_seq, copies=True)
+                self._waiters.moved(notice.log_key, notice.next_seq, copies=True)
                 return
             case node_events.FileGrown() | node_events.PeerSaid():
                 self._pass_on(notice)
@@ -201,8 +201,8 @@ class News:
     def _ordered(self, entries: Sequence[Entry]) -> None:
         if any(entry.kind == ANCHOR for entry in entries):  # a following county's is final here
             self._waiters.moved_all()
-        for lane, seq in {entry.lane: entry.envelope.seq for entry in entries}.items():
-            self._waiters.moved(lane, seq + 1)  # a block has each log in its order
+        for log_key, seq in {entry.log_key: entry.envelope.seq for entry in entries}.items():
+            self._waiters.moved(log_key, seq + 1)  # a block has each log in its order
 
     def _tell(self, happening: Happening) -> None:
         for queue in self._listeners:
@@ -244,13 +244,13 @@ BEGINNING: Final = cbor.encode([])
 Bytes48 = Annotated[bytes, msgspec.Meta(min_length=48, max_length=48)]
 
 
-def read_cursor(cursor: bytes) -> dict[LaneKey, list[int]]:
+def read_cursor(cursor: bytes) -> dict[LogKey, list[int]]:
     """By log: the next seq to tell, then where stretches that are owed begin and end."""
-    places: dict[LaneKey, list[int]] = {}
+    places: dict[LogKey, list[int]] = {}
     try:
         raw = cbor.decode(cursor, limit=CURSOR_BYTES_MAX)
-        for lane, seq in codec.convert(raw, list[tuple[Bytes48, Count]]):
-            places.setdefault(LaneKey.from_bytes(lane), []).append(seq)
+        for log_key, seq in codec.convert(raw, list[tuple[Bytes48, Count]]):
+            places.setdefault(LogKey.from_bytes(log_key), []).append(seq)
     except DecodeError:
         raise Invalid("not a cursor of this node's events") from None
     if not all(len(each) % 2 for each in places.values()):
@@ -269,53 +269,57 @@ class Unread:
         # The backlog has the logs of copies too, which are not among the readable ones.
         self._next = dict((*core.logs.frontier(), *core.logs.readable_ends()))
         self._backlog = Backlog(core.logs, self._reached, with_copies=True)
-        self._owed: dict[LaneKey, list[tuple[int, int]]] = {}
+        self._owed: dict[LogKey, list[tuple[int, int]]] = {}
         """By log, stretches ``start <= seq < end``."""
-        self._came: deque[tuple[LaneKey, int]] = deque()
+        self._came: deque[tuple[LogKey, int]] = deque()
         """What may be here now."""
         self.deleted = 0
         """How many entries were passed over because they had been deleted; may be reset."""
         if cursor is None:
-            for lane, (start, end) in core.gaps.holes.items():
-                self._owe(lane, start, end)
+            for log_key, (start, end) in core.gaps.holes.items():
+                self._owe(log_key, start, end)
             return
         places = read_cursor(cursor)
-        self._next = {lane: each[0] for lane, each in places.items()}
-        for lane, (_, *ends) in places.items():
+        self._next = {log_key: each[0] for log_key, each in places.items()}
+        for log_key, (_, *ends) in places.items():
             if ends:
-                known = [min(seq, core.logs.next_seq(lane)) for seq in ends]
-                self._owed[lane] = list(zip(known[::2], known[1::2], strict=True))
+                known = [min(seq, core.logs.next_seq(log_key)) for seq in ends]
+                self._owed[log_key] = list(zip(known[::2], known[1::2], strict=True))
         self.renew(core)
 
     def renew(self, core: Core) -> None:
         """The node may have taken in what is owed while nobody told of it."""
         self._core = core
         self._backlog = Backlog(core.logs, self._reached, with_copies=True)
-        for lane, stretches in self._owed.items():
-            self._came += ((lane, seq) for start, end in stretches for seq in range(start, end))
+        for log_key, stretches in self._owed.items():
+            self._came += ((log_key, seq) for start, end in stretches for seq in range(start, end))
 
-    def _reached(self, lane: LaneKey) -> int:
-        return self._next.get(lane, 0)
+    def _reached(self, log_key: LogKey) -> int:
+        return self._next.get(log_key, 0)
 
     def came(self, entries: Iterable[Entry]) -> None:
         """These were just stored."""
         if self._owed:
-            self._came += ((each.lane, each.seq) for each in entries if each.lane in self._owed)
+            self._came += (
+                (each.log_key, each.seq) for each in entries if each.log_key in self._owed
+            )
 
     def cursor(self) -> bytes:
         """From where another reader would go on."""
         rows = []
-        for lane in sorted(self._next):
-            owed = (seq for stretch in self._owed.get(lane, ()) for seq in stretch)
-            rows += [[lane.to_bytes(), seq] for seq in (self._next[lane], *owed)]
+        for log_key in sorted(self._next):
+            owed = (seq for stretch in self._owed.get(log_key, ()) for seq in stretch)
+            rows += [[log_key.to_bytes(), seq] for seq in (self._next[log_key], *owed)]
         return cbor.encode(rows)
 
     def __iter__(self) -> Iterator[Entry]:
         """Durable entries that were not told, read as they are asked for; each is then told."""
         logs = self._core.logs
-        for lane, next_seq in [(log.key, log.durable_next) for log in self._backlog.lanes()]:
-            for entry in logs.entries(lane, self._reached(lane), next_seq):
-                if self._pass_entry(lane, entry):
+        for log_key, next_seq in [
+            (log.key, log.durable_next) for log in self._backlog.author_logs()
+        ]:
+            for entry in logs.entries(log_key, self._reached(log_key), next_seq):
+                if self._pass_entry(log_key, entry):
                     yield entry
         yield from self._late()
 
@@ -323,13 +327,13 @@ class Unread:
         """New entries, until deleted ones are passed over; the entry behind those stays unread."""
         for entry in self:
             if self.deleted:
-                self._next[entry.lane] = entry.seq
+                self._next[entry.log_key] = entry.seq
                 return
             yield entry
 
     def skip_until(self, kinds: Container[str]) -> Iterator[None]:
         """Pass over each log up to its next entry of these types; yields after each entry."""
-        for log in (each for each in self._backlog.lanes() if each.key != COPIES):
+        for log in (each for each in self._backlog.author_logs() if each.key != COPIES):
             stop = log.durable_next
             for entry in self._core.logs.entries(log.key, self._reached(log.key), stop):
                 if entry.kind in kinds:
@@ -347,80 +351,82 @@ class Unread:
         logs = self._core.logs
         rest = {
             log.key: logs.entries(log.key, self._reached(log.key), log.durable_next)
-            for log in self._backlog.lanes()
+            for log in self._backlog.author_logs()
         }
-        heads = {lane: head for lane, entries in rest.items() if (head := next(entries, None))}
+        heads = {
+            log_key: head for log_key, entries in rest.items() if (head := next(entries, None))
+        }
         while heads:
-            lane = self._first_of(heads)
-            entry = heads.pop(lane)
-            if self._pass_entry(lane, entry):
+            log_key = self._first_of(heads)
+            entry = heads.pop(log_key)
+            if self._pass_entry(log_key, entry):
                 yield entry
-            if head := next(rest[lane], None):
-                heads[lane] = head
+            if head := next(rest[log_key], None):
+                heads[log_key] = head
 
-    def _first_of(self, heads: dict[LaneKey, Entry]) -> LaneKey:
+    def _first_of(self, heads: dict[LogKey, Entry]) -> LogKey:
         """The oldest's log, unless it refers to an unread entry: a clock may have been ahead."""
         logs = self._core.logs
-        lane = min(heads, key=lambda each: heads[each].envelope.hlc)
+        log_key = min(heads, key=lambda each: heads[each].envelope.hlc)
         for _ in range(len(heads) - 1):
-            places = filter(None, map(logs.position, heads[lane].envelope.refs))
+            places = filter(None, map(logs.position, heads[log_key].envelope.refs))
             causes = (e for e, seq in places if e in heads and seq >= logs.seq_in(e, heads[e]))
             if (cause := next(causes, None)) is None:
                 break
-            lane = cause
-        return lane
+            log_key = cause
+        return log_key
 
-    def _pass_entry(self, lane: LaneKey, entry: Entry) -> bool:
+    def _pass_entry(self, log_key: LogKey, entry: Entry) -> bool:
         """Move past an entry; ``False`` if it is not told here, because it came first as a copy."""
         logs = self._core.logs
-        self._pass(lane, logs.seq_in(lane, entry))
-        return lane == COPIES or entry.id not in logs.copies
+        self._pass(log_key, logs.seq_in(log_key, entry))
+        return log_key == COPIES or entry.id not in logs.copies
 
     @property
     def has_more(self) -> bool:
         """Whether a durable entry has not been told."""
-        return any(log.durable_next > self._reached(log.key) for log in self._backlog.lanes())
+        return any(log.durable_next > self._reached(log.key) for log in self._backlog.author_logs())
 
-    def lanes(self) -> list[LaneKey]:
+    def author_logs(self) -> list[LogKey]:
         """The logs that have unread entries."""
-        return [log.key for log in self._backlog.lanes()]
+        return [log.key for log in self._backlog.author_logs()]
 
     def has_told(self, entry_id: bytes) -> bool:
         """Whether an entry is behind this reader; one that is in no log counts as such."""
         if (place := self._core.logs.position(entry_id)) is None:
             return True
-        lane, seq = place
-        is_owed = any(start <= seq < end for start, end in self._owed.get(lane, ()))
-        return seq < self._reached(lane) and not is_owed
+        log_key, seq = place
+        is_owed = any(start <= seq < end for start, end in self._owed.get(log_key, ()))
+        return seq < self._reached(log_key) and not is_owed
 
     def _late(self) -> Iterator[Entry]:
         """What was owed, and has come."""
         logs = self._core.logs
         while self._came:
-            lane, seq = self._came.popleft()
-            found = logs.entry(lane, seq)
-            if found is not None and self._settle(lane, seq):
+            log_key, seq = self._came.popleft()
+            found = logs.entry(log_key, seq)
+            if found is not None and self._settle(log_key, seq):
                 yield found
 
-    def _pass(self, lane: LaneKey, seq: int) -> None:
+    def _pass(self, log_key: LogKey, seq: int) -> None:
         """The entry at ``seq`` is told next; what is awaited before it is owed from now on."""
-        before = self._next.get(lane, 0)
-        self._next[lane] = seq + 1
+        before = self._next.get(log_key, 0)
+        self._next[log_key] = seq + 1
         if before == seq:
             return
-        for each in range(before, seq) if lane != COPIES else ():
-            if self._core.logs.entry(lane, each) is not None:  # it came between two looks
-                self._came.append((lane, each))
-                self._owed.setdefault(lane, []).append((each, each + 1))
-            elif not self._core.gaps.awaits(lane, each):
+        for each in range(before, seq) if log_key != COPIES else ():
+            if self._core.logs.entry(log_key, each) is not None:  # it came between two looks
+                self._came.append((log_key, each))
+                self._owed.setdefault(log_key, []).append((each, each + 1))
+            elif not self._core.gaps.awaits(log_key, each):
                 self.deleted += 1
-        self._owe(lane, before, seq)
+        self._owe(log_key, before, seq)
 
-    def _owe(self, lane: LaneKey, start: int, end: int) -> None:
+    def _owe(self, log_key: LogKey, start: int, end: int) -> None:
         """Of this stretch, owe what is awaited; the rest is here, or was deleted."""
-        gaps, owed = self._core.gaps, self._owed.setdefault(lane, [])
+        gaps, owed = self._core.gaps, self._owed.setdefault(log_key, [])
         for seq in range(start, end):
-            if gaps.awaits(lane, seq):
+            if gaps.awaits(log_key, seq):
                 if owed and owed[-1][1] == seq:
                     owed[-1] = owed[-1][0], seq + 1
                 else:
@@ -429,16 +435,16 @@ class Unread:
         while len(owed) > OWED_MAX:
             owed[:2] = [(owed[0][0], owed[1][1])]
         if not owed:
-            del self._owed[lane]
+            del self._owed[log_key]
 
-    def _settle(self, lane: LaneKey, seq: int) -> bool:
+    def _settle(self, log_key: LogKey, seq: int) -> bool:
         """Whether the entry was owed; it is not any more."""
-        owed = self._owed.get(lane, [])
+        owed = self._owed.get(log_key, [])
         for number, (start, end) in enumerate(owed):
             if start <= seq < end:
                 rest = [(start, seq), (seq + 1, end)]
                 owed[number : number + 1] = [each for each in rest if each[0] < each[1]]
                 if not owed:
-                    del self._owed[lane]
+                    del self._owed[log_key]
                 return True
         return False

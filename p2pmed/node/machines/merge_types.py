@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ class OfferedTypes:
     """The schemas that seats have offered last; their logs are read a stretch at each question."""
 
     def __init__(self) -> None:
-        self._read: dict[LaneKey, int] = {}
+        self._read: dict[LogKey, int] = {}
         self._offers: dict[tuple[bytes, str], Schema] = {}
         self.is_behind = False
         """Whether the last ``fits`` left entries unread: it reads a batch of each log."""

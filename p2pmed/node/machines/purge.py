@@ -75,7 +75,7 @@ class Purger:
         home = node.inner.core.home
         for group in groups.last_groups(node.final_state(), self._rules.prefix):
             entry = node.find(group)
-            block = home.chain.block_of(entry.lane, entry.seq) if home and entry else None
+            block = home.chain.block_of(entry.log_key, entry.seq) if home and entry else None
             if entry and block and block_time_ms(block) <= time_ms:
                 found.append(entry.author)
         return found

@@ -96,7 +96,7 @@ def _stuck_since(node: NodePort) -> int | None:
     waiting = [oldest.envelope.wall] if oldest else []
     # If the county has said that it holds the entry, the line is not what it waits for.
     holds, counties = core.gossip.peer_next_seq, core.scope.counties()
-    if oldest and any(holds(each, oldest.lane) > oldest.seq for each in counties):
+    if oldest and any(holds(each, oldest.log_key) > oldest.seq for each in counties):
         waiting = []
     since = min([received] * bool(received) + waiting, default=now)
     return since if now - since >= UNREACHED_MS else None

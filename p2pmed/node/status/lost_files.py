@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.author_log import Lane
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.author_log import AuthorLog
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.files import AttachmentAdd
 from p2pmed.replica.county_sync.device_news import DeviceGap, DeviceNews
 from p2pmed.replica.maintenance.findings import NodeFinding
@@ -50,7 +50,7 @@ class LostFiles:
 
     def __init__(self, node: NodePort) -> None:
         self._node = node
-        self._searched: dict[LaneKey, tuple[int, dict[bytes, bytes]]] = {}
+        self._searched: dict[LogKey, tuple[int, dict[bytes, bytes]]] = {}
         """By log: its length then, and each file's record. Every page asks for the findings."""
 
     def records(self, gap: DeviceGap) -> list[Entry]:
@@ -68,7 +68,7 @@ class LostFiles:
         undoing = (e for e in desk.about(record.envelope.subject) if e.kind == "record.retract")
         return all(getattr(desk.body(each), "record", b"") != record.id for each in undoing)
 
-    def _records_in(self, log: Lane) -> dict[bytes, bytes]:
+    def _records_in(self, log: AuthorLog) -> dict[bytes, bytes]:
         desk, end = self._node.desk, log.next_seq
         if log.key not in self._searched or self._searched[log.key][0] != end:
             found, waiting = dict[bytes, bytes](), list[bytes]()

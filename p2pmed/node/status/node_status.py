@@ -138,7 +138,7 @@ def status_of(node: Node) -> Status:
         chain = home.chain
         height = chain.height + sum(core.chains.restarted_from(home.ledger).values())
         pending = sum(
-            max(0, next_seq - chain.ordered_next(lane)) for lane, next_seq in logs.frontier()
+            max(0, next_seq - chain.ordered_next(log_key)) for log_key, next_seq in logs.frontier()
         )
     catching_up = core.gossip.catching_up()
     consensus = dict(home.engine.status()) if home and home.engine else None
@@ -163,8 +163,8 @@ def status_of(node: Node) -> Status:
         "former_logs": former_logs(
             node.state(),
             core.own_log,
-            lambda lane: log.durable_next if (log := logs.lane(lane)) else None,
-            lambda lane: home.chain.ordered_next(lane) if home else 0,
+            lambda log_key: log.durable_next if (log := logs.author_log(log_key)) else None,
+            lambda log_key: home.chain.ordered_next(log_key) if home else 0,
         ),
         "revoked": core.trust.is_revoked(node.key),
         "height": height,

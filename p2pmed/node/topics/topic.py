@@ -124,7 +124,7 @@ class Topic[T]:
     async def _messages(
         self, cursor: bytes, row: bytes, old: bytes = BEGINNING
     ) -> AsyncGenerator[Message[T]]:
-        singles_from = {lane: min(places) for lane, places in read_cursor(old).items()}
+        singles_from = {log_key: min(places) for log_key, places in read_cursor(old).items()}
         node = self._node
         with node.inner.news.reading(cursor) as unread:
             while await self._fetched():
@@ -132,7 +132,7 @@ class Topic[T]:
                 await self._check_gaps(unread, row, is_new=cursor == BEGINNING)
                 for count, entry in enumerate(unread.until_gap(), start=1):
                     is_read = entry.kind == POST.name and entry.seq < singles_from.get(
-                        entry.lane, 0
+                        entry.log_key, 0
                     )
                     for message in () if is_read else self._unread_in(entry, row, unread):
                         yield message
@@ -190,7 +190,7 @@ class Topic[T]:
             return
         if node.receipt(entry.id).verdict.code == Rejection.AUTHOR_REVOKED:
             return
-        opening = node.desk.logs.opening(entry.lane)
+        opening = node.desk.logs.opening(entry.log_key)
         known = node.inner.core.trust.opened_by(opening) if opening else None
         name, data = (
             known.name if known else "",

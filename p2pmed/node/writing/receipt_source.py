@@ -36,7 +36,7 @@ class NodeReceiptSource:
         return failure or self._node.meaning(code)
 
     def copies(self, entry: Entry) -> int:
-        return self._node.inner.core.gossip.holders(entry.lane, entry.seq)
+        return self._node.inner.core.gossip.holders(entry.log_key, entry.seq)
 
     def has_ledger(self) -> bool:
         return self._node.ledger is not None

@@ -23,13 +23,13 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.identity.revocation import Revocation
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.roles import CARE_ROLES
-from p2pmed.ledger.author_log import Lane, is_side_log
+from p2pmed.ledger.author_log import AuthorLog, is_side_log
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.stored_blocks import newest_time_ms
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.gap_answers import GapAnswers, LaterWork, gap_answers
 from p2pmed.mesh.health import last_report
 from p2pmed.mesh.machine import kind_under
@@ -134,7 +134,7 @@ def last_entry_times(
     logs: AuthorLogs,
     disk: Disk,
     device: bytes,
-    end_of: Callable[[Lane], int] = lambda log: log.next_seq,
+    end_of: Callable[[AuthorLog], int] = lambda log: log.next_seq,
 ) -> tuple[int, int]:
     """Return the timestamps of a device's last transaction and of its block; 0 where unknown.
 
@@ -148,7 +148,7 @@ def last_entry_times(
         return 0, 0
     entry, epoch = max(last, key=lambda each: each.envelope.wall), epoch_of(state)
     with suppress(OutOfReach, CorruptRow):
-        run = (epoch.ledger if epoch else b"") + entry.lane.to_bytes()
+        run = (epoch.ledger if epoch else b"") + entry.log_key.to_bytes()
         for _, height in disk.scan(
             Space.TIP, run + entry.seq.to_bytes(8), run + b"\xff" * 9, limit=1
         ):
@@ -221,14 +221,14 @@ class DeviceNews(Component):
         )
 
     def _has_caught_up_with(self, peer: bytes) -> bool:
-        logs = filter(None, map(self._logs.lane, self._filter_server.of_counties()))
+        logs = filter(None, map(self._logs.log_key, self._filter_server.of_counties()))
         growing = (e for e in logs if not e.frozen and not self._trust.is_revoked(e.key.author))
         told = self._gossip.peer_next_seq
         return self.has_all_of(peer) and all(told(peer, e.key) <= e.next_seq for e in growing)
 
     # --- one device -----------------------------------------------------------------------------
 
-    def logs_of(self, device: bytes) -> list[Lane]:
+    def logs_of(self, device: bytes) -> list[AuthorLog]:
         """List a device's transaction logs, without those that hold only internal bookkeeping.
 
         Those are its anchor and accounting logs.
@@ -264,7 +264,7 @@ class DeviceNews(Component):
         home = self._ledgers.home
         return home.chain.state if home else self._ledgers.overlay.state()
 
-    def _counted(self, log: Lane) -> int:
+    def _counted(self, log: AuthorLog) -> int:
         """How many entries of a log are news: not those that came after a revocation."""
         state = self._ledgers.overlay.state()
         if not log.next_seq or not is_revoked(state, log.key.author):
@@ -436,7 +436,7 @@ class DeviceNews(Component):
         """What a restore's gap still is: a log has no holes, so it ends where entries came back."""
         logs = self._logs
         if gap.until <= gap.since:  # one of the two clocks was wrong
-            dated = first_after(logs, LaneKey(device, gap.incarnation), gap.since)
+            dated = first_after(logs, LogKey(device, gap.incarnation), gap.since)
             if dated is None or not is_before_all_logs(logs, device, gap):
                 yield LostPeriod(place, gap.until, dated.envelope.wall if dated else gap.since + 1)
                 return
@@ -444,7 +444,7 @@ class DeviceNews(Component):
         elif dated := first_set_back(logs, device, gap):
             gap = replace(gap, until=dated.envelope.wall)
 
-        def end_of(log: Lane) -> int:
+        def end_of(log: AuthorLog) -> int:
             if is_side_log(log.key) or log.key.incarnation == gap.incarnation:
                 return 0
             with suppress(OutOfReach, CorruptRow):

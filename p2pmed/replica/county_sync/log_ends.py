@@ -114,7 +114,7 @@ class LogEndsRelay:
     def note_arrived(self, turn: StepEffects) -> None:
         """Mark a device as up to date once all entries that it claims to have written are here."""
         for device, stated in list(self._waiting.items()):
-            if all(self._logs.next_seq(each.lane) >= each.next_seq for each in stated.ends):
+            if all(self._logs.next_seq(each.log_key) >= each.next_seq for each in stated.ends):
                 del self._waiting[device]
                 if self._device_news.keeps_news_of(device):
                     self._device_news.note_stated(turn, device, stated.time)

@@ -37,7 +37,7 @@ from p2pmed.ledger.author_log import is_anchor_log, is_copy_log
 from p2pmed.ledger.intake import Intake
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, AnchorWatch
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
@@ -89,7 +89,7 @@ class Scope:
         trust: Trust,
         watches: Mapping[bytes, AnchorWatch],
         by_need: Callable[[], ByNeed],
-        is_opened: Callable[[LaneKey], bool],
+        is_opened: Callable[[LogKey], bool],
         places_sent: Callable[[bytes], Iterable[str]],
         seats: Callable[[], Collection[bytes]],
         shared_logs: Callable[[], SharedLogs],
@@ -103,13 +103,13 @@ class Scope:
         self._shared_logs, self._state, self._urgent = shared_logs, state, urgent
         self._enrolled = trust.opener(identity.chain, me)
         self._disk = disk
-        self._places: dict[LaneKey, str | None] = {}
+        self._places: dict[LogKey, str | None] = {}
         """Logs whose first entry was looked at, and their place; ``None``: they go everywhere."""
         self._referrers_of: tuple[int, int] = (-1, 0)
         """How many urgent entries and logs had come when those were looked for."""
         self._referrers: tuple[str, ...] = ()
         """Places that sent patients here."""
-        self.named: dict[LaneKey, int] = {}
+        self.named: dict[LogKey, int] = {}
         """The marks that were reached last: neighbours without a road to the county need them."""
         self._named_by = b""
         self.locate()
@@ -189,21 +189,23 @@ class Scope:
         """The patients that begin with these bytes, and were ever open at another place too."""
         return self._shared_logs().shared(self._state(), first)
 
-    def answered(self, lane: LaneKey) -> int:
+    def answered(self, log_key: LogKey) -> int:
         """Below which seq a county has answered a log's asks, and all that it named is here."""
-        return int.from_bytes(self._disk.get(Space.LOCAL, _ANSWERED + lane.to_bytes()) or b"")
+        return int.from_bytes(self._disk.get(Space.LOCAL, _ANSWERED + log_key.to_bytes()) or b"")
 
-    def settle(self, turn: StepEffects, by: Member | None, marks: Mapping[LaneKey, int]) -> bool:
+    def settle(self, turn: StepEffects, by: Member | None, marks: Mapping[LogKey, int]) -> bool:
         """Note what the marks of ``by`` answer, if the logs reach them; whether that is new."""
         if by is None or (COUNTY_ROLES.isdisjoint(by.roles) and by.place != self.own_place):
             return False
-        logs = ((self._logs.lane(lane), end) for lane, end in marks.items())
+        logs = ((self._logs.author_log(log_key), end) for log_key, end in marks.items())
         if not all(log and (log.frozen or log.next_seq >= end) for log, end in logs):
             return False
         own = (e for e in marks if self._shared_logs().home(e.author) == self.own_place)
-        new = [lane for lane in own if marks[lane] > max(1, self.answered(lane))]
-        for lane in new:
-            self._disk.stage(Space.LOCAL, _ANSWERED + lane.to_bytes(), marks[lane].to_bytes(8))
+        new = [log_key for log_key in own if marks[log_key] > max(1, self.answered(log_key))]
+        for log_key in new:
+            self._disk.stage(
+                Space.LOCAL, _ANSWERED + log_key.to_bytes(), marks[log_key].to_bytes(8)
+            )
             turn.staged = True
         is_source = bool(new) or by.box_key == self._named_by or by.place != self.own_place
         if is_source and marks != self.named:
@@ -211,62 +213,66 @@ class Scope:
             return True
         return bool(new)
 
-    def reaches(self, lane: LaneKey) -> int:
+    def reaches(self, log_key: LogKey) -> int:
         """Where a log ends with what is on its way to the disk; or what gossip is to do instead."""
-        reached = self._intake.reaches(lane)
-        if not self.place or self.holds(lane):
+        reached = self._intake.reaches(log_key)
+        if not self.place or self.holds(log_key):
             return reached
         return ASK_NOTHING if reached else ASK_FIRST
 
-    def ceiling(self, lane: LaneKey) -> int:
+    def ceiling(self, log_key: LogKey) -> int:
         """The seq below which a log is fetched, if it is."""
-        if not self.place or not self._by_need().is_served or self._is_villages(lane):
+        if not self.place or not self._by_need().is_served or self._is_villages(log_key):
             return NO_END
-        return self._by_need().ceiling(lane)
+        return self._by_need().ceiling(log_key)
 
-    def _is_villages(self, lane: LaneKey) -> bool:
+    def _is_villages(self, log_key: LogKey) -> bool:
         """Whether a log is this device's own, a validator's, or a colleague's."""
-        if self._is_own_or_seats(lane):
+        if self._is_own_or_seats(log_key):
             return True
-        author = self._moved_devices.author(self._logs.entry(lane, 0))
+        author = self._moved_devices.author(self._logs.entry(log_key, 0))
         return author is not None and place_covers(self.place, author.place)
 
-    def _is_own_or_seats(self, lane: LaneKey) -> bool:
-        return lane.author == self._me or lane.author in self._seats()
+    def _is_own_or_seats(self, log_key: LogKey) -> bool:
+        return log_key.author == self._me or log_key.author in self._seats()
 
-    def is_needed(self, lane: LaneKey) -> bool:
+    def is_needed(self, log_key: LogKey) -> bool:
         """Whether a log is this device's own, a seat's, or ordered further than it is here."""
         ordered = self._logs.ordered
-        if lane in ordered and self._by_need().is_on and ordered[lane] <= self._logs.next_seq(lane):
-            return self._is_own_or_seats(lane)
-        return self._is_own_or_seats(lane) or lane in ordered
+        if (
+            log_key in ordered
+            and self._by_need().is_on
+            and ordered[log_key] <= self._logs.next_seq(log_key)
+        ):
+            return self._is_own_or_seats(log_key)
+        return self._is_own_or_seats(log_key) or log_key in ordered
 
-    def holds(self, lane: LaneKey) -> bool:
+    def holds(self, log_key: LogKey) -> bool:
         """Whether more of this log is to be fetched than its first entry."""
         if self._by_need().is_served:
-            return self._intake.reaches(lane) < self.ceiling(lane)
-        if self.is_needed(lane):
+            return self._intake.reaches(log_key) < self.ceiling(log_key)
+        if self.is_needed(log_key):
             return True
-        if self._policy.own_part and is_anchor_log(lane):
+        if self._policy.own_part and is_anchor_log(log_key):
             return False
-        if is_copy_log(lane) and self._policy.own_part and not self._by_need().is_possible:
-            return self._is_villages(lane)  # this ledger could not execute it
-        return self._holds_whole(lane)
+        if is_copy_log(log_key) and self._policy.own_part and not self._by_need().is_possible:
+            return self._is_villages(log_key)  # this ledger could not execute it
+        return self._holds_whole(log_key)
 
-    def _holds_whole(self, lane: LaneKey) -> bool:
+    def _holds_whole(self, log_key: LogKey) -> bool:
         if not self.has_county:
             return True
-        if lane not in self._places:
-            opening = self._logs.entry(lane, 0)
+        if log_key not in self._places:
+            opening = self._logs.entry(log_key, 0)
             member = self._moved_devices.author(opening)
             if member is None:
                 return False
             control = not HELD_BY_ALL.isdisjoint(member.roles)
             if self._policy.own_part:  # of hospitals it is told only of a county's seats
                 control = is_for_all(member.roles) or not COUNTY_ROLES.isdisjoint(member.roles)
-            self._places[lane] = None if control else member.place
-        place = self._places[lane]
-        if place is None or place_covers(self.place, place) or self._is_opened(lane):
+            self._places[log_key] = None if control else member.place
+        place = self._places[log_key]
+        if place is None or place_covers(self.place, place) or self._is_opened(log_key):
             return True
         now = self._urgent().came, len(self._logs)
         if self._referrers_of != now:
@@ -279,7 +285,7 @@ class Scope:
             called = self._registry.called(entry)
             if not called or not place_covers(called, self.own_place):
                 continue
-            opening = self._logs.entry(entry.lane, 0)
+            opening = self._logs.entry(entry.log_key, 0)
             sender = self._moved_devices.author(opening)
             if sender is not None:
                 yield sender.place

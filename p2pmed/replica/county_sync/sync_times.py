@@ -27,7 +27,7 @@ from p2pmed.gossip.messages import Mark, mark
 from p2pmed.gossip.sources import ASK_NOTHING
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
-from p2pmed.ledger.author_log import Lane
+from p2pmed.ledger.author_log import AuthorLog
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica.basics import NodeBasics
@@ -238,7 +238,7 @@ class SyncTimes(Component):
 
     def has_reached(self, marks: Iterable[Mark]) -> bool:
         """Whether these logs are here that far. A forked log goes no further, so it is not due."""
-        logs = ((self._logs.lane(each.lane), each.next_seq) for each in marks)
+        logs = ((self._logs.author_log(each.log_key), each.next_seq) for each in marks)
         return all(log and (log.frozen or log.next_seq >= end) for log, end in logs)
 
     def note(
@@ -345,7 +345,7 @@ class SyncTimes(Component):
         """
         self.note_arrived(turn)
         # A log that has just come into the scope would wait for up to half a minute.
-        self._gossip.hasten((each.lane for each in marks), turn.now)
+        self._gossip.hasten((each.log_key for each in marks), turn.now)
         if source.promise is None or self._has_all_wanted(marks):
             own_time = min(clocks[0], clocks[1] + CLOCKS_APART_MS)
             source.promise = _Promise(min(clocks), own_time, marks, turn.now)
@@ -353,7 +353,7 @@ class SyncTimes(Component):
 
     def _has_all_wanted(self, marks: Iterable[Mark]) -> bool:
         reaches = self._scope.reaches
-        wanted = (each for each in marks if reaches(each.lane) != ASK_NOTHING)
+        wanted = (each for each in marks if reaches(each.log_key) != ASK_NOTHING)
         return not self._logs.copies.are_coming and self.has_reached(wanted)
 
     def note_arrived(self, turn: StepEffects) -> None:
@@ -397,8 +397,8 @@ class SyncTimes(Component):
             self.serve(turn, peer, self._asks[peer][0])
 
     def _missing(self, peer: bytes) -> Iterator[Mark]:
-        lanes = {*self._gossip.scopes.wanted_by(peer), *self._shared_logs.told(peer)}
-        for log in filter(None, map(self._logs.lane, sorted(lanes))):
+        author_logs = {*self._gossip.scopes.wanted_by(peer), *self._shared_logs.told(peer)}
+        for log in filter(None, map(self._logs.log_key, sorted(author_logs))):
             if not log.frozen and self._gossip.peer_next_seq(peer, log.key) < log.next_seq:
                 yield mark(log.key, log.next_seq)
 
@@ -432,7 +432,7 @@ class SyncTimes(Component):
         found = filter(None, map(self._first_unanchored, logs))
         return min(found, key=lambda each: each.envelope.wall, default=None)
 
-    def _first_unanchored(self, log: Lane) -> Entry | None:
+    def _first_unanchored(self, log: AuthorLog) -> Entry | None:
         """Searches from the end: an entry of a type that the county lacks may wait far back."""
 
         def waiting(seq: int) -> Entry | None:

@@ -201,7 +201,7 @@ class Urgent(Component):
         """Entries are durable in their logs: tell of the urgent ones, and keep none twice."""
         for grew in grown:
             # They were just stored, so they are at hand and decoded.
-            entries = (self._logs.entry(lane, seq) for lane, seq, _ in grew.entries)
+            entries = (self._logs.entry(log_key, seq) for log_key, seq, _ in grew.entries)
             self.stored(turn, filter(None, entries), grew.source)
 
     def stored(self, turn: StepEffects, entries: Iterable[Entry], source: bytes | None) -> None:
@@ -285,7 +285,7 @@ class Urgent(Component):
     def _with_opening(self, entry: Entry) -> UrgentEntry | None:
         if entry.id[:16] in self._ahead:
             return UrgentEntry(self._ahead[entry.id[:16]][1], entry.raw)
-        first = self._logs.opening(entry.lane)
+        first = self._logs.opening(entry.log_key)
         fits = first is not None and len(first.raw) <= OPENING_BYTES_MAX
         return UrgentEntry(first.raw, entry.raw) if first and fits else None
 
@@ -369,7 +369,7 @@ class Urgent(Component):
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
         # A recall of loose goods is mergeable, so every ledger executes that too.
         if kind is not None and (kind.everywhere or kind.concerns.is_awaited):
-            is_unknown = self._introduces and self._logs.opening(entry.lane) is None
+            is_unknown = self._introduces and self._logs.opening(entry.log_key) is None
             if is_unknown and (first := self._read(opening)) is not None:
                 self._logs.ahead.setdefault(first.id, first)
             self._logs.ahead[entry.id] = entry  # recalls and revocations act at once
@@ -390,7 +390,7 @@ class Urgent(Component):
     def _forget(self, entry: Entry) -> None:
         del self._ahead[entry.id[:16]]
         self._logs.ahead.pop(entry.id, None)
-        left = [each for each in self._logs.ahead.values() if each.lane == entry.lane]
+        left = [each for each in self._logs.ahead.values() if each.log_key == entry.log_key]
         if len(left) == 1 and left[0].seq == 0:
             del self._logs.ahead[left[0].id]
         self._disk.stage(Space.LOCAL, _AHEAD + entry.id, None)
@@ -398,7 +398,7 @@ class Urgent(Component):
     def _is_members(self, entry: Entry, raw: bytes) -> bool:
         """Whether a member signed it that may write this type, and is not known to be revoked."""
         opening = self._read(raw)
-        if opening is None or opening.lane != entry.lane or opening.seq != 0:
+        if opening is None or opening.log_key != entry.log_key or opening.seq != 0:
             return False
         if not self._is_signed(opening):
             return False

@@ -30,7 +30,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.hlc import HybridClock
 from p2pmed.ledger.intake import Intake
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.membership import Revocation
 from p2pmed.mesh.retirements import RootsRetire
 from p2pmed.quorum.certificate import VerifySignature
@@ -104,7 +104,7 @@ class Admission(Component):
         """By token: where the entries came from, who is answered, what was wrong with others."""
 
     @property
-    def own_log(self) -> LaneKey:
+    def own_log(self) -> LogKey:
         """The log that this device writes."""
         return self._own.key
 
@@ -129,7 +129,7 @@ class Admission(Component):
         offered = self._intake.offer(source, tuple(raws))
         if source is not None:
             for gap in offered.gaps:
-                self._spread(turn, gossip.Gap(gap.lane, gap.next_seq, gap.got_seq, source))
+                self._spread(turn, gossip.Gap(gap.log_key, gap.next_seq, gap.got_seq, source))
         if offered.token:
             self._checking[offered.token] = (source, request, offered.fault)
             turn.effects.append(events.CheckSignatures(offered.token, tuple(offered.checks)))
@@ -188,8 +188,12 @@ class Admission(Component):
         """A log was just frozen: alarm, and show everybody, or they go on ordering branches."""
         turn.staged = True
         turn.notify(events.Alarm("fork", (fork.id, fork.author)))
-        lane = self._logs.lane(fork.lane)
-        mine = self._logs.entry(fork.lane, min(fork.seq, lane.next_seq - 1)) if lane else None
+        author_log = self._logs.author_log(fork.log_key)
+        mine = (
+            self._logs.entry(fork.log_key, min(fork.seq, author_log.next_seq - 1))
+            if author_log
+            else None
+        )
         both = tuple(entry.raw for entry in (mine, fork) if entry is not None)
         if mine is not None:
             self._ledgers.evidence_pool.log_fork(turn, mine, fork)
@@ -214,8 +218,8 @@ class Admission(Component):
         """Keep what a block orders beside the log that reads another branch."""
         entries = self.forks.take(peer, message)
         for entry in entries:
-            lane = self._logs.lane(entry.lane)
-            if lane is None or lane.frozen or self._logs.stands_in(entry):
+            log_key = self._logs.author_log(entry.log_key)
+            if log_key is None or log_key.frozen or self._logs.stands_in(entry):
                 self._logs.keep_branch(entry)
             else:
                 self._logs.freeze(entry)
@@ -279,7 +283,7 @@ class Admission(Component):
             written += entries
             replies.append(events.Reply(submit.request, tuple(entries), len(entries)))
         if written:
-            self._logs.stage_rows(dict.fromkeys(entry.lane for entry in written))
+            self._logs.stage_rows(dict.fromkeys(entry.log_key for entry in written))
             self._when_stored(turn, written, None, None)
         turn.when_durable(lambda later: later.effects.extend(replies))
 
@@ -334,8 +338,12 @@ class Admission(Component):
 
     def is_next(self, entry: Entry) -> bool:
         """Whether an entry that was signed earlier would still be the next of the own log."""
-        lane, home = self._logs.lane(entry.lane), self._ledgers.home
-        follows = lane is not None and not lane.frozen and lane.head == entry.envelope.prev
+        author_log, home = self._logs.author_log(entry.log_key), self._ledgers.home
+        follows = (
+            author_log is not None
+            and not author_log.frozen
+            and author_log.head == entry.envelope.prev
+        )
         return follows and entry.envelope.ledger == (home.ledger if home else b"")
 
     def sign(
@@ -371,7 +379,7 @@ class Admission(Component):
 
     def copied(self, turn: StepEffects, entries: list[Entry]) -> None:
         """Copies were staged: do all that follows from an entry, but for gossip."""
-        copies = self._logs.copies.lane
+        copies = self._logs.copies.log_key
         end = copies.next_seq
         self._observe(turn, entries)
         self._note_coming(turn, entries)
@@ -413,18 +421,18 @@ class Admission(Component):
         ``error`` says why others of the same request are not among them.
         """
         self._note_coming(turn, entries)
-        tips: dict[LaneKey, int] = {}
+        tips: dict[LogKey, int] = {}
         for entry in entries:
-            if entry.lane not in tips:
-                self._revocation_cutoffs.given.came(entry.lane, entry.seq, source)
-            tips[entry.lane] = entry.seq + 1
+            if entry.log_key not in tips:
+                self._revocation_cutoffs.given.came(entry.log_key, entry.seq, source)
+            tips[entry.log_key] = entry.seq + 1
             if entry.is_tombstone:
                 self._await_lost(turn, entry)
 
         def then(later: StepEffects) -> None:
-            for lane, next_seq in tips.items():
-                self._logs.settle(lane, next_seq)
-            stored = tuple((entry.lane, entry.seq, entry.raw) for entry in entries)
+            for log_key, next_seq in tips.items():
+                self._logs.settle(log_key, next_seq)
+            stored = tuple((entry.log_key, entry.seq, entry.raw) for entry in entries)
             later.notify(events.EntriesStored(tuple(entries), source))
             if request is not None:
                 count = len(entries)
@@ -432,13 +440,13 @@ class Admission(Component):
                 later.effects.append(reply)
             can_wait = home is not None and home.can_have_wait(entries)
             later.grown.append(gossip.Grew(tuple(tips.items()), stored, source, can_wait))
-            later.parts.update((e.lane, e.seq) for e in entries if e.kind == "record.part")
+            later.parts.update((e.log_key, e.seq) for e in entries if e.kind == "record.part")
             later.work = True
             self._act_on(later, entries, source)
             self._anchoring.advance(later)
 
         home = self._ledgers.home
-        pushed = source is not None and all(lane.author == source for lane in tips)
+        pushed = source is not None and all(log_key.author == source for log_key in tips)
         turn.work |= pushed  # a leader proposes them now, and a proposal may wait for them
         if pushed and home is not None and home.is_voting_soon(entries):
             turn.with_next_commit(then)

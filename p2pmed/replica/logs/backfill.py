@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
-from p2pmed.gossip.messages import LaneRange
+from p2pmed.gossip.messages import LogRange
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.transaction import Entry
 from p2pmed.quorum.certificate import VerifySignature
@@ -86,10 +86,10 @@ class Backfill(Component):
 
     def await_lost(self, turn: StepEffects, tombstone: Entry) -> None:
         """Ask for the entry behind a tombstone."""
-        self.gaps.open_hole(tombstone.lane, tombstone.seq, tombstone.seq + 1)
+        self.gaps.open_hole(tombstone.log_key, tombstone.seq, tombstone.seq + 1)
         turn.when_durable(self.fill)
 
-    def fetch_back(self, turn: StepEffects, wanted: Sequence[LaneRange]) -> None:
+    def fetch_back(self, turn: StepEffects, wanted: Sequence[LogRange]) -> None:
         """Fetch what a peer or a village's block needs and was deleted here.
 
         A peer may meet nobody else, and would have nothing of these logs any more. They go again
@@ -97,7 +97,7 @@ class Backfill(Component):
         """
         if self._expiry.days is not None or getattr(self._disk, "low", False):
             return
-        reopened = [self.gaps.reopen(each.lane, each.start, each.end) for each in wanted]
+        reopened = [self.gaps.reopen(each.log_key, each.start, each.end) for each in wanted]
         if any(reopened):
             turn.when_durable(self.fill)
 
@@ -110,9 +110,9 @@ class Backfill(Component):
 
     def _note_closed(self, turn: StepEffects) -> None:
         """Logs are whole again: who searches reads them from their beginning."""
-        for lane in self._filling.closed:
+        for log_key in self._filling.closed:
             for cursor in self._cursors:
-                self._disk.stage(Space.LOCAL, cursor + lane.to_bytes(), None)
+                self._disk.stage(Space.LOCAL, cursor + log_key.to_bytes(), None)
             turn.staged = True
         self._filling.closed.clear()
 

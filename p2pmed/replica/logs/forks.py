@@ -24,7 +24,7 @@ import msgspec
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.values import Mutable
@@ -36,7 +36,7 @@ ANSWER_MS: Final = 100
 """Between two answers to one peer: an answer costs up to a batch."""
 ROUNDS_MAX: Final = 3
 
-Wish = tuple[LaneKey, int, bytes]
+Wish = tuple[LogKey, int, bytes]
 """Log, seq and id of an entry."""
 
 
@@ -95,8 +95,10 @@ class Forks:
         search.peer = peers[search.asked % len(peers)]
         search.asked += 1
         search.until = Instant(now + ASK_MS)
-        lane, seq, entry_id = search.wish
-        ask = BranchAsk(author=lane.author, incarnation=lane.incarnation, seq=seq, id=entry_id)
+        log_key, seq, entry_id = search.wish
+        ask = BranchAsk(
+            author=log_key.author, incarnation=log_key.incarnation, seq=seq, id=entry_id
+        )
         return search.peer, ask
 
     def _next(self) -> _Search | None:
@@ -111,11 +113,11 @@ class Forks:
         if now < self._answered.get(peer, now):
             return None
         self._answered[peer] = Instant(now + ANSWER_MS)
-        lane = LaneKey(ask.author, ask.incarnation)
+        log_key = LogKey(ask.author, ask.incarnation)
         start = max(0, ask.seq + 1 - BATCH_ENTRIES_MAX)
         found: list[bytes] = []
         size = 0
-        for entry in reversed(self._logs.upper_branch(lane, start, ask.seq, ask.id)):
+        for entry in reversed(self._logs.upper_branch(log_key, start, ask.seq, ask.id)):
             size += len(entry.raw)
             if found and size > BATCH_BYTES_MAX:
                 break
@@ -134,12 +136,12 @@ class Forks:
         search = self._search
         if search is None or peer != search.peer:
             return []
-        lane, seq, entry_id = search.wish
+        log_key, seq, entry_id = search.wish
         found: list[Entry] = []
         for raw in message.entries:
-            if self._logs.stands(lane, seq, entry_id):
+            if self._logs.stands(log_key, seq, entry_id):
                 break
-            entry = self._open(raw, (lane, seq, entry_id))
+            entry = self._open(raw, (log_key, seq, entry_id))
             if entry is None:
                 break
             found.append(entry)
@@ -147,9 +149,9 @@ class Forks:
         search.until = None  # whatever came, somebody may be asked now
         if found:
             self._drop(search.wish)
-            if seq >= 0 and not self._logs.stands(lane, seq, entry_id):
-                self._logs.wanted[lane, seq, entry_id] = None
-                self._search = _Search((lane, seq, entry_id), search.asked - 1, peer)
+            if seq >= 0 and not self._logs.stands(log_key, seq, entry_id):
+                self._logs.wanted[log_key, seq, entry_id] = None
+                self._search = _Search((log_key, seq, entry_id), search.asked - 1, peer)
         return found
 
     def _open(self, raw: bytes, wish: Wish) -> Entry | None:
@@ -158,7 +160,7 @@ class Forks:
             entry = open_entry(raw, network=self._network)
         except DecodeError:
             return None
-        if (entry.lane, entry.seq, entry.id) != wish:
+        if (entry.log_key, entry.seq, entry.id) != wish:
             return None
         genuine = self._verify(entry.author, entry.signature, entry.to_be_signed)
         return entry if genuine else None

@@ -38,7 +38,7 @@ from p2pmed.ledger.transaction import (
     LOOSE_BYTES,
     Entry,
     Envelope,
-    LaneKey,
+    LogKey,
     sign_entry,
 )
 from p2pmed.mesh.copies import EntryCite, EntryTake, EntryWant
@@ -65,7 +65,7 @@ class LocalLog:
         clock: HybridClock,
         entropy: Entropy,
     ) -> None:
-        self.key = LaneKey(identity.keys.node_id, identity.incarnation)
+        self.key = LogKey(identity.keys.node_id, identity.incarnation)
         self._keys = identity.keys
         self._chain = identity.chain
         self._boot = identity.boot
@@ -90,7 +90,7 @@ class LocalLog:
         writer.key = logs[0]
         return writer
 
-    def _log_for(self, body: object) -> LaneKey:
+    def _log_for(self, body: object) -> LogKey:
         if isinstance(body, _IN_COPY_LOG):
             return copy_log_of(self.key)
         is_account = isinstance(body, Wire) and self._registry.of(body).concerns.extract
@@ -99,19 +99,19 @@ class LocalLog:
     @property
     def frozen(self) -> bool:
         """Whether this device's log forked: somebody else writes with its key."""
-        lane = self._logs.lane(self.key)
-        return lane is not None and lane.frozen
+        log_key = self._logs.author_log(self.key)
+        return log_key is not None and log_key.frozen
 
     def opening(self) -> Draft | None:
         """The log's first entry, or ``None`` if it is open already."""
-        if self._logs.lane(self.key) is not None:
+        if self._logs.author_log(self.key) is not None:
             return None
         if is_side_log(self.key):  # with boot 0 it is never taken for the device's newest log
             body = LogOpen(self._chain, b"", 0, b"", self._keys.box_public, vote_keys=(), boot=0)
             return Draft(body=body)
         mine = self._logs.of_author(self.key.author)
-        earlier = [lane for lane in mine if not is_side_log(lane.key)]
-        last = max(earlier, key=lambda lane: lane.number) if earlier else None
+        earlier = [author_log for author_log in mine if not is_side_log(author_log.key)]
+        last = max(earlier, key=lambda author_log: author_log.number) if earlier else None
         return Draft(
             body=LogOpen(
                 chain=self._chain,
@@ -147,13 +147,13 @@ class LocalLog:
         Raises ``InvalidTransaction``, ``ConfigError``, ``Conflict`` if the log forked,
         and whatever a draft's own function raises.
         """
-        lane = self._logs.lane(self.key)
-        if lane is not None and lane.frozen:
+        author_log = self._logs.author_log(self.key)
+        if author_log is not None and author_log.frozen:
             raise Conflict(
                 "this device's log forked, and takes no more transactions",
                 hint="somebody has a copy of its key: enrol the device again",
             )
-        seq, prev = (lane.next_seq, lane.head) if lane else (0, GENESIS_PREV)
+        seq, prev = (author_log.next_seq, author_log.head) if author_log else (0, GENESIS_PREV)
         seq, prev = (after[-1].seq + 1, after[-1].id) if after else (seq, prev)
         signed = [*after]
         made = [entry.id for entry in after]
@@ -208,7 +208,7 @@ class LocalLog:
         return self._entropy.token(LOOSE_BYTES)
 
 
-def shows(disk: Disk, key: LaneKey, chain: tuple[bytes, ...], network: bytes) -> bool:
+def shows(disk: Disk, key: LogKey, chain: tuple[bytes, ...], network: bytes) -> bool:
     """Whether the log ``key``, as far as its beginning is here, tells of these credentials."""
     opening = first_entry(disk, key, network)
     return opening is None or codec.convert(opening.envelope.body, LogOpen).chain == chain
@@ -217,8 +217,8 @@ def shows(disk: Disk, key: LaneKey, chain: tuple[bytes, ...], network: bytes) ->
 def last_hlc(logs: AuthorLogs, author: bytes) -> int:
     """The hybrid time of the last entry of an author's logs, or 0: the next one is later."""
     latest = 0
-    for lane in logs.of_author(author):
+    for author_log in logs.of_author(author):
         with suppress(CorruptRow):  # it is fetched again; a node starts without it
-            last = logs.entry(lane.key, lane.next_seq - 1)
+            last = logs.entry(author_log.key, author_log.next_seq - 1)
             latest = max(latest, last.envelope.hlc if last else 0)
     return latest

@@ -17,7 +17,7 @@ from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.ledger.copies import PART
 from p2pmed.ledger.history import holding
 from p2pmed.ledger.logs import ENTRIES_CACHED_MAX, AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.world import Disk, Space, rows_under
 
 NOTED: Final = b"part of "
@@ -37,7 +37,7 @@ class Subjects:
         self.logs, self._disk = logs, disk
         self._parts: set[bytes] = set()
         """Keys of the index: patient (16), number of the log (4), seq (8)."""
-        self._logs: dict[int, LaneKey] = {}
+        self._logs: dict[int, LogKey] = {}
 
     def note(self, part: Entry) -> None:
         """Record on the disk that this entry is a part, in the commit that stores it."""
@@ -50,7 +50,7 @@ class Subjects:
         in_logs = filter(None, map(self._entry, self._rows(subject, strict), repeat(strict)))
         return self.logs.with_copies(in_logs, subject, parts=False)
 
-    def places(self, subject: bytes) -> Iterator[tuple[LaneKey, int, str]]:
+    def places(self, subject: bytes) -> Iterator[tuple[LogKey, int, str]]:
         """Log, seq and type of each entry of ``about``, without reading what a seat has dropped:
         the type is then empty.
         """
@@ -58,7 +58,7 @@ class Subjects:
             if holding(self._disk, Space.ENTRY, row[16:]):
                 yield *self._place(row), ""
             elif entry := self._entry(row, strict=True):
-                yield entry.lane, entry.seq, entry.kind
+                yield entry.log_key, entry.seq, entry.kind
 
     def parts(self, subject: bytes) -> Iterator[Entry]:
         """The parts of a patient's long records. The logs may change during the iteration."""
@@ -98,10 +98,14 @@ class Subjects:
         entry = self.logs.entry(*self._place(row)) if strict else self.logs.intact(row[16:])
         if entry is None or entry.envelope.kind != PART:
             return entry
-        lane, seq, is_forked = self.logs.lane(entry.lane), entry.seq, self._is_forked(row)
+        author_log, seq, is_forked = (
+            self.logs.author_log(entry.log_key),
+            entry.seq,
+            self._is_forked(row),
+        )
         if len(self._parts) >= KNOWN_MAX:
             self._parts.clear()
-        if lane is not None and seq < lane.durable_next:
+        if author_log is not None and seq < author_log.durable_next:
             self._parts.add(row)
             if not is_forked and self._disk.get(Space.LOCAL, NOTED + row[:16] + entry.id) == b"":
                 self._recall(row[:16])
@@ -109,19 +113,21 @@ class Subjects:
 
     def _is_forked(self, row: bytes) -> bool:
         """Whether another branch may take the place."""
-        lane = self.logs.lane(self._place(row)[0])
-        return lane is not None and lane.frozen
+        log_key = self.logs.author_log(self._place(row)[0])
+        return log_key is not None and log_key.frozen
 
     def _recall(self, subject: bytes) -> None:
         """Learn where the noted parts of a patient stand, without reading them."""
         for name, _ in rows_under(self._disk, Space.LOCAL, NOTED + subject):
             if (place := self._disk.get(Space.ENTRY_ID, name)) is not None:
                 log, seq = self._place(subject + place)
-                if (lane := self.logs.lane(log)) is not None and seq < lane.durable_next:
+                if (
+                    author_log := self.logs.author_log(log)
+                ) is not None and seq < author_log.durable_next:
                     self._parts.add(subject + place)
 
-    def _place(self, row: bytes) -> tuple[LaneKey, int]:
+    def _place(self, row: bytes) -> tuple[LogKey, int]:
         number = int.from_bytes(row[16:20], "big")
         if number not in self._logs:
-            self._logs = {lane.number: lane.key for lane in self.logs}
+            self._logs = {author_log.number: author_log.key for author_log in self.logs}
         return self._logs[number], int.from_bytes(row[20:], "big")

@@ -15,7 +15,7 @@ from p2pmed.engine import Instant
 from p2pmed.errors import REQUEST_ERRORS, CorruptRow, OutOfReach
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.late_machine import EntryResume
 from p2pmed.mesh.lost_work import CLOCK_ERROR_MS, logs_to_revive
@@ -76,14 +76,14 @@ class Reviving(Component):
                 self._admission.write(turn, (draft,))
             self.deadline = self.deadline if ids else None
 
-    def _candidates(self, home: LocalLedger, lane: LaneKey, start: int, end: int) -> list[Entry]:
+    def _candidates(self, home: LocalLedger, log_key: LogKey, start: int, end: int) -> list[Entry]:
         logs = self._logs
-        witnessed = list(logs.entries(lane, start, end))
+        witnessed = list(logs.entries(log_key, start, end))
         if not witnessed:
             return []
         subjects = dict.fromkeys(filter(None, (each.envelope.subject for each in witnessed)))
         since_ms = min(each.envelope.wall for each in witnessed) - CLOCK_ERROR_MS
-        later = [*self._written_at_its_place(home, lane.author, since_ms)]
+        later = [*self._written_at_its_place(home, log_key.author, since_ms)]
         later += (entry for subject in subjects for entry in islice(logs.about(subject), ABOUT_MAX))
         verdicts = ((each, home.chain.verdict_of(each)) for each in later)
         return [

@@ -14,7 +14,7 @@ from p2pmed.engine import Instant, earliest
 from p2pmed.errors import REQUEST_ERRORS, CorruptRow, OutOfReach
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import has_copies
 from p2pmed.mesh.lost_work import STEPS_MAX, LogWitness, Received
 from p2pmed.mesh.machine import registry_under
@@ -68,13 +68,13 @@ class Witnessing(Component):
     def note_arrival(self, entries: Sequence[Entry]) -> None:
         """Stage when colleagues' entries are stored, if that is well after their own time."""
         now_ms = self._clock.wall_ms()
-        late: dict[LaneKey, int] = {}
+        late: dict[LogKey, int] = {}
         for entry in entries:
             if now_ms - entry.envelope.wall > LATE_MS and entry.author != self._me:
-                late.setdefault(entry.lane, entry.seq)
-        for lane, seq in late.items():
-            if self._shared_logs.home(lane.author) == self._scope.own_place:
-                key = _CAME + lane.to_bytes() + seq.to_bytes(8)
+                late.setdefault(entry.log_key, entry.seq)
+        for log_key, seq in late.items():
+            if self._shared_logs.home(log_key.author) == self._scope.own_place:
+                key = _CAME + log_key.to_bytes() + seq.to_bytes(8)
                 self._disk.stage(Space.LOCAL, key, max(0, now_ms).to_bytes(8))
 
     def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
@@ -95,10 +95,10 @@ class Witnessing(Component):
             return
         if has_copies(registry_under(self._registry, home.chain.rules)):
             with suppress(*REQUEST_ERRORS, OutOfReach, CorruptRow):  # the next start tries again
-                for lane, end in list(self._unstated()):
-                    self._state_end(turn, lane, end)
+                for log_key, end in list(self._unstated()):
+                    self._state_end(turn, log_key, end)
 
-    def _unstated(self) -> Iterator[tuple[LaneKey, int]]:
+    def _unstated(self) -> Iterator[tuple[LogKey, int]]:
         assert self._ledgers.home is not None
         for device in self._device_news.devices_at(self._scope.own_place):
             for log in self._logs.of_author(device):
@@ -110,18 +110,18 @@ class Witnessing(Component):
                 if end > int.from_bytes(self._disk.get(Space.LOCAL, _said(log.key)) or b""):
                     yield log.key, end
 
-    def _state_end(self, turn: StepEffects, lane: LaneKey, end: int) -> None:
-        start = max(self._anchoring.revocation_cutoffs.held_by_revoker(lane), end - READ_MAX)
-        steps = self._steps(lane, self._logs.entries(lane, start, end))
-        if steps and (last := self._logs.id_at(lane, steps[-1].end - 1)):
-            body = LogWitness(lane.author, lane.incarnation, steps)
+    def _state_end(self, turn: StepEffects, log_key: LogKey, end: int) -> None:
+        start = max(self._anchoring.revocation_cutoffs.held_by_revoker(log_key), end - READ_MAX)
+        steps = self._steps(log_key, self._logs.entries(log_key, start, end))
+        if steps and (last := self._logs.id_at(log_key, steps[-1].end - 1)):
+            body = LogWitness(log_key.author, log_key.incarnation, steps)
             self._admission.write(turn, (Draft(body=body, refs=(last,)),))
-        self._disk.stage(Space.LOCAL, _said(lane), end.to_bytes(8))
+        self._disk.stage(Space.LOCAL, _said(log_key), end.to_bytes(8))
         turn.staged = True
 
-    def _steps(self, lane: LaneKey, entries: Iterable[Entry]) -> tuple[Received, ...]:
+    def _steps(self, log_key: LogKey, entries: Iterable[Entry]) -> tuple[Received, ...]:
         """By when each entry had come; of too many, some count as late as the next."""
-        rows = rows_under(self._disk, Space.LOCAL, _CAME + lane.to_bytes())
+        rows = rows_under(self._disk, Space.LOCAL, _CAME + log_key.to_bytes())
         notes = [(int.from_bytes(seq), int.from_bytes(time)) for seq, time in rows][::-1]
         steps, latest = list[Received](), 0
         for entry in entries:
@@ -133,5 +133,5 @@ class Witnessing(Component):
         return tuple(steps[::-stride][::-1])
 
 
-def _said(lane: LaneKey) -> bytes:
-    return _SAID + lane.to_bytes()
+def _said(log_key: LogKey) -> bytes:
+    return _SAID + log_key.to_bytes()

@@ -29,13 +29,13 @@ from typing import Final
 from p2pmed.consensus.interface import Compact
 from p2pmed.engine import Instant
 from p2pmed.errors import Conflict, Invalid, OutOfReach
-from p2pmed.ledger.author_log import Lane
+from p2pmed.ledger.author_log import AuthorLog
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.block_order import ordering_of
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.stored_blocks import StoredBlock, block_time_ms
 from p2pmed.ledger.thin_blocks import spare_proofs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.quorum.certificate import Epoch
@@ -83,12 +83,12 @@ class Expiry:
         expired_ms = self._ledgers.time.wall_ms() - self.days * DAY_MS
         return block_time_ms(stored) <= max(expired_ms, self.purged_ms)
 
-    def has_entry_passed(self, lane: LaneKey, seq: int) -> bool:
+    def has_entry_passed(self, log_key: LogKey, seq: int) -> bool:
         """Whether the entry in this place may have expired."""
         home = self._ledgers.home
         if self.days is None or home is None:
             return False
-        return self.has_block_passed(home.chain.block_of(lane, seq))
+        return self.has_block_passed(home.chain.block_of(log_key, seq))
 
 
 class _Pass(Mutable):
@@ -96,8 +96,8 @@ class _Pass(Mutable):
     now_ms: int
     """The ledger's newest time; where entries expire, this node's if that is later."""
     disputed: frozenset[bytes]
-    lanes: Iterator[Lane]
-    lane: Lane | None = None
+    author_logs: Iterator[AuthorLog]
+    log_key: AuthorLog | None = None
     next_seq: int = 1
     chosen: list[Entry] = field(default_factory=list)
     asked: dict[bytes, bytes | None] = field(default_factory=dict)
@@ -148,15 +148,15 @@ class Pruning(Component):
 
     def answer(self, ask: KeepAsk) -> Kept:
         """Which entries of a stretch are here: flushed, and with the loose key unless erased."""
-        lane = LaneKey(ask.author, ask.incarnation)
+        log_key = LogKey(ask.author, ask.incarnation)
         held = bytearray(BATCH_ENTRIES_MAX // 8)
         doubtful = (
             self._key_backfill.lacks_any
         )  # else nothing need be decoded for anybody's question
         for place in range(BATCH_ENTRIES_MAX):
             seq = ask.start + place
-            if self._logs.read(lane, seq, seq + 1, bytes_max=1):
-                entry = self._logs.entry(lane, seq) if doubtful else None
+            if self._logs.read(log_key, seq, seq + 1, bytes_max=1):
+                entry = self._logs.entry(log_key, seq) if doubtful else None
                 if entry is None or not self._key_backfill.lacks(entry):
                     held[place // 8] |= 1 << place % 8
         return Kept(
@@ -203,10 +203,10 @@ class Pruning(Component):
     def receive(self, turn: StepEffects, peer: bytes, answer: Kept) -> None:
         """A keeper says what it has; what was not asked for is forgotten."""
         work = self._pass
-        if work is None or work.lane is None or not work.chosen or peer not in work.asked:
+        if work is None or work.log_key is None or not work.chosen or peer not in work.asked:
             return
-        lane = LaneKey(answer.author, answer.incarnation)
-        if (lane, answer.start) == (work.lane.key, work.next_seq):
+        log_key = LogKey(answer.author, answer.incarnation)
+        if (log_key, answer.start) == (work.log_key.key, work.next_seq):
             work.asked[peer] = answer.held
             if all(held is not None for held in work.asked.values()):
                 self._go(turn, work)
@@ -220,17 +220,19 @@ class Pruning(Component):
             self._let_go(turn, work, home)
             work.next_seq += BATCH_ENTRIES_MAX
             work.chosen, work.asked = [], {}
-        end = 0 if work.lane is None else home.chain.ordered_next(work.lane.key) - 1
+        end = 0 if work.log_key is None else home.chain.ordered_next(work.log_key.key) - 1
         if work.next_seq >= end:
-            work.lane, work.next_seq = next(work.lanes, None), 1
+            work.log_key, work.next_seq = next(work.author_logs, None), 1
             self.deadline = turn.now
-            if work.lane is None:
+            if work.log_key is None:
                 self._spare(turn, work, home)
             return
-        assert work.lane is not None
+        assert work.log_key is not None
         stop = min(end, work.next_seq + BATCH_ENTRIES_MAX)
         shortest = min(work.command.keep.values(), default=0) * DAY_MS
-        entries = () if work.lane.frozen else self._logs.entries(work.lane.key, work.next_seq, stop)
+        entries = (
+            () if work.log_key.frozen else self._logs.entries(work.log_key.key, work.next_seq, stop)
+        )
         for entry in entries:
             age_ms = self._age_ms(entry, work, home) if entry.kind in work.command.keep else -1
             if 0 <= age_ms < shortest:
@@ -246,13 +248,13 @@ class Pruning(Component):
 
     def _ask(self, turn: StepEffects, work: _Pass, home: LocalLedger) -> None:
         """Ask the keepers of what was chosen; without them, only count."""
-        assert work.lane is not None
+        assert work.log_key is not None
         copies = work.command.copies
         named = {
             node: None for entry in work.chosen for node in keepers(home.epoch, entry.id, copies)
         }
         work.asked = {} if work.command.dry else {n: None for n in named if n in self._links}
-        key = work.lane.key
+        key = work.log_key.key
         ask = KeepAsk(author=key.author, incarnation=key.incarnation, start=work.next_seq)
         for peer in work.asked:
             turn.send(peer, ask, control=False)

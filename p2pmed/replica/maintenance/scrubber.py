@@ -30,13 +30,13 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.errors import CorruptRow, CredentialError, DecodeError
-from p2pmed.ledger.author_log import Lane, place_of
+from p2pmed.ledger.author_log import AuthorLog, place_of
 from p2pmed.ledger.history import holding, near_rows
 from p2pmed.ledger.spans import places_in
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
 from p2pmed.ledger.tombstones import tombstone_for
-from p2pmed.ledger.transaction import LaneKey, sign_entry
+from p2pmed.ledger.transaction import LogKey, sign_entry
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
@@ -97,7 +97,7 @@ class Scrubbing(Component):
         self._disk = disk
         self._near = near_rows(disk)
         """What a seat has dropped is checked where it lies."""
-        self._lanes: list[Lane] = []
+        self._author_logs: list[AuthorLog] = []
         """Logs that this round has not read yet; the first from ``_seq`` on."""
         self._seq = 0
         self._parts: list[Space] = []
@@ -117,28 +117,28 @@ class Scrubbing(Component):
         """Read some entries, or rows of a ledger."""
         if not turn.due(self.deadline):
             return
-        if not self._lanes and not self._parts:
-            self._lanes, self._seq = list(self._logs), 0
+        if not self._author_logs and not self._parts:
+            self._author_logs, self._seq = list(self._logs), 0
             self._parts, self._key = list(SWEPT), b""
             turn.staged |= forget_repaired(self._disk, self._ledgers.time.wall_ms())
             self._awaited = self._wanted_blocks()
             for key in list(self._awaited)[-BLOCKS:]:
                 self._set_aside(turn, CorruptRow(Space.BLOCK.name, key))
-        while not self._lanes and self._parts:
+        while not self._author_logs and self._parts:
             self._sweep(turn)
             if self._key:  # a whole page; the ends of spaces are short
                 break
         left = ENTRIES
-        while self._lanes and left > 0:
-            lane = self._lanes[0]
-            if self._seq < lane.durable_next:
-                left -= 1 + self._look(turn, lane, self._seq) // ENTRY_BYTES
+        while self._author_logs and left > 0:
+            author_log = self._author_logs[0]
+            if self._seq < author_log.durable_next:
+                left -= 1 + self._look(turn, author_log, self._seq) // ENTRY_BYTES
                 self._seq += 1
-            if self._seq >= lane.durable_next:
-                self._lanes.pop(0)
+            if self._seq >= author_log.durable_next:
+                self._author_logs.pop(0)
                 self._seq = 0
         pause_ms = self._pace_ms
-        if not self._lanes and not self._parts:
+        if not self._author_logs and not self._parts:
             pause_ms = SOON_MS if self._left else ROUND_MS
             self._pace_ms = FIRST_MS if self._left else LATER_MS
             self._left = False
@@ -162,9 +162,9 @@ class Scrubbing(Component):
         if not self._key:
             self._parts.pop(0)
 
-    def _look(self, turn: StepEffects, lane: Lane, seq: int) -> int:
+    def _look(self, turn: StepEffects, author_log: AuthorLog, seq: int) -> int:
         """Check one entry, and return how many bytes were read."""
-        place = place_of(lane.number, seq)
+        place = place_of(author_log.number, seq)
         try:
             raw = self._near.get(Space.ENTRY, place)
             if raw is None and holding(self._near, Space.ENTRY, place):
@@ -177,9 +177,11 @@ class Scrubbing(Component):
             self.quarantine(turn, CorruptRow(Space.ENTRY.name, place))
             return 0
         snapshots = self._snapshots
-        start, end = snapshots.gaps.holes.get(lane.key, (0, 0))
+        start, end = snapshots.gaps.holes.get(author_log.key, (0, 0))
         if stub_id(raw) and stub_why(raw) is Why.AWAITED and not start <= seq < end:
-            snapshots.gaps.open_hole(lane.key, seq, seq + 1)  # it lacks, and nobody asks for it
+            snapshots.gaps.open_hole(
+                author_log.key, seq, seq + 1
+            )  # it lacks, and nobody asks for it
             turn.when_durable(snapshots.backfill.fill)
         return len(raw)
 
@@ -188,20 +190,22 @@ class Scrubbing(Component):
         if rotten.space != Space.ENTRY.name:
             return self._set_aside(turn, rotten)
         number, seq = int.from_bytes(rotten.key[:4], "big"), int.from_bytes(rotten.key[4:], "big")
-        lane = next((each for each in self._logs if each.number == number), None)
-        if lane is None or seq >= lane.next_seq:  # its key is rotten; its place is found empty
+        author_log = next((each for each in self._logs if each.number == number), None)
+        if (
+            author_log is None or seq >= author_log.next_seq
+        ):  # its key is rotten; its place is found empty
             self._disk.stage(Space.ENTRY, rotten.key, None)
             turn.staged = True
             return True
         turn.staged |= note_damage(self._disk, Space.ENTRY, rotten.key)
-        name = self._name(lane, seq)
+        name = self._name(author_log, seq)
         if name is None:
             self._left = True
             return True
         self.found += 1
         turn.notify(events.Alarm("rotten_entry", (name,), "it is fetched from a peer"))
         self._disk.stage(Space.ENTRY, rotten.key, make_stub(name, Why.AWAITED))
-        self._snapshots.gaps.open_hole(lane.key, seq, seq + 1)
+        self._snapshots.gaps.open_hole(author_log.key, seq, seq + 1)
         turn.staged = True
         turn.when_durable(self._snapshots.backfill.fill)
         return True
@@ -255,38 +259,41 @@ class Scrubbing(Component):
     def give_up(self, rows: Collection[tuple[Space, bytes]]) -> None:
         """Stage that no backup has ``rows``. An entry of this device's own gets a tombstone."""
         now = self._ledgers.time.wall_ms().to_bytes(8)
-        own = {lane.number: lane.key for lane in self._logs.of_author(self._me)}
+        own = {author_log.number: author_log.key for author_log in self._logs.of_author(self._me)}
         for space, key, note in open_notes(self._disk):
             if space not in SIGNED or (space, key) not in rows or note not in (b"", TRIED):
                 continue
-            lane = own.get(int.from_bytes(key[:4])) if space is Space.ENTRY else None
-            if lane and int.from_bytes(key[4:]):  # a log is nothing without its first entry
+            author_log = own.get(int.from_bytes(key[:4])) if space is Space.ENTRY else None
+            if author_log and int.from_bytes(key[4:]):  # a log is nothing without its first entry
                 with suppress(CorruptRow):  # the next attempt finds that repaired
-                    self._sign_tombstone(lane, key)
+                    self._sign_tombstone(author_log, key)
                     note_damage(self._disk, space, key, now)
             elif not self._links:
                 note_damage(self._disk, space, key, TRIED)
 
-    def _sign_tombstone(self, lane: LaneKey, place: bytes) -> None:
+    def _sign_tombstone(self, log_key: LogKey, place: bytes) -> None:
         logs, identity, seq = self._logs, self._ledgers.identity, int.from_bytes(place[4:])
-        prev, lost = (logs.id_at(lane, each) or b"" for each in (seq - 1, seq))
+        prev, lost = (logs.id_at(log_key, each) or b"" for each in (seq - 1, seq))
         index = rows_under(self._disk, Space.SUBJECT, b"")
         subject = next((key[:16] for key, _ in index if place in places_in(key)), b"")
-        envelope = tombstone_for(lane, seq, prev=prev, lost=lost, subject=subject)
+        envelope = tombstone_for(log_key, seq, prev=prev, lost=lost, subject=subject)
         seed, network = identity.keys.signing_seed, identity.network
-        logs.keep_branch(sign_entry(envelope, seed=seed, author=lane.author, network=network))
+        logs.keep_branch(sign_entry(envelope, seed=seed, author=log_key.author, network=network))
 
-    def _name(self, lane: Lane, seq: int) -> bytes | None:
+    def _name(self, author_log: AuthorLog, seq: int) -> bytes | None:
         """The id of the entry at ``seq``, by who follows it."""
-        if seq + 1 >= lane.next_seq:
-            return lane.head
+        if seq + 1 >= author_log.next_seq:
+            return author_log.head
         try:
-            after = self._logs.entry(lane.key, seq + 1)
+            after = self._logs.entry(author_log.key, seq + 1)
         except CorruptRow:
             return None
         if after is not None:
             return after.envelope.prev
         with suppress(CorruptRow):  # the next one is awaited too, and may never come
-            place, index = place_of(lane.number, seq), rows_under(self._disk, Space.ENTRY_ID, b"")
+            place, index = (
+                place_of(author_log.number, seq),
+                rows_under(self._disk, Space.ENTRY_ID, b""),
+            )
             return next((name for name, at in index if at == place), None)
         return None

@@ -33,7 +33,7 @@ from p2pmed.gossip.events import Grew
 from p2pmed.ledger import lthash
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.stored_blocks import STATE_SUM, StoredRows, carried_height
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.county import closed_into
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
@@ -428,13 +428,13 @@ class Snapshots(Component):
         turn.notify(events.LedgerFounded(home.ledger, home.seat))
         self._ledgers.validators.arrive(turn)
 
-    def _live(self, turn: StepEffects, placing: Placing, grown: list[tuple[LaneKey, int]]) -> None:
+    def _live(self, turn: StepEffects, placing: Placing, grown: list[tuple[LogKey, int]]) -> None:
         """The new state is durable: tell where the logs go on, and execute the tail."""
         self._placing = None
         home = self._ledgers.home
         assert home is not None
-        for lane, next_seq in grown:
-            self._logs.settle(lane, next_seq)
+        for log_key, next_seq in grown:
+            self._logs.settle(log_key, next_seq)
         if grown:
             turn.grown.append(Grew(tuple(grown), (), None))
         turn.notify(events.SnapshotPlaced(home.ledger, placing.height))

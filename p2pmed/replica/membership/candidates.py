@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection
 
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.membership import LogOpen, proves_keys
 
 Chain = tuple[bytes, ...]
@@ -34,23 +34,23 @@ class Candidates:
         self._logs = logs
         self._registry = registry
         self._roles_of = roles_of
-        self._read: dict[LaneKey, tuple[LogOpen, bool]] = {}
+        self._read: dict[LogKey, tuple[LogOpen, bool]] = {}
         """First entries of devices in sight, and whether they prove their vote keys."""
         self._roles: dict[bytes, tuple[Chain, tuple[str, ...]]] = {}
 
     def openings(self, nodes: Collection[bytes]) -> dict[bytes, LogOpen]:
         """The first entry of the newest log that is here, of those who could vote."""
-        read: dict[LaneKey, tuple[LogOpen, bool]] = {}
+        read: dict[LogKey, tuple[LogOpen, bool]] = {}
         newest: dict[bytes, tuple[LogOpen, bool]] = {}
-        for lane in self._logs:
-            author = lane.key.author
-            here = lane.next_seq if author == self._me else lane.durable_next
+        for author_log in self._logs:
+            author = author_log.key.author
+            here = author_log.next_seq if author == self._me else author_log.durable_next
             if author not in nodes or here == 0:
                 continue
-            found = self._read.get(lane.key) or self._open(lane.key)
+            found = self._read.get(author_log.key) or self._open(author_log.key)
             if found is None:
                 continue
-            read[lane.key] = found
+            read[author_log.key] = found
             if author not in newest or found[0].boot >= newest[author][0].boot:
                 newest[author] = found
         self._read = read
@@ -64,9 +64,9 @@ class Candidates:
             known = self._roles[node] = (chain, self._roles_of(chain))
         return known[1]
 
-    def _open(self, lane: LaneKey) -> tuple[LogOpen, bool] | None:
-        entry = self._logs.entry(lane, 0)
+    def _open(self, log_key: LogKey) -> tuple[LogOpen, bool] | None:
+        entry = self._logs.entry(log_key, 0)
         body = self._registry.body(entry) if entry else None
         if not isinstance(body, LogOpen):
             return None
-        return body, bool(body.vote_keys) and proves_keys(body, self._network, lane.author)
+        return body, bool(body.vote_keys) and proves_keys(body, self._network, log_key.author)

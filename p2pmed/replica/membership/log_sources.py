@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 
 RUNS_MAX: Final = 16
 """Of one log; what older ones gave counts as held."""
@@ -23,25 +23,25 @@ RUNS_MAX: Final = 16
 class LogSources:
     """``holds`` tells how far a peer said that it holds a log."""
 
-    def __init__(self, holds: Callable[[bytes, LaneKey], int]) -> None:
+    def __init__(self, holds: Callable[[bytes, LogKey], int]) -> None:
         self._holds = holds
-        self._runs: dict[LaneKey, list[tuple[bytes, int]]] = {}
+        self._runs: dict[LogKey, list[tuple[bytes, int]]] = {}
         """Peers, and the first entry that each gave in a row; empty for a file."""
 
-    def came(self, lane: LaneKey, seq: int, source: bytes | None) -> None:
+    def came(self, log_key: LogKey, seq: int, source: bytes | None) -> None:
         """Entries from ``seq`` on are stored, which ``source`` gave."""
-        runs, giver = self._runs.setdefault(lane, []), source or b""
+        runs, giver = self._runs.setdefault(log_key, []), source or b""
         if not runs or runs[-1][0] != giver:
             runs.append((giver, seq))
             del runs[:-RUNS_MAX]
 
-    def held(self, lane: LaneKey, end: int, revocation: Entry) -> int:
+    def held(self, log_key: LogKey, end: int, revocation: Entry) -> int:
         """The seq below which this node speaks for a log that is here up to ``end``."""
-        told = reversed(self._runs.get(revocation.lane, ()))
+        told = reversed(self._runs.get(revocation.log_key, ()))
         by_file = next((not giver for giver, first in told if first <= revocation.seq), False)
-        for giver, first in reversed(self._runs.get(lane, ())):
-            knew = self._holds(giver, revocation.lane) > revocation.seq if giver else by_file
-            if giver == lane.author or not knew:
+        for giver, first in reversed(self._runs.get(log_key, ())):
+            knew = self._holds(giver, revocation.log_key) > revocation.seq if giver else by_file
+            if giver == log_key.author or not knew:
                 break
             end = min(end, first)
         return end

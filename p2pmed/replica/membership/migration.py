@@ -31,7 +31,7 @@ from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.ledger.stored_blocks import STATE_SUM, DurableState
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, REFS_MAX
 from p2pmed.mesh.county import (
     BLOCKS_PER_ANCHOR_MAX,
@@ -295,7 +295,7 @@ class Migration(Component):
     def _draft(self, into: bytes, ledger: bytes, start: int, end: int) -> tuple[Draft | None, int]:
         """The import of the next blocks, and its height; ``None`` while their entries lack."""
         verdicts: list[Verdict] = []
-        tips: dict[LaneKey, bytes] = {}
+        tips: dict[LogKey, bytes] = {}
         height = start
         while height < min(end, start + BLOCKS_PER_ANCHOR_MAX):
             stored = self._ledgers.chains.block_at(ledger, height + 1)
@@ -308,7 +308,7 @@ class Migration(Component):
             if ordering is None:
                 break
             verdicts += ordering.verdicts()
-            tips |= {tip.lane: tip.id for tip in body.tips}
+            tips |= {tip.log_key: tip.id for tip in body.tips}
             height += 1
         if height == start:
             return None, start

@@ -9,23 +9,23 @@ from contextlib import suppress
 from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.news import AHEAD_MS
 from p2pmed.mesh.restore_gaps import LogGap
 
 
-def first_after(logs: AuthorLogs, log: LaneKey, time_ms: int) -> Entry | None:
+def first_after(logs: AuthorLogs, log: LogKey, time_ms: int) -> Entry | None:
     """A log's first entry that is dated after a time: by then a slow clock had been set."""
     return _first(logs, log, lambda wall: wall > time_ms)
 
 
 def first_set_back(logs: AuthorLogs, device: bytes, gap: LogGap) -> Entry | None:
     """The first entry after a restore that is dated within its gap: a fast clock had been set."""
-    log = LaneKey(device, gap.incarnation)
+    log = LogKey(device, gap.incarnation)
     return _first(logs, log, lambda wall: gap.since < wall < gap.until - AHEAD_MS)
 
 
-def _first(logs: AuthorLogs, log: LaneKey, is_set: Callable[[int], bool]) -> Entry | None:
+def _first(logs: AuthorLogs, log: LogKey, is_set: Callable[[int], bool]) -> Entry | None:
     def is_set_at(seq: int) -> bool:
         entry = logs.entry(log, seq)
         return entry is not None and is_set(entry.envelope.wall)

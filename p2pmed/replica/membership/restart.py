@@ -34,7 +34,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding, Genesis, ledger_id, sign_genesis
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stored_blocks import STATE_SUM
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.ledger_merge import admissions
@@ -270,7 +270,7 @@ class Restart(Component):
         ledger, elders = ledger_id(founding.genesis), self._ledgers.succession.elders
         if home.ledger in dict(elders(founding)):
             return True
-        own = LaneKey(self._me, self._ledgers.identity.incarnation)
+        own = LogKey(self._me, self._ledgers.identity.incarnation)
         is_ahead = self._anchoring.village_blocks.ordered_next(
             ledger, own
         ) > home.chain.ordered_next(own)
@@ -313,13 +313,13 @@ class Restart(Component):
         """Whether it has yet to reclaim what its present log has for another ledger."""
         if not (self._has_left or self._follows_own(home)):
             return False
-        if (last := self._last_reclaim) and last.seq >= home.chain.ordered_next(last.lane):
+        if (last := self._last_reclaim) and last.seq >= home.chain.ordered_next(last.log_key):
             return True
-        own = LaneKey(self._me, self._ledgers.identity.incarnation)
+        own = LogKey(self._me, self._ledgers.identity.incarnation)
         rules = registry_under(self._anchoring.registry, home.chain.rules)
         return self._has_unread(home, own) and rules is not None and reclaims(rules)
 
-    def _has_unread(self, home: LocalLedger, own: LaneKey) -> bool:
+    def _has_unread(self, home: LocalLedger, own: LogKey) -> bool:
         """Once the present log is being read, its entries for the home itself do not count."""
         raw = self._disk.get(Space.LOCAL, _READ + home.ledger + own.incarnation)
         if raw is None:
@@ -364,7 +364,7 @@ class Restart(Component):
         if spends:
             drafts = tuple(Draft(body=EntryReclaim(), refs=run) for run in runs)
             self._last_reclaim = self._write(turn, drafts)[-1]
-        for incarnation, last in {entry.lane.incarnation: entry for entry in entries}.items():
+        for incarnation, last in {entry.log_key.incarnation: entry for entry in entries}.items():
             is_present = incarnation == self._ledgers.identity.incarnation
             seq = _ALL if is_present and last.envelope.ledger == home.ledger else last.seq + 1
             self._disk.stage(Space.LOCAL, _READ + home.ledger + incarnation, seq.to_bytes(8, "big"))

@@ -22,7 +22,7 @@ from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReaso
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.author_log import (
-    Lane,
+    AuthorLog,
     accounts_log_of,
     first_entry,
     is_accounts_log,
@@ -30,7 +30,7 @@ from p2pmed.ledger.author_log import (
     rows_of,
 )
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.held_logs import LogHeld
@@ -49,7 +49,7 @@ _SOUGHT: Final = b"log ends sought"
 """Row of ``Space.LOCAL``: entries that came before there were such rows have one."""
 _PAGE: Final = 512
 
-Reached = Callable[[LaneKey], int]
+Reached = Callable[[LogKey], int]
 
 
 class RevocationCutoffs:
@@ -63,8 +63,8 @@ class RevocationCutoffs:
         network: bytes,
         logs: AuthorLogs,
         opened_by: Callable[[Entry], Member | None],
-        ordered: Callable[[bytes, Entry], Sequence[tuple[LaneKey, int]]],
-        holds: Callable[[bytes, LaneKey], int],
+        ordered: Callable[[bytes, Entry], Sequence[tuple[LogKey, int]]],
+        holds: Callable[[bytes, LogKey], int],
     ) -> None:
         self._disk = disk
         self._network = network
@@ -74,27 +74,29 @@ class RevocationCutoffs:
         self.given = LogSources(holds)
         self._found: dict[bytes, list[Entry]] = {}
         """By author."""
-        self._places: dict[bytes, tuple[LaneKey, int]] = {}
+        self._places: dict[bytes, tuple[LogKey, int]] = {}
         """By id: where each is executed, which for a copy is at its take."""
-        self._executed_in: dict[LaneKey, list[Entry]] = {}
+        self._executed_in: dict[LogKey, list[Entry]] = {}
         self._revocations: dict[bytes, list[Entry]] = {}
         """By the device that they speak of."""
-        self._accounts: dict[bytes, dict[LaneKey, int]] = {}
+        self._accounts: dict[bytes, dict[LogKey, int]] = {}
         """By author: its accounts logs, and the hybrid time at which each was opened."""
         self.some = False
         """Whether any log may wait."""
         self._load()
-        for lane in logs:
-            if is_accounts_log(lane.key) and (opening := first_entry(disk, lane.key, network)):
+        for author_log in logs:
+            if is_accounts_log(author_log.key) and (
+                opening := first_entry(disk, author_log.key, network)
+            ):
                 self._note_accounts(opening)
 
     def _load(self) -> None:
         if self._disk.get(Space.LOCAL, _SOUGHT) is None:
             names = [kind.encode("ascii") for kind in (REVOKE, HELD)]
-            for lane in self._logs:
-                for seq, raw in enumerate(rows_of(self._disk, lane, 0, lane.next_seq)):
+            for author_log in self._logs:
+                for seq, raw in enumerate(rows_of(self._disk, author_log, 0, author_log.next_seq)):
                     if raw is not None and any(name in raw for name in names):
-                        self.note(filter(None, [self._logs.entry(lane.key, seq)]))
+                        self.note(filter(None, [self._logs.entry(author_log.key, seq)]))
             self._disk.stage(Space.LOCAL, _SOUGHT, b"")
             return
         start = _ROW
@@ -102,7 +104,7 @@ class RevocationCutoffs:
             for key, _ in rows:
                 place = key[len(_ROW) :]
                 seq = int.from_bytes(place[-8:], "big")
-                for entry in self._logs.entries(LaneKey.from_bytes(place[:-8]), seq, seq + 1):
+                for entry in self._logs.entries(LogKey.from_bytes(place[:-8]), seq, seq + 1):
                     self._remember(entry)
             start = rows[-1][0] + b"\x00"
 
@@ -115,10 +117,10 @@ class RevocationCutoffs:
         noted = False
         for entry in entries:
             noted |= self.some and entry.author in self._revocations
-            noted |= is_accounts_log(entry.lane) and self._note_accounts(entry)
+            noted |= is_accounts_log(entry.log_key) and self._note_accounts(entry)
             if entry.kind in (REVOKE, HELD) and self._remember(entry):
-                lane, seq = self._logs.position(entry.id) or (entry.lane, entry.seq)
-                key = _ROW + lane.to_bytes() + seq.to_bytes(8, "big")
+                log_key, seq = self._logs.position(entry.id) or (entry.log_key, entry.seq)
+                key = _ROW + log_key.to_bytes() + seq.to_bytes(8, "big")
                 self._disk.stage(Space.LOCAL, key, b"")
                 noted = True
         return noted
@@ -127,63 +129,65 @@ class RevocationCutoffs:
         """Note when an accounts log was opened; whether its author has opened a later one."""
         opened = self._accounts.setdefault(entry.author, {})
         if entry.seq == 0:
-            opened[entry.lane] = entry.envelope.hlc
+            opened[entry.log_key] = entry.envelope.hlc
         self.some |= len(opened) > 1
-        return entry.lane in opened and opened[entry.lane] < max(opened.values())
+        return entry.log_key in opened and opened[entry.log_key] < max(opened.values())
 
     def _remember(self, entry: Entry) -> bool:
         found = self._found.setdefault(entry.author, [])
         if len(found) >= ENTRIES_MAX or any(each.id == entry.id for each in found):
             return False
         found.append(entry)
-        self._places[entry.id] = lane, _ = self._logs.executed_at(entry)
-        self._executed_in.setdefault(lane, []).append(entry)
+        self._places[entry.id] = log_key, _ = self._logs.executed_at(entry)
+        self._executed_in.setdefault(log_key, []).append(entry)
         if (body := _read(entry, Revocation)) is not None and body.subject != entry.author:
             self._revocations.setdefault(body.subject, []).append(entry)
             self.some = True
-        elif body is not None and (known := self._member(entry.lane)) is not None:
+        elif body is not None and (known := self._member(entry.log_key)) is not None:
             self.some |= Role.INSURER in known.roles  # its accounts log goes first
         return True
 
     # --- in which order entries are taken -----------------------------------------------------
 
-    def limit(self, lane: LaneKey, reached: Reached, reachable: Reached) -> int | None:
+    def limit(self, log_key: LogKey, reached: Reached, reachable: Reached) -> int | None:
         """See ``ledger/overlay.py``."""
-        opened = self._accounts.get(lane.author, {})
-        for older in (key for key, hlc in opened.items() if hlc < opened.get(lane, 0)):
+        opened = self._accounts.get(log_key.author, {})
+        for older in (key for key, hlc in opened.items() if hlc < opened.get(log_key, 0)):
             # Not for what waits for a revocation: that may wait for this log.
             end, free = self._revocation_limit(older, reached, reachable), reachable(older)
             if reached(older) < (free if end is None else min(end, free)):
-                return reached(lane)
-        return self._revocation_limit(lane, reached, reachable)
+                return reached(log_key)
+        return self._revocation_limit(log_key, reached, reachable)
 
-    def _revocation_limit(self, lane: LaneKey, reached: Reached, reachable: Reached) -> int | None:
+    def _revocation_limit(
+        self, log_key: LogKey, reached: Reached, reachable: Reached
+    ) -> int | None:
         waiting = [
-            self._end(lane, revocation)
-            for revocation in self._revocations.get(lane.author, ())
+            self._end(log_key, revocation)
+            for revocation in self._revocations.get(log_key.author, ())
             for log, seq in [self._places[revocation.id]]
-            if reached(log) <= seq and self._counts(revocation, lane)
+            if reached(log) <= seq and self._counts(revocation, log_key)
         ]
         waiting += [
             seq
-            for entry in self._executed_in.get(lane, ())
-            if (seq := self._places[entry.id][1]) >= reached(lane)
+            for entry in self._executed_in.get(log_key, ())
+            if (seq := self._places[entry.id][1]) >= reached(log_key)
             and self._is_early(entry, reached, reachable)
         ]
-        waiting.append(self._early_take(lane, reached, reachable))
+        waiting.append(self._early_take(log_key, reached, reachable))
         return min((seq for seq in waiting if seq is not None), default=None)
 
-    def _early_take(self, lane: LaneKey, reached: Reached, reachable: Reached) -> int | None:
+    def _early_take(self, log_key: LogKey, reached: Reached, reachable: Reached) -> int | None:
         """The first take of a log that names a revocation which must still wait.
 
         Each laptop that meets the county takes it, and it counts at whichever take comes first.
         """
-        start, end = reached(lane), self._logs.next_seq(lane)
-        if start >= end or not is_copy_log(lane):  # every reading of the state asks
+        start, end = reached(log_key), self._logs.next_seq(log_key)
+        if start >= end or not is_copy_log(log_key):  # every reading of the state asks
             return None
         every = (each for found in self._revocations.values() for each in found)
         early = {each.id for each in every if self._is_early(each, reached, reachable)}
-        takes = self._logs.entries(lane, start, end) if early else ()
+        takes = self._logs.entries(log_key, start, end) if early else ()
         return next((e.seq for e in takes if any(one.id in early for one in named_by(e))), None)
 
     def _is_early(self, revocation: Entry, reached: Reached, reachable: Reached) -> bool:
@@ -192,7 +196,7 @@ class RevocationCutoffs:
         if body is None:
             return False
         if body.subject == revocation.author:
-            own = accounts_log_of(revocation.lane)
+            own = accounts_log_of(revocation.log_key)
             waits = self._logs.entry(own, reached(own)) if reached(own) < reachable(own) else None
             return waits is not None and waits.envelope.hlc < revocation.envelope.hlc
         for log in self._logs.of_author(body.subject):
@@ -202,31 +206,33 @@ class RevocationCutoffs:
                     return True
         return False
 
-    def _counts(self, revocation: Entry, lane: LaneKey) -> bool:
+    def _counts(self, revocation: Entry, log_key: LogKey) -> bool:
         """Whether its author may revoke the credential with which a log was opened."""
         body, author, subject = (
             _read(revocation, Revocation),
-            self._member(revocation.lane),
-            self._member(lane),
+            self._member(revocation.log_key),
+            self._member(log_key),
         )
         if body is None or author is None or subject is None:
             return False
         return body.serial in (EVERY_SERIAL, subject.serial) and may_revoke(
-            standing(revocation.author, author), standing(lane.author, subject)
+            standing(revocation.author, author), standing(log_key.author, subject)
         )
 
-    def _member(self, lane: LaneKey) -> Member | None:
-        opening = first_entry(self._disk, lane, self._network) or self._logs.copies.opening(lane)
+    def _member(self, log_key: LogKey) -> Member | None:
+        opening = first_entry(self._disk, log_key, self._network) or self._logs.copies.opening(
+            log_key
+        )
         return self._opened_by(opening) if opening is not None else None
 
     def _end(
-        self, lane: LaneKey, revocation: Entry, asked: frozenset[bytes] = frozenset()
+        self, log_key: LogKey, revocation: Entry, asked: frozenset[bytes] = frozenset()
     ) -> int | None:
         """The first entry of a log that nobody held; ``None`` if nobody told."""
-        ends = [seq for key, seq in self._ordered(lane.author, revocation) if key == lane]
-        held = list(self._held(lane.author, revocation, asked | {revocation.id}))
+        ends = [seq for key, seq in self._ordered(log_key.author, revocation) if key == log_key]
+        held = list(self._held(log_key.author, revocation, asked | {revocation.id}))
         places = [self._logs.place(ref) for each in held for ref in each.envelope.refs]
-        ends += [place[1] + 1 for place in places if place is not None and place[0] == lane]
+        ends += [place[1] + 1 for place in places if place is not None and place[0] == log_key]
         return max(ends, default=0) if held or any(ends) else None
 
     def _held(self, device: bytes, revocation: Entry, asked: frozenset[bytes]) -> Iterator[Entry]:
@@ -252,15 +258,17 @@ class RevocationCutoffs:
         It need not be the previous entry: revocations that are written together follow all theirs.
         """
         own = LogHeld(device=device, revocation=b"")
-        in_log = (e for e in self._found.get(revocation.author, ()) if e.lane == revocation.lane)
+        in_log = (
+            e for e in self._found.get(revocation.author, ()) if e.log_key == revocation.log_key
+        )
         earlier = (e for e in in_log if e.seq < revocation.seq and _read(e, LogHeld) == own)
         return max(earlier, key=lambda each: each.seq, default=None)
 
     def _is_late(self, entry: Entry, asked: frozenset[bytes]) -> bool:
         """Whether its author was revoked itself before: two laptops may be stolen together."""
         for revocation in self._revocations.get(entry.author, ()):
-            if revocation.id not in asked and self._counts(revocation, entry.lane):
-                end = self._end(entry.lane, revocation, asked)
+            if revocation.id not in asked and self._counts(revocation, entry.log_key):
+                end = self._end(entry.log_key, revocation, asked)
                 if end is not None and entry.seq >= end:
                     return True
         return False
@@ -290,28 +298,28 @@ class RevocationCutoffs:
 
         It counts if others held it before they heard: honest work and a thief's look alike there.
         """
-        return entry.lane.author in self._revocations and any(
+        return entry.log_key.author in self._revocations and any(
             _is_theft(revocation)
-            and self._counts(revocation, entry.lane)
+            and self._counts(revocation, entry.log_key)
             and self._is_beyond(entry, revocation)
             for revocation in self._revocations[entry.author]
         )
 
     def _is_beyond(self, entry: Entry, revocation: Entry) -> bool:
         """Whether the statement that goes before a revocation ends before ``entry``."""
-        end = self._held_by_author(entry.lane, revocation)
+        end = self._held_by_author(entry.log_key, revocation)
         return end is not None and entry.seq >= end
 
-    def _held_by_author(self, lane: LaneKey, revocation: Entry) -> int | None:
-        if (said := self._statement_before(revocation, lane.author)) is None:
+    def _held_by_author(self, log_key: LogKey, revocation: Entry) -> int | None:
+        if (said := self._statement_before(revocation, log_key.author)) is None:
             return None
         places = [self._logs.place(ref) for ref in said.envelope.refs]
-        return max((place[1] + 1 for place in places if place and place[0] == lane), default=0)
+        return max((place[1] + 1 for place in places if place and place[0] == log_key), default=0)
 
-    def held_by_revoker(self, lane: LaneKey) -> int:
+    def held_by_revoker(self, log_key: LogKey) -> int:
         """How many entries of a log each of its device's revokers is known to have held."""
-        revocations = self._revocations.get(lane.author, ())
-        return min((self._held_by_author(lane, each) or 0 for each in revocations), default=0)
+        revocations = self._revocations.get(log_key.author, ())
+        return min((self._held_by_author(log_key, each) or 0 for each in revocations), default=0)
 
     # --- what this node says itself -----------------------------------------------------------
 
@@ -333,7 +341,7 @@ class RevocationCutoffs:
         heads = (self._logs.id_at(key, end - 1) for key, end in ends if end)
         return tuple(head for head in heads if head is not None)[:REFS_MAX]
 
-    def _held_here(self, log: Lane, revocation: Entry | None) -> int:
+    def _held_here(self, log: AuthorLog, revocation: Entry | None) -> int:
         """How much of a log this node held before it heard of a revocation; ``None``: its own."""
         end = log.durable_next
         return end if revocation is None else self.given.held(log.key, end, revocation)

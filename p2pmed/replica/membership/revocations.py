@@ -17,7 +17,7 @@ from p2pmed.ledger.author_log import rows_of
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.overlay import Overlay
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import TAKE
 from p2pmed.world import Disk
 
@@ -34,7 +34,7 @@ class Revocations:
         self._disk = disk
         self._logs = logs
         self._overlay = overlay
-        self._waiting: dict[LaneKey, int] = {}
+        self._waiting: dict[LogKey, int] = {}
         """Logs whose endings were not final when they were last looked for; the last one's seq."""
         self._looked: Readable | None = None
         """The state on which they were looked for."""
@@ -50,17 +50,17 @@ class Revocations:
         overlay = self._overlay()
         if self._looked is not overlay.base:  # another ledger, perhaps, in which less is final
             self._looked, self._waiting = overlay.base, dict(self._search(overlay))
-        for lane, seq in tuple(self._waiting.items()):
-            if seq < overlay.ordered_next(lane):
-                del self._waiting[lane]
+        for log_key, seq in tuple(self._waiting.items()):
+            if seq < overlay.ordered_next(log_key):
+                del self._waiting[log_key]
         ahead = any(entry.kind in ENDING for entry in self._logs.ahead.values())
         return overlay.state() if self._waiting or ahead else overlay.base
 
-    def _search(self, overlay: Overlay) -> Iterator[tuple[LaneKey, int]]:
+    def _search(self, overlay: Overlay) -> Iterator[tuple[LogKey, int]]:
         """By the name that an entry's bytes hold: a hundredth of what reading all would cost."""
-        for lane in self._logs:
-            start = overlay.ordered_next(lane.key)
-            rows = rows_of(self._disk, lane, start, lane.next_seq)
+        for author_log in self._logs:
+            start = overlay.ordered_next(author_log.key)
+            rows = rows_of(self._disk, author_log, start, author_log.next_seq)
             for seq, raw in enumerate(rows, start):
                 if raw is not None and any(name in raw for name in _NAMES):
-                    yield lane.key, seq
+                    yield author_log.key, seq

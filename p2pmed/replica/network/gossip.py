@@ -40,7 +40,7 @@ from p2pmed.gossip.overlay_messages import OverlayMessage
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.author_log import logs_beside
 from p2pmed.ledger.hlc import HybridClock
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica import events
@@ -186,7 +186,9 @@ class GossipDriver(Component):
     def _is_others(self, grew: gossip.Grew) -> bool:
         """Whether entries without a source came from a file, and were not written here."""
         own = self._admission.own_log
-        return any(lane != own and lane not in logs_beside(own) for lane, _ in grew.lanes)
+        return any(
+            log_key != own and log_key not in logs_beside(own) for log_key, _ in grew.author_logs
+        )
 
     def spread(self, turn: StepEffects, event: gossip.GossipEvent) -> None:
         """Step the gossip engine, and carry out what it asks, in order."""
@@ -200,11 +202,11 @@ class GossipDriver(Component):
                     turn.effects.append(events.DialPeer(peer, address))
                 case gossip.DropPeer(peer, reason):
                     turn.drop(peer, reason)
-                case gossip.Holds(peer, lane, next_seq):
+                case gossip.Holds(peer, log_key, next_seq):
                     turn.work = turn.work or peer in self._ledgers.validators.seats
-                    turn.notify(events.PeerHolds(peer, lane, next_seq))
-                    if lane in self._gossip.scopes.untold(peer):
-                        self._filter_server.show(turn, peer, (lane,))
+                    turn.notify(events.PeerHolds(peer, log_key, next_seq))
+                    if log_key in self._gossip.scopes.untold(peer):
+                        self._filter_server.show(turn, peer, (log_key,))
                 case gossip.LeavesOut():
                     self._shared_logs.leaves_out(turn, effect)
                     self._leaves_out(turn, effect)
@@ -278,10 +280,10 @@ def _merged(grown: Sequence[gossip.Grew]) -> list[gossip.Grew]:
     """What grew thanks to one source, as one: in the order of storing."""
     if len(grown) < 2:
         return list(grown)
-    sources: dict[bytes | None, tuple[dict[LaneKey, int], list[tuple[LaneKey, int, bytes]]]] = {}
+    sources: dict[bytes | None, tuple[dict[LogKey, int], list[tuple[LogKey, int, bytes]]]] = {}
     for grew in grown:
         tips, entries = sources.setdefault(grew.source, ({}, []))
-        tips.update(grew.lanes)
+        tips.update(grew.author_logs)
         entries.extend(grew.entries)
     urgent = {grew.source for grew in grown if not grew.can_wait}
     return [
@@ -290,6 +292,6 @@ def _merged(grown: Sequence[gossip.Grew]) -> list[gossip.Grew]:
     ]
 
 
-def _without(grew: gossip.Grew, places: set[tuple[LaneKey, int]]) -> gossip.Grew:
+def _without(grew: gossip.Grew, places: set[tuple[LogKey, int]]) -> gossip.Grew:
     entries = tuple(each for each in grew.entries if each[:2] not in places)
-    return gossip.Grew(grew.lanes, entries, grew.source)
+    return gossip.Grew(grew.author_logs, entries, grew.source)

@@ -28,7 +28,7 @@ from p2pmed.engine import Instant, earliest
 from p2pmed.errors import REQUEST_ERRORS, RemoteProtocolError
 from p2pmed.gossip.messages import Push
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.effects import StepEffects
@@ -104,7 +104,7 @@ class Reconciliation(Component):
         *,
         me: bytes,
         now: Instant,
-        unshared: Callable[[bytes], Collection[LaneKey]],
+        unshared: Callable[[bytes], Collection[LogKey]],
     ) -> None:
         self._unshared = unshared
         """The logs that this node and a peer do not have in common."""
@@ -137,7 +137,7 @@ class Reconciliation(Component):
         self._due.clear()
         self._first = Instant(now + IMPORTED_MS)
 
-    def equal(self, turn: StepEffects, peer: bytes, left_out: Collection[LaneKey]) -> None:
+    def equal(self, turn: StepEffects, peer: bytes, left_out: Collection[LogKey]) -> None:
         """A peer's frontier is ours but for some logs: compare with it, if it is time to."""
         if self._session is not None or turn.now < self._due.get(peer, self._first):
             return
@@ -179,10 +179,10 @@ class Reconciliation(Component):
 
     # --- the set ----------------------------------------------------------------------------
 
-    def _need_set(self, now: Instant, left_out: Collection[LaneKey]) -> bool:
+    def _need_set(self, now: Instant, left_out: Collection[LogKey]) -> bool:
         """Have the ids of all logs, of some only the first; ``False`` while others are in use."""
-        lanes = (self._logs.lane(lane) for lane in left_out)
-        numbers = frozenset(lane.number for lane in lanes if lane is not None)
+        author_logs = (self._logs.author_log(log_key) for log_key in left_out)
+        numbers = frozenset(log_key.number for log_key in author_logs if log_key is not None)
         if self._items is not None and numbers != self._left_out:
             if self._session is not None or self._asked:
                 return False
@@ -280,7 +280,7 @@ class Reconciliation(Component):
         size = 0
         for entry_id in ids:
             entry = self._logs.find(entry_id)
-            if entry is None or entry.seq >= self._logs.next_seq(entry.lane):
+            if entry is None or entry.seq >= self._logs.next_seq(entry.log_key):
                 continue  # not here, or not on the disk yet: a power cut could take it back
             size += len(entry.raw)
             if found and size > BATCH_BYTES_MAX:

@@ -46,9 +46,12 @@ class Followers:
         """A device's newest ``mesh.ready``."""
         found = (
             entry
-            for lane in self._logs.of_author(device)
+            for author_log in self._logs.of_author(device)
             for entry in self._logs.of_kinds(
-                lane.key, max(0, lane.next_seq - SEARCHED), lane.next_seq, (READY,)
+                author_log.key,
+                max(0, author_log.next_seq - SEARCHED),
+                author_log.next_seq,
+                (READY,),
             )
         )
         return max(found, key=lambda entry: entry.envelope.hlc, default=None)
@@ -65,8 +68,12 @@ class Followers:
         none may only be reading this one.
         """
         newest: dict[bytes, Entry] = {}
-        for lane in self._logs:
-            if entry := self._logs.entry(lane.key, lane.next_seq - 1) if lane.next_seq else None:
+        for author_log in self._logs:
+            if (
+                entry := self._logs.entry(author_log.key, author_log.next_seq - 1)
+                if author_log.next_seq
+                else None
+            ):
                 known = newest.setdefault(entry.author, entry)
                 newest[entry.author] = max(known, entry, key=lambda each: each.envelope.hlc)
         state, since, found = home.chain.state, self._clock.wall_ms() - LATELY_MS, {}

@@ -33,7 +33,7 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.overlay import Kept, Overlay
 from p2pmed.ledger.state import EmptyState, StateMachine, Verdict
 from p2pmed.ledger.stored_blocks import StoredBlock
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county import ANCHOR
 from p2pmed.mesh.departures import verdict_now
 from p2pmed.mesh.machine import MedicalMachine, registry_under
@@ -105,7 +105,7 @@ class Ledgers(Component):
         trust: Trust,
         anchoring: AnchorRounds,
         links: Linked,
-        holds: Callable[[bytes, LaneKey], int],
+        holds: Callable[[bytes, LogKey], int],
         tell_heads: Callable[[], None],
         settled: Callable[[], int | None],
         write: Callable[[StepEffects, tuple[Draft, ...]], Sequence[Entry]],

@@ -40,7 +40,7 @@ from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import StateMachine
 from p2pmed.ledger.stored_blocks import StoredBlock, block_time_ms, carried_height, next_epoch
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county import ANCHOR
 from p2pmed.mesh.ledger_merge import IMPORT
 from p2pmed.mesh.outcomes import RESUME
@@ -102,7 +102,7 @@ class LocalLedger:
         founding: Founding,
         machine: StateMachine,
         links: Collection[bytes],
-        holds: Callable[[bytes, LaneKey], int],
+        holds: Callable[[bytes, LogKey], int],
         anchoring: AnchorRounds,
         on_decided: Callable[[StepEffects, Decided], None],
         on_behind: Callable[[StepEffects, bytes | None, int], None],
@@ -160,7 +160,7 @@ class LocalLedger:
             available=self.proposing.available,
             ready=anchoring.ready,
             now=world.clock.now,
-            heard=lambda lane: max((holds(peer, lane) for peer in links), default=0),
+            heard=lambda log_key: max((holds(peer, log_key) for peer in links), default=0),
             halfway=anchoring.is_halfway,
             lacks_verdict=anchoring.lacks_verdict,
             has_failed=partial(anchoring.village_blocks.has_failed, anchoring.registry),
@@ -263,13 +263,13 @@ class LocalLedger:
         leader = self.engine.next_proposer
         if leader is None or not self.proposing.takes_offers(leader):
             return False
-        return all(map(self.proposing.fresh_end, dict.fromkeys(each.lane for each in entries)))
+        return all(map(self.proposing.fresh_end, dict.fromkeys(each.log_key for each in entries)))
 
     def can_have_wait(self, entries: Sequence[Entry]) -> bool:
         """Whether no receipt and no proposal needs the ``Have`` of these (gossip.md, 5.6)."""
         is_proposed = self.chain.is_proposed
         return self._are_ordered_without(entries) or all(
-            each.kind in self._skippable and is_proposed(each.lane, each.seq + 1)
+            each.kind in self._skippable and is_proposed(each.log_key, each.seq + 1)
             for each in entries
         )
 

@@ -27,7 +27,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.ledger.block import Body, Tip, decode_body, detach_effects
 from p2pmed.ledger.chain import Chain
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 
 EARLY_ENTRIES_MAX: Final = 64
@@ -52,7 +52,7 @@ class Proposals:
         me: bytes,
         logs: AuthorLogs,
         links: Collection[bytes],
-        holds: Callable[[bytes, LaneKey], int],
+        holds: Callable[[bytes, LogKey], int],
         clock_of: Callable[[bytes], int | None] = lambda node: None,
         is_revoked_ahead: Callable[[], bool] = bool,
     ) -> None:
@@ -82,20 +82,25 @@ class Proposals:
         """See ``Application.pending``."""
         return self.chain.pending()
 
-    def available(self, lane: LaneKey) -> int:
-        """The seq below which ``lane`` may be ordered now."""
-        if lane.author == self._me and self._is_revoked_ahead():
-            return self.chain.ordered_next(lane)
-        held = self._at_quorum(lane)
-        return max(held, self.fresh_end(lane)) if self._early else held
+    def available(self, log_key: LogKey) -> int:
+        """The seq below which ``log_key`` may be ordered now."""
+        if log_key.author == self._me and self._is_revoked_ahead():
+            return self.chain.ordered_next(log_key)
+        held = self._at_quorum(log_key)
+        return max(held, self.fresh_end(log_key)) if self._early else held
 
-    def fresh_end(self, key: LaneKey) -> int:
+    def fresh_end(self, key: LogKey) -> int:
         """The end of a log, if all of it that is not ordered may be proposed early; else 0."""
-        lane, start = self._logs.lane(key), self.chain.ordered_next(key)
+        author_log, start = self._logs.author_log(key), self.chain.ordered_next(key)
         own = key.author == self._me
-        if lane is None or lane.frozen or not start or not (own or key.author in self._links):
+        if (
+            author_log is None
+            or author_log.frozen
+            or not start
+            or not (own or key.author in self._links)
+        ):
             return 0
-        end = lane.durable_next if own else lane.next_seq
+        end = author_log.durable_next if own else author_log.next_seq
         if end - start > EARLY_ENTRIES_MAX:
             return 0
         size = sum(len(entry.raw) for entry in self._logs.entries(key, start, end))
@@ -128,10 +133,16 @@ class Proposals:
             return False
         return 1 + sum(each.node in self._links for each in epoch.validators) >= epoch.quorum
 
-    def _at_quorum(self, lane: LaneKey) -> int:
-        """The seq below which a quorum of the validators, as far as known, has stored ``lane``."""
-        own, me, holds, epoch = self._logs.next_seq(lane), self._me, self._holds, self.chain.epoch
-        held = sorted([own if v.node == me else holds(v.node, lane) for v in epoch.validators])
+    def _at_quorum(self, log_key: LogKey) -> int:
+        """The seq below which a quorum of the validators, as far as known, has stored
+        ``log_key``."""
+        own, me, holds, epoch = (
+            self._logs.next_seq(log_key),
+            self._me,
+            self._holds,
+            self.chain.epoch,
+        )
+        held = sorted([own if v.node == me else holds(v.node, log_key) for v in epoch.validators])
         return held[-epoch.quorum]
 
     # --- Raft's Bodies --------------------------------------------------------------------
@@ -141,15 +152,15 @@ class Proposals:
         return all(self._is_spread(tip) for tip in self._tips(block.content))
 
     def _is_spread(self, tip: Tip) -> bool:
-        lane = self._logs.lane(tip.lane)
-        if lane is None or lane.next_seq <= tip.seq:
+        author_log = self._logs.author_log(tip.log_key)
+        if author_log is None or author_log.next_seq <= tip.seq:
             return True  # it came into our log without its bodies, so a quorum held them
-        return self._at_quorum(tip.lane) > tip.seq
+        return self._at_quorum(tip.log_key) > tip.seq
 
     def is_held(self, block: Block, seat: int) -> bool:
         """See ``Bodies.is_held``."""
         node = self.chain.epoch.validators[seat].node
-        return all(self._holds(node, tip.lane) > tip.seq for tip in self._tips(block.content))
+        return all(self._holds(node, tip.log_key) > tip.seq for tip in self._tips(block.content))
 
     def takes_offers(self, seat: int) -> bool:
         """See ``Bodies.takes_offers``; such a seat also proposes early."""

@@ -86,7 +86,7 @@ def make_overlay(
             machine=judge,
             is_ready=is_ready,
             copy_verdict=_copy_verdict,
-            ordered_next=lambda lane: 0,
+            ordered_next=lambda log_key: 0,
             context=lambda: context(b"", 0, clock.wall_ms(), b""),
             now=clock.now,
             waits=waits,

@@ -66,8 +66,8 @@ class ValidatorReach(Component):
 
     def _is_served(self, home: LocalLedger, wall_ms: int) -> bool:
         """Whether a block has come, and none of this node's transactions is overdue."""
-        lane = self._local_log.key
-        waiting = self._logs.entry(lane, home.chain.ordered_next(lane))
+        log_key = self._local_log.key
+        waiting = self._logs.entry(log_key, home.chain.ordered_next(log_key))
         is_stalled = waiting is not None and wall_ms - waiting.envelope.wall > STALLED_MS
         return not is_stalled and self._first_head != (home.ledger, home.chain.height)
 

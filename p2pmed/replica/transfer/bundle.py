@@ -34,7 +34,7 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import DecodeError, LocalProtocolError
 from p2pmed.ledger.block_order import Ordering
-from p2pmed.ledger.transaction import LaneKey, batches
+from p2pmed.ledger.transaction import LogKey, batches
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica.transfer.bundle_frames import (
     CHECKSUM_BYTES,
@@ -45,6 +45,7 @@ from p2pmed.replica.transfer.bundle_frames import (
     PREFIX_BYTES,
     SNAPSHOT_VERSION,
     VERSION,
+    AuthorLogFrame,
     BlockFrame,
     BundleFrame,
     Counts,
@@ -52,7 +53,6 @@ from p2pmed.replica.transfer.bundle_frames import (
     FileFrame,
     FrameKind,
     HeaderFrame,
-    LaneFrame,
     LedgerFrame,
     ManifestFrame,
     OrderFrame,
@@ -69,6 +69,7 @@ __all__ = [
     "BUNDLE_FRAMES_MAX",
     "SNAPSHOT_VERSION",
     "VERSION",
+    "AuthorLogFrame",
     "BlockFrame",
     "BundleFault",
     "BundleFrame",
@@ -79,7 +80,6 @@ __all__ = [
     "CredentialFrame",
     "FileFrame",
     "HeaderFrame",
-    "LaneFrame",
     "LedgerFrame",
     "ManifestFrame",
     "OrderFrame",
@@ -142,10 +142,10 @@ class BundleWriter:
         """A credential chain."""
         return self._frame(CredentialFrame(tuple(chain)))
 
-    def lane(self, lane: LaneKey, start: int, entries: Iterable[bytes]) -> Iterable[bytes]:
+    def author_log(self, log_key: LogKey, start: int, entries: Iterable[bytes]) -> Iterable[bytes]:
         """Consecutive entries of one log, as one piece per frame."""
         for batch in batches(entries):
-            yield self._frame(LaneFrame(lane.author, lane.incarnation, start, batch))
+            yield self._frame(AuthorLogFrame(log_key.author, log_key.incarnation, start, batch))
             start += len(batch)
 
     def ledger(self, genesis: bytes) -> bytes:

@@ -18,7 +18,7 @@ import msgspec
 
 from p2pmed.ledger.block_order import Ordering
 from p2pmed.ledger.parts import StateKey
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, CREDENTIAL_CHAIN_MAX, ENTRY_BYTES_MAX, FRAME_BYTES_MAX
 from p2pmed.replica.transfer.snapshot_server import ORDERS_A_PAGE
 from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX
@@ -55,7 +55,7 @@ class FrameKind(IntEnum):
 class Counts(Wire):
     """What the writer meant to write: for progress bars; the manifest tells what it did."""
 
-    lanes: Count = 0
+    author_logs: Count = 0
     entries: Count = 0
     ledgers: Count = 0
     blocks: Count = 0
@@ -81,7 +81,7 @@ class CredentialFrame(Wire):
     ]
 
 
-class LaneFrame(Wire):
+class AuthorLogFrame(Wire):
     """Consecutive entries of one author log, from ``start``."""
 
     author: Bytes32
@@ -93,9 +93,9 @@ class LaneFrame(Wire):
     ]
 
     @property
-    def lane(self) -> LaneKey:
+    def log_key(self) -> LogKey:
         """Which author log."""
-        return LaneKey(self.author, self.incarnation)
+        return LogKey(self.author, self.incarnation)
 
 
 class LedgerFrame(Wire):
@@ -163,7 +163,7 @@ class Sealed(Wire):
 BundleFrame: TypeAlias = (
     HeaderFrame
     | CredentialFrame
-    | LaneFrame
+    | AuthorLogFrame
     | LedgerFrame
     | BlockFrame
     | FileFrame
@@ -175,7 +175,7 @@ BundleFrame: TypeAlias = (
 KINDS: Final[dict[int, tuple[type[Any], int]]] = {
     FrameKind.HEADER: (HeaderFrame, 256),
     FrameKind.CREDENTIAL: (CredentialFrame, FRAME_BYTES_MAX),
-    FrameKind.LANE: (LaneFrame, FRAME_BYTES_MAX),
+    FrameKind.LANE: (AuthorLogFrame, FRAME_BYTES_MAX),
     FrameKind.LEDGER: (LedgerFrame, FRAME_BYTES_MAX),
     FrameKind.BLOCK: (BlockFrame, FRAME_BYTES_MAX),
     FrameKind.FILE: (FileFrame, FRAME_BYTES_MAX),

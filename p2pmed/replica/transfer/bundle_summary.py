@@ -10,10 +10,11 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.ledger.copies import COPIES
-from p2pmed.ledger.transaction import LaneKey
-from p2pmed.limits import LANES_MAX
+from p2pmed.ledger.transaction import LogKey
+from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica.transfer.bundle import (
+    AuthorLogFrame,
     BlockFrame,
     BundleFault,
     BundleFrame,
@@ -22,7 +23,6 @@ from p2pmed.replica.transfer.bundle import (
     CredentialFrame,
     FileFrame,
     HeaderFrame,
-    LaneFrame,
     LedgerFrame,
     StateFrame,
 )
@@ -31,10 +31,10 @@ from p2pmed.wire import cose
 
 FILES_SHOWN_MAX: Final = 65_536
 LEDGERS_SHOWN_MAX: Final = 1_024
-"""Ledgers that a summary lists; lanes up to ``LANES_MAX``. Totals count the rest too."""
+"""Ledgers that a summary lists; lanes up to ``AUTHOR_LOGS_MAX``. Totals count the rest too."""
 
 
-class LaneSpan(Mutable):
+class LogSpan(Mutable):
     """What a bundle holds of one author log: the lowest and the next seq, and how many."""
 
     start: int
@@ -72,7 +72,7 @@ class BundleSummary(Mutable):
     foundings: int = 0
     files: dict[bytes, int] = field(default_factory=dict)
     """Bytes of attachments, tails included, by their names."""
-    lanes: dict[LaneKey, LaneSpan] = field(default_factory=dict)
+    author_logs: dict[LogKey, LogSpan] = field(default_factory=dict)
     ledgers: dict[bytes, LedgerSpan] = field(default_factory=dict)
     states: dict[bytes, StateSpan] = field(default_factory=dict)
 
@@ -94,15 +94,15 @@ def inspect_bundle(
     return summary
 
 
-def _count_entries(summary: BundleSummary, frame: LaneFrame) -> None:
+def _count_entries(summary: BundleSummary, frame: AuthorLogFrame) -> None:
     summary.entries += len(frame.entries)
     end = frame.start + len(frame.entries)
-    span = summary.lanes.get(frame.lane)
+    span = summary.author_logs.get(frame.log_key)
     if span:
         span.start, span.end = min(span.start, frame.start), max(span.end, end)
         span.entries += len(frame.entries)
-    elif len(summary.lanes) < LANES_MAX:
-        summary.lanes[frame.lane] = LaneSpan(frame.start, end, len(frame.entries))
+    elif len(summary.author_logs) < AUTHOR_LOGS_MAX:
+        summary.author_logs[frame.log_key] = LogSpan(frame.start, end, len(frame.entries))
 
 
 def _count(summary: BundleSummary, frame: BundleFrame) -> None:
@@ -113,7 +113,7 @@ def _count(summary: BundleSummary, frame: BundleFrame) -> None:
     elif isinstance(frame, FileFrame):
         if frame.file in summary.files or len(summary.files) < FILES_SHOWN_MAX:
             summary.files[frame.file] = summary.files.get(frame.file, 0) + len(frame.data)
-    elif isinstance(frame, LaneFrame) and frame.lane != COPIES:
+    elif isinstance(frame, AuthorLogFrame) and frame.log_key != COPIES:
         _count_entries(summary, frame)
     elif isinstance(frame, StateFrame):
         if not frame.start and len(summary.states) < LEDGERS_SHOWN_MAX:

@@ -19,7 +19,7 @@ from typing import Final
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.gaps import Gaps
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.replica.transfer.snapshot_server import Bodies, BodyAsk
@@ -38,7 +38,7 @@ class Filling:
         gaps: Gaps,
         network: bytes,
         verify: VerifySignature,
-        has_expired: Callable[[LaneKey, int], bool] = lambda lane, seq: False,
+        has_expired: Callable[[LogKey, int], bool] = lambda log_key, seq: False,
     ) -> None:
         self._has_expired = has_expired
         self._gaps = gaps
@@ -47,14 +47,14 @@ class Filling:
         self._peers: dict[bytes, bool] = {}
         """Whether its pass is over."""
         self._asked: tuple[bytes, BodyAsk] | None = None
-        self._cursor: tuple[LaneKey, int] | None = None
+        self._cursor: tuple[LogKey, int] | None = None
         """The log that is looked through, and below which seq."""
         self._missed = False
         """Whether something of that log was not to be had in this pass."""
         self._anew = False
         """Whether holes were opened since the pass began: it may have gone by them."""
         self.deadline: Instant | None = None
-        self.closed: list[LaneKey] = []
+        self.closed: list[LogKey] = []
         """Logs that were completed since somebody looked."""
 
     def is_busy(self, now: Instant) -> bool:
@@ -105,28 +105,31 @@ class Filling:
     def _next(self, peer: bytes) -> BodyAsk | None:
         """What to ask ``peer`` for; ``None`` if its pass ended, or there is more to look at."""
         for _ in range(LOOKS_MAX):
-            lanes = sorted(self._gaps.holes)
+            author_logs = sorted(self._gaps.holes)
             if self._cursor is None:
-                self._begin(lanes[0])
+                self._begin(author_logs[0])
             assert self._cursor is not None
-            lane, below = self._cursor
-            start = self._gaps.holes[lane][0]
+            log_key, below = self._cursor
+            start = self._gaps.holes[log_key][0]
             if below > start:
-                seq, below = self._gaps.highest(lane, start, below)
-                self._cursor = lane, below
+                seq, below = self._gaps.highest(log_key, start, below)
+                self._cursor = log_key, below
                 if seq is not None:
                     low = max(start, seq + 1 - BATCH_ENTRIES_MAX)
                     return BodyAsk(
-                        author=lane.author, incarnation=lane.incarnation, start=low, end=seq + 1
+                        author=log_key.author,
+                        incarnation=log_key.incarnation,
+                        start=low,
+                        end=seq + 1,
                     )
                 continue
             if self._anew:
-                self._begin(lanes[0])
+                self._begin(author_logs[0])
                 continue
             if not self._missed:
-                self._gaps.close_hole(lane)
-                self.closed.append(lane)
-            after = [each for each in lanes if each > lane]
+                self._gaps.close_hole(log_key)
+                self.closed.append(log_key)
+            after = [each for each in author_logs if each > log_key]
             if not after:
                 self._cursor = None
                 self._peers[peer] = True
@@ -134,8 +137,8 @@ class Filling:
             self._begin(after[0])
         return None
 
-    def _begin(self, lane: LaneKey) -> None:
-        self._cursor = lane, self._gaps.holes[lane][1]
+    def _begin(self, log_key: LogKey) -> None:
+        self._cursor = log_key, self._gaps.holes[log_key][1]
         self._missed = self._anew = False
 
     def hear(
@@ -147,9 +150,9 @@ class Filling:
         """
         if self._asked is None or self._asked[0] != peer or self._cursor is None:
             return []
-        lane, _ = self._cursor
+        log_key, _ = self._cursor
         ask = self._asked[1]
-        if (answer.author, answer.incarnation) != (lane.author, lane.incarnation):
+        if (answer.author, answer.incarnation) != (log_key.author, log_key.incarnation):
             return []
         self._asked, self.deadline = None, now
         if answer.end != ask.end or not answer.entries:
@@ -160,20 +163,20 @@ class Filling:
         for number, raw in enumerate(answer.entries):
             if not raw:
                 seq = answer.end - 1 - number
-                if is_last and self._has_expired(lane, seq) and self._gaps.awaits(lane, seq):
-                    self._gaps.give_up(lane, seq)
-                self._missed = self._missed or self._gaps.awaits(lane, seq)
+                if is_last and self._has_expired(log_key, seq) and self._gaps.awaits(log_key, seq):
+                    self._gaps.give_up(log_key, seq)
+                self._missed = self._missed or self._gaps.awaits(log_key, seq)
                 continue
             entry = kept(open_entry(raw, network=self._network))
-            if (entry.lane, entry.seq) != (lane, answer.end - 1 - number):
+            if (entry.log_key, entry.seq) != (log_key, answer.end - 1 - number):
                 raise DecodeError("an entry that was not asked for")
             if not self._verify(entry.author, entry.signature, entry.to_be_signed):
                 raise DecodeError("a signature that does not hold")
             if self._gaps.fill(entry):
                 filled.append(entry)
-            elif self._gaps.awaits(lane, entry.seq):
+            elif self._gaps.awaits(log_key, entry.seq):
                 self._missed = True
-        self._cursor = lane, max(ask.start, answer.end - len(answer.entries))
+        self._cursor = log_key, max(ask.start, answer.end - len(answer.entries))
         return filled
 
     def take(self, raws: Sequence[bytes], kept: Callable[[Entry], Entry]) -> list[Entry]:
@@ -184,14 +187,14 @@ class Filling:
                 entry = kept(open_entry(raw, network=self._network))
             except DecodeError:
                 continue  # who takes in the rest of the file says so
-            low, high = self._gaps.holes.get(entry.lane, (0, 0))
+            low, high = self._gaps.holes.get(entry.log_key, (0, 0))
             genuine = low <= entry.seq < high and self._verify(
                 entry.author, entry.signature, entry.to_be_signed
             )
             if genuine and self._gaps.fill(entry):
                 filled.append(entry)
-        for lane in dict.fromkeys(entry.lane for entry in filled):
-            busy = self._cursor is not None and self._cursor[0] == lane  # that pass closes it
-            if not busy and self._gaps.shrink(lane):
-                self.closed.append(lane)
+        for log_key in dict.fromkeys(entry.log_key for entry in filled):
+            busy = self._cursor is not None and self._cursor[0] == log_key  # that pass closes it
+            if not busy and self._gaps.shrink(log_key):
+                self.closed.append(log_key)
         return filled

@@ -31,7 +31,7 @@ from p2pmed.ledger.block_order import Ordering, ordering_of
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.parts import HeldState, PartRef, Read, StateKey, pack, read_part
 from p2pmed.ledger.stored_blocks import STORED_BYTES_MAX, StoredBlock, StoredRows
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX, PEERS_MAX
 from p2pmed.values import Value, field
 from p2pmed.wire import codec
@@ -282,12 +282,12 @@ class Giving:
         return Orders(ledger=ask.ledger, orders=tuple(orders))
 
     def _bodies(self, ask: BodyAsk) -> Bodies:
-        lane = LaneKey(ask.author, ask.incarnation)
+        log_key = LogKey(ask.author, ask.incarnation)
         found: list[bytes] = []
         size = 0
-        end = min(ask.end, self._logs.next_seq(lane))
+        end = min(ask.end, self._logs.next_seq(log_key))
         for seq in range(end - 1, max(ask.start, end - BATCH_ENTRIES_MAX) - 1, -1):
-            raws = self._logs.read(lane, seq, seq + 1, bytes_max=1)
+            raws = self._logs.read(log_key, seq, seq + 1, bytes_max=1)
             size += len(raws[0]) if raws else 1
             if found and size > BODIES_BYTES_MAX:
                 break

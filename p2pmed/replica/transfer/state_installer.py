@@ -19,7 +19,7 @@ from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.parts import PartRef, Row
 from p2pmed.ledger.stored_blocks import STATE_SUM, StoredRows
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.transfer.state_parts import kept_rows
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
@@ -63,7 +63,7 @@ class Placing:
         self._logs = logs
         self._gaps = gaps
         self._state = StoredRows(disk, self.ledger)
-        self._tips: dict[LaneKey, tuple[int, bytes]] = {}
+        self._tips: dict[LogKey, tuple[int, bytes]] = {}
         self._parts = self._one_by_one()
 
     @staticmethod
@@ -87,8 +87,8 @@ class Placing:
             self._replace(start, end, rows)
             for key, value in rows:
                 if key.startswith(TIP_ROWS):
-                    lane = LaneKey.from_bytes(key[len(TIP_ROWS) :])
-                    self._tips[lane] = int.from_bytes(value[:8], "big"), value[8:]
+                    log_key = LogKey.from_bytes(key[len(TIP_ROWS) :])
+                    self._tips[log_key] = int.from_bytes(value[:8], "big"), value[8:]
             yield True
 
     def _replace(self, start: bytes, end: bytes | None, rows: list[Row]) -> None:
@@ -112,11 +112,11 @@ class Placing:
                 break
         return found
 
-    def _is_beside(self, key: LaneKey, seq: int, entry_id: bytes) -> bool:
+    def _is_beside(self, key: LogKey, seq: int, entry_id: bytes) -> bool:
         """Whether the entry is here in another branch of a forked log: no stub leads to it."""
         return self._disk.get(Space.FORK, fork_key(key, seq, entry_id)) is not None
 
-    def finish(self) -> list[tuple[LaneKey, int]]:
+    def finish(self) -> list[tuple[LogKey, int]]:
         """Stage what makes it the state; the logs that go on further up, and from where."""
         row = self._row
         total = row.total + row.height.to_bytes(8, "big")
@@ -126,7 +126,7 @@ class Placing:
             self._disk.stage(Space.PART, part.hash, None)
         grown = []
         for key, (next_seq, last) in self._tips.items():
-            log = self._logs.lane(key)
+            log = self._logs.author_log(key)
             assert log is not None  # its first entry is here, or nothing would be in place
             if log.next_seq < next_seq and not self._is_beside(key, next_seq - 1, last):
                 self._gaps.open_hole(key, log.next_seq, next_seq)

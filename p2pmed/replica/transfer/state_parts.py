@@ -39,7 +39,7 @@ from p2pmed.ledger.inheritance import bequeath
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.parts import Part, PartRef, Read, Row, open_part, pack, read_part
 from p2pmed.ledger.stored_blocks import StoredBlock
-from p2pmed.ledger.transaction import LOST, LaneKey
+from p2pmed.ledger.transaction import LOST, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.hashing import hash_bytes
@@ -187,29 +187,29 @@ class Gathering:
 
         ``False`` if one of its logs has not begun here. Raises ``Forked``.
         """
-        if any(self._logs.lane(tip.lane) is None for tip in body.tips):
+        if any(self._logs.author_log(tip.log_key) is None for tip in body.tips):
             return False
         starts = [first_seq(self._disk, ledger, tip) for tip in body.tips]
         if not all(
-            self._connects(tip.lane, seq) for tip, seq in zip(body.tips, starts, strict=True)
+            self._connects(tip.log_key, seq) for tip, seq in zip(body.tips, starts, strict=True)
         ):
             raise Forked
         missing = False
         placed = list(check_ordering(ordering, body, starts))
         lost = {each.index: each.other for each in ordering.refused if each.code == LOST}
         for index, (tip, seq, ordered) in enumerate(placed):
-            log, entry_id = self._logs.lane(tip.lane), lost.get(index) or ordered
+            log, entry_id = self._logs.author_log(tip.log_key), lost.get(index) or ordered
             assert log is not None
             if seq < log.next_seq:
-                if self._logs.id_at(tip.lane, seq) != entry_id:
+                if self._logs.id_at(tip.log_key, seq) != entry_id:
                     raise Forked
-                missing = missing or self._logs.entry(tip.lane, seq) is None
+                missing = missing or self._logs.entry(tip.log_key, seq) is None
                 continue
             missing = True
             self._logs.stage_stub(place_of(log.number, seq), entry_id)
         height = ordering.height.to_bytes(8, "big")
         for tip in body.tips:
-            key = ledger + tip.lane.to_bytes() + tip.seq.to_bytes(8, "big")
+            key = ledger + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")
             self._disk.stage(Space.TIP, key, height)
         if missing:
             self._disk.stage(Space.ORDER, ledger + height, codec.encode(ordering))
@@ -218,16 +218,16 @@ class Gathering:
             self._disk.stage(Space.VERDICT, ledger + name, verdict)
         return True
 
-    def _connects(self, lane: LaneKey, start: int) -> bool:
+    def _connects(self, log_key: LogKey, start: int) -> bool:
         """Whether the log that is here goes on to ``start`` as its ledger ordered it.
 
         Of a forked log the ledger may have ordered a branch that stands beside the log.
         """
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         assert log is not None  # looked at before
         if not log.frozen or start < log.next_seq:
             return True  # in the second case the names are compared
-        key = TIP_ROWS + lane.to_bytes()
+        key = TIP_ROWS + log_key.to_bytes()
         rows, _ = self._own(key, 1)
         if not rows or rows[0][0] != key or int.from_bytes(rows[0][1][:8], "big") != start:
             return True  # stubs that were laid before lead there

@@ -23,7 +23,7 @@ from p2pmed.engine import DeadlineReached, Instant
 from p2pmed.gossip import events
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import GossipEvent
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.testing.bounds import overgrown
 from p2pmed.testing.clock import seeded
 
@@ -33,22 +33,22 @@ from p2pmed.testing.clock import seeded
 class Logs:
     """The author logs of one node: how far each reaches. All nodes share the entries."""
 
-    def __init__(self, entries: dict[LaneKey, list[bytes]]) -> None:
-        self.next: dict[LaneKey, int] = {}
+    def __init__(self, entries: dict[LogKey, list[bytes]]) -> None:
+        self.next: dict[LogKey, int] = {}
         self._entries = entries
 
-    def frontier(self) -> Sequence[tuple[LaneKey, int]]:
+    def frontier(self) -> Sequence[tuple[LogKey, int]]:
         """See ``LogStore``."""
         return sorted(self.next.items())
 
-    def next_seq(self, lane: LaneKey) -> int:
+    def next_seq(self, log_key: LogKey) -> int:
         """See ``LogStore``."""
-        return self.next.get(lane, 0)
+        return self.next.get(log_key, 0)
 
-    def read(self, lane: LaneKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
+    def read(self, log_key: LogKey, start: int, end: int, *, bytes_max: int) -> list[bytes]:
         """See ``LogStore``."""
         most = max(1, bytes_max // 4)
-        return self._entries[lane][start : min(end, self.next.get(lane, 0), start + most)]
+        return self._entries[log_key][start : min(end, self.next.get(log_key, 0), start + most)]
 
 
 class LightNode:
@@ -70,18 +70,18 @@ class LightNode:
         "wake_at",
     )
 
-    def __init__(self, number: int, seed: int, entries: dict[LaneKey, list[bytes]]) -> None:
+    def __init__(self, number: int, seed: int, entries: dict[LogKey, list[bytes]]) -> None:
         self.number = number
         self.key = blake2b(f"{seed}/{number}".encode(), digest_size=32).digest()
-        self.lane = LaneKey(self.key, bytes(16))
+        self.log_key = LogKey(self.key, bytes(16))
         self.logs = Logs(entries)
         self.engine: GossipEngine | None = None
         self.book: PeerBook | None = None
         self.life = 0
         self.links: dict[bytes, int] = {}
         """Peer -> number of the channel that this node believes in."""
-        self.arriving: dict[LaneKey, int] = {}
-        self.staged: list[tuple[LaneKey, int, bytes, bytes | None]] = []
+        self.arriving: dict[LogKey, int] = {}
+        self.staged: list[tuple[LogKey, int, bytes, bytes | None]] = []
         self.wake_at: int | None = None
         self.due: int | None = None
         self.book_due: int | None = None
@@ -110,12 +110,12 @@ class World:
         self.cell = cell
         self.violations: list[str] = []
         self.trace = blake2b(digest_size=16)
-        self.entries: dict[LaneKey, list[bytes]] = {}
+        self.entries: dict[LogKey, list[bytes]] = {}
         self.nodes = [LightNode(number, seed, self.entries) for number in range(count)]
         self.by_key = {node.key: node for node in self.nodes}
         self.groups = [0] * count
         """Only nodes of one group reach each other."""
-        self.written: list[tuple[LaneKey, int]] = []
+        self.written: list[tuple[LogKey, int]] = []
         """Every entry, by its number."""
         self.hops: list[bytearray] = []
         """By entry and node: its way there, counted from 1 at the author; 0: it is not there."""
@@ -147,7 +147,7 @@ class World:
             store=node.logs,
             rng=rng,
             now=Instant(self.now),
-            arriving=lambda lane: node.arriving.get(lane, 0),
+            arriving=lambda log_key: node.arriving.get(log_key, 0),
         )
         if self.cell:
             node.book = PeerBook(own_key=node.key, rng=rng)
@@ -209,19 +209,19 @@ class World:
 
     def write(self, node: LightNode, count: int = 1) -> None:
         """The node writes entries, durable at once."""
-        lane = node.lane
-        start = node.logs.next_seq(lane)
-        log = self.entries.setdefault(lane, [])
+        log_key = node.log_key
+        start = node.logs.next_seq(log_key)
+        log = self.entries.setdefault(log_key, [])
         for seq in range(start, start + count):
             log.append(len(self.written).to_bytes(4, "big"))
-            self.written.append((lane, seq))
+            self.written.append((log_key, seq))
             self.hops.append(bytearray(len(self.nodes)))
             self.hops[-1][node.number] = 1
             self.payloads.append(0)
             self.last_at.append(self.now)
-        node.logs.next[lane] = node.arriving[lane] = start + count
-        entries = tuple((lane, seq, log[seq]) for seq in range(start, start + count))
-        self._step(node, events.Grew(((lane, start + count),), entries, None))
+        node.logs.next[log_key] = node.arriving[log_key] = start + count
+        entries = tuple((log_key, seq, log[seq]) for seq in range(start, start + count))
+        self._step(node, events.Grew(((log_key, start + count),), entries, None))
 
     def _take(self, node: LightNode, source: bytes, raws: Sequence[bytes]) -> None:
         """Check and stage what came, as the intake of a node does."""
@@ -229,14 +229,14 @@ class World:
         flush = not node.staged
         for raw in raws:
             number = int.from_bytes(raw, "big")
-            lane, seq = self.written[number]
-            due = node.arriving.get(lane, 0)
+            log_key, seq = self.written[number]
+            due = node.arriving.get(log_key, 0)
             if seq > due:
-                self._later(node, 0, events.Gap(lane, due, seq, source))
+                self._later(node, 0, events.Gap(log_key, due, seq, source))
                 return
             if seq == due:
-                node.arriving[lane] = seq + 1
-                node.staged.append((lane, seq, raw, source))
+                node.arriving[log_key] = seq + 1
+                node.staged.append((log_key, seq, raw, source))
                 self.hops[number][node.number] = min(255, self.hops[number][sender] + 1)
         if flush and node.staged:
             self._later(node, FLUSH_MS, None)
@@ -244,13 +244,13 @@ class World:
     def _flush(self, node: LightNode) -> None:
         """What was staged is durable; one event for what one source gave."""
         staged, node.staged = node.staged, []
-        sources: dict[bytes | None, list[tuple[LaneKey, int, bytes]]] = {}
-        for lane, seq, raw, source in staged:
-            node.logs.next[lane] = seq + 1
+        sources: dict[bytes | None, list[tuple[LogKey, int, bytes]]] = {}
+        for log_key, seq, raw, source in staged:
+            node.logs.next[log_key] = seq + 1
             self.last_at[int.from_bytes(raw, "big")] = self.now
-            sources.setdefault(source, []).append((lane, seq, raw))
+            sources.setdefault(source, []).append((log_key, seq, raw))
         for source, entries in sources.items():
-            tips = {lane: seq + 1 for lane, seq, _ in entries}
+            tips = {log_key: seq + 1 for log_key, seq, _ in entries}
             self._step(node, events.Grew(tuple(tips.items()), tuple(entries), source))
 
     # --- running -----------------------------------------------------------------------------

@@ -78,7 +78,7 @@ class Village:
                 each.device for erasing in node.erasure.known(patient) for each in erasing.waiting
             }
             and node.inner.replica.logs.next_seq(node.inner.replica.local_log.key)
-            == node.inner.replica.logs.lane(node.inner.replica.local_log.key).next_seq
+            == node.inner.replica.logs.author_log(node.inner.replica.local_log.key).next_seq
             for node in self.all
         )
 

@@ -43,8 +43,8 @@ def standing_with(node: Node, patient: bytes) -> set[bytes]:
 def known_to_all(node: Node) -> set[bytes]:
     """Values that belong to devices, facilities and people of the staff, and name no patient."""
     found: set[bytes] = set()
-    for lane in node.inner.replica.logs:
-        for entry in node.inner.replica.logs.entries(lane.key, 0, lane.next_seq):
+    for log_key in node.inner.replica.logs:
+        for entry in node.inner.replica.logs.entries(log_key.key, 0, log_key.next_seq):
             found.add(entry.author)
             if not entry.envelope.subject:
                 found.update({entry.id}, values(entry.envelope.body))

@@ -123,11 +123,11 @@ class World:
     async def meet(self) -> None:
         for source in self.nodes.values():
             logs = source.inner.replica.logs
-            for lane, end in logs.frontier():
+            for log_key, end in logs.frontier():
                 for target in self.nodes.values():
-                    have = target.inner.replica.logs.next_seq(lane)
+                    have = target.inner.replica.logs.next_seq(log_key)
                     if have < end:
-                        await target.import_entries(logs.read(lane, have, end, bytes_max=2**30))
+                        await target.import_entries(logs.read(log_key, have, end, bytes_max=2**30))
         for node in self.nodes.values():
             await node.catch_up()
 

@@ -11,11 +11,11 @@ from p2pmed.app.verify import Findings, audit_bundle
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.genesis import Founding
 from p2pmed.replica.transfer.bundle import (
+    AuthorLogFrame,
     BlockFrame,
     BundleFrame,
     BundleReader,
     HeaderFrame,
-    LaneFrame,
     LedgerFrame,
     ManifestFrame,
 )
@@ -65,7 +65,7 @@ def test_a_bundle_with_a_fork(lived_in: Path) -> None:
     """The evidence of a fork is a frame of its own, and is no fault of the bundle."""
     path = lived_in.parent / "forked.bundle"
     assert told(audit_bundle(path)) == ""
-    spans = [(f.lane, f.start) for f in frames_of(path) if isinstance(f, LaneFrame)]
+    spans = [(f.log_key, f.start) for f in frames_of(path) if isinstance(f, AuthorLogFrame)]
     assert len(spans) == 3
 
 
@@ -94,22 +94,26 @@ def test_torn(bundle: Path, tmp_path: Path, share: float) -> None:
 
 def change_entry(frames: list[BundleFrame]) -> list[BundleFrame]:
     """A flipped bit in the signature of an entry."""
-    at = next(i for i, f in enumerate(frames) if isinstance(f, LaneFrame) and len(f.entries) > 3)
+    at = next(
+        i for i, f in enumerate(frames) if isinstance(f, AuthorLogFrame) and len(f.entries) > 3
+    )
     frame = frames[at]
-    assert isinstance(frame, LaneFrame)
+    assert isinstance(frame, AuthorLogFrame)
     entries = list(frame.entries)
     entries[2] = flipped(entries[2], len(entries[2]) - 9)
-    frames[at] = LaneFrame(frame.author, frame.incarnation, frame.start, tuple(entries))
+    frames[at] = AuthorLogFrame(frame.author, frame.incarnation, frame.start, tuple(entries))
     return frames
 
 
 def drop_entry(frames: list[BundleFrame]) -> list[BundleFrame]:
     """An entry left out in the middle."""
-    at = next(i for i, f in enumerate(frames) if isinstance(f, LaneFrame) and len(f.entries) > 3)
+    at = next(
+        i for i, f in enumerate(frames) if isinstance(f, AuthorLogFrame) and len(f.entries) > 3
+    )
     frame = frames[at]
-    assert isinstance(frame, LaneFrame)
+    assert isinstance(frame, AuthorLogFrame)
     kept = frame.entries[:2] + frame.entries[3:]
-    frames[at] = LaneFrame(frame.author, frame.incarnation, frame.start, kept)
+    frames[at] = AuthorLogFrame(frame.author, frame.incarnation, frame.start, kept)
     return frames
 
 

@@ -45,7 +45,7 @@ async def test_a_step_reads_few_calls_if_they_are_long(tmp_path, monkeypatch):
 async def test_the_answer_of_a_call_that_is_fetched_again_after_damage_stays(tmp_path):
     async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Counter) as node:
         entry, desk = (await calls(node, 2))[0].entry, node.desk
-        place = place_of(desk.logs.lane(entry.lane).number, entry.seq)
+        place = place_of(desk.logs.author_log(entry.log_key).number, entry.seq)
         desk.disk.stage(Space.ENTRY, place, make_stub(entry.id, Why.AWAITED))
         desk.logs.forget(entry.id)
         assert node.find(entry.id) is None

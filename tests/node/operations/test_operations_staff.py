@@ -120,8 +120,8 @@ async def test_the_first_qualification_names_whom_it_stops(opened: Any, ask: Any
     await node.patients.add(note, patient=patient)
     people = {file.name: file.person.hex() for file in node.sessions._staff()}
     logs = node.inner.replica.logs
-    for lane, end in logs.frontier():
-        await hospital.import_entries(logs.read(lane, 0, end, bytes_max=2**30))
+    for log_key, end in logs.frontier():
+        await hospital.import_entries(logs.read(log_key, 0, end, bytes_max=2**30))
     asked = {"person": people["Ma Aye"], "scopes": ["record"]}
     told = (await ask(hospital, "qual.stops", **asked))["stops"]
     scopes = {each["person"]: each["scopes"] for each in told}

@@ -63,7 +63,7 @@ async def test_what_a_stick_brings_is_put_where_it_lacks(
     place = disk.get(Space.ENTRY_ID, lacking.id)
     assert place is not None
     disk.stage(Space.ENTRY, place, make_stub(lacking.id, Why.AWAITED))
-    gaps.open_hole(lacking.lane, lacking.seq, lacking.seq + 1)
+    gaps.open_hole(lacking.log_key, lacking.seq, lacking.seq + 1)
     assert two.find(lacking.id) is None
     await export_bundle(two, tmp_path / "other")  # ends, and says what it can
     await import_bundle(two, stick)

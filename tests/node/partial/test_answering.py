@@ -91,7 +91,7 @@ def test_a_village_learns_which_of_its_transactions_the_county_refused(county):
     assert b"revived entries" in only
     later = county.write(mu)
     assert not known.is_known(later)
-    assert known.thing().arguments == (later.lane.to_bytes() + later.seq.to_bytes(8), only)
+    assert known.thing().arguments == (later.log_key.to_bytes() + later.seq.to_bytes(8), only)
 
 
 @pytest.mark.parametrize("code", [None, Rejection.REFERENCE_MISSING])
@@ -109,8 +109,8 @@ def test_verdicts_end_before_a_transaction_that_may_still_be_executed(county, mo
 
     def reached():
         look_up = county.office.core.questions.answering.look_up
-        [row] = look_up(county_verdicts.TOPIC, (last.lane.to_bytes() + bytes(8),)).content().rows
-        assert row.key == RESULT + last.lane.to_bytes()
+        [row] = look_up(county_verdicts.TOPIC, (last.log_key.to_bytes() + bytes(8),)).content().rows
+        assert row.key == RESULT + last.log_key.to_bytes()
         return int.from_bytes(row.value)
 
     monkeypatch.setattr(ledgers, "final_verdict", verdict)

@@ -107,7 +107,7 @@ def test_only_a_members_own_statement_whose_entries_are_here_is_news(county, fla
         county.revoke(tam)
     county.office.clock.offset_ms += DAY_MS
     before, now = office.device_news.time_of(tam.key), county.office.clock.wall_ms()
-    ends = (mark(last.lane, last.seq + 1 + (flaw == "entry missing")),)
+    ends = (mark(last.log_key, last.seq + 1 + (flaw == "entry missing")),)
     signed = signed_answers.sign(
         identity, LOG_ENDS, LogEnds(now + DAY_MS * (flaw == "clock ahead"), ends)
     )

@@ -20,8 +20,8 @@ def asked_of(county, node, peer, **link):
     return [message for _, message in sent(turn)]
 
 
-def is_told(county, village, lane):
-    return lane not in county.office.core.gossip.scopes.untold(village.key)
+def is_told(county, village, log_key):
+    return log_key not in county.office.core.gossip.scopes.untold(village.key)
 
 
 def test_a_village_asks_counties_and_far_places_to_filter_but_not_its_neighbours(county):
@@ -80,9 +80,9 @@ def test_a_new_log_is_shown_to_its_own_place_or_to_all(county):
     for node in (laptop, maker):
         county.keep_apart(node, mu, tam)
         county.publish(node)
-    lanes = [laptop.core.own_log, maker.core.own_log, county.office.core.own_log]
-    assert [is_told(county, mu, each) for each in lanes] == [True, True, True]
-    assert [is_told(county, tam, each) for each in lanes] == [False, True, True]
+    author_logs = [laptop.core.own_log, maker.core.own_log, county.office.core.own_log]
+    assert [is_told(county, mu, each) for each in author_logs] == [True, True, True]
+    assert [is_told(county, tam, each) for each in author_logs] == [False, True, True]
     assert {*server.logs_at(["shan/mu"])} == {mu.core.own_log, laptop.core.own_log}
     assert server.places() == ["shan/mu", "shan/tam"]
     anchors = [log.key for log in county.office.core.logs if is_anchor_log(log.key)]
@@ -147,16 +147,16 @@ def test_whose_logs_every_village_holds():
 def test_a_referral_to_this_place_brings_its_senders_logs_and_one_to_another_does_not(
     county, monkeypatch
 ):
-    mu, lane = county.mu.core, county.tam.core.own_log
+    mu, log_key = county.mu.core, county.tam.core.own_log
     parcels = [county.write(county.tam, Parcel(to)) for to in ("shan/lo", "shan/mu")]
     county.until(lambda: mu.logs.find(parcels[1].id))
-    monkeypatch.setattr(mu.gossip.scopes, "is_opened", lambda lane: False)
+    monkeypatch.setattr(mu.gossip.scopes, "is_opened", lambda log_key: False)
     for parcel, is_held in zip(parcels, (False, True), strict=True):
         monkeypatch.setattr(mu.admission.urgent, "entries", lambda parcel=parcel: [parcel])
         mu.admission.urgent.came += 1
-        assert mu.scope.holds(lane) == is_held
+        assert mu.scope.holds(log_key) == is_held
     assert mu.scope.holds(mu.own_log)
-    assert not mu.scope.holds(lane._replace(author=b"s" * 32)), "nothing says whose it is"
+    assert not mu.scope.holds(log_key._replace(author=b"s" * 32)), "nothing says whose it is"
 
 
 def test_a_new_filter_brings_the_urgent_entries_and_a_new_block_the_logs_that_it_orders(
@@ -169,21 +169,21 @@ def test_a_new_filter_brings_the_urgent_entries_and_a_new_block_the_logs_that_it
     entry = county.publish(laptop)
     monkeypatch.setattr(core.admission.urgent, "announce", lambda turn, to: announced.append(to))
     core.filter_server.receive(county.turn(), mu.key, OnlyPlace("shan/mu", (b"l" * 32,)))
-    assert (announced, is_told(county, mu, entry.lane)) == ([mu.key], False)
+    assert (announced, is_told(county, mu, entry.log_key)) == ([mu.key], False)
     height = county.office.home.chain.height_of(entry)
     blocks = [core.chains.block_at(county.office.home.ledger, height)]
     for ledger, is_shown in ((tam.home.ledger, False), (b"l" * 32, True)):
         core.filter_server.verified(county.turn(), ledger, blocks)
-        assert is_told(county, mu, entry.lane) == is_shown
+        assert is_told(county, mu, entry.log_key) == is_shown
 
 
 def test_a_village_holds_the_logs_of_its_seats_and_all_without_a_county(county, monkeypatch):
-    mu, lane = county.mu.core, county.tam.core.own_log
-    assert not mu.scope.holds(lane)
+    mu, log_key = county.mu.core, county.tam.core.own_log
+    assert not mu.scope.holds(log_key)
     with monkeypatch.context() as patch:
         patch.setattr(type(mu.scope), "has_county", False)
-        assert mu.scope.holds(lane)
+        assert mu.scope.holds(log_key)
     monkeypatch.setattr(
-        type(mu.ledgers.validators), "seats", property(lambda _: [lane.author]), False
+        type(mu.ledgers.validators), "seats", property(lambda _: [log_key.author]), False
     )
-    assert mu.scope.holds(lane)
+    assert mu.scope.holds(log_key)

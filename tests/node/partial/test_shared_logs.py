@@ -44,11 +44,11 @@ def test_a_grant_brings_the_logs_that_hold_the_record_and_no_others(county):
     grant = county.grant(tam, mu, registration)
     assert county.simulation.run_until(lambda: mu.core.logs.find(grant.id), 5_000)
     assert (needs(county)["shan/mu"], len(shared(county.office))) == ({"shan/tam"}, 1)
-    assert mu.core.gossip.scopes.opened[county.office.key][grant.lane] == grant.seq + 1
+    assert mu.core.gossip.scopes.opened[county.office.key][grant.log_key] == grant.seq + 1
     assert (mu.core.scope.follows(PATIENT), mu.core.scope.follows(b"o" * 16)) == (True, False)
     later = county.publish(tam, subject=PATIENT)
     county.run(2_000)
-    assert mu.core.gossip.scopes.opened[county.office.key][grant.lane] == later.seq + 1
+    assert mu.core.gossip.scopes.opened[county.office.key][grant.log_key] == later.seq + 1
 
 
 def test_a_county_that_starts_again_finds_the_grants_again(county):
@@ -157,7 +157,7 @@ def test_a_page_is_sent_once_and_again_only_while_the_village_is_behind(county, 
     county.run(5_000)
     shared(office).on_deadline(turn := county.turn(2 * RETELL_MS))
     assert mu.key not in dict(sent(turn))
-    monkeypatch.setattr(office.core.gossip, "peer_next_seq", lambda peer, lane: 1)
+    monkeypatch.setattr(office.core.gossip, "peer_next_seq", lambda peer, log_key: 1)
     shared(office).on_deadline(turn := county.turn(4 * RETELL_MS))
     assert mu.key in dict(sent(turn))
 
@@ -167,26 +167,26 @@ def test_an_ask_for_logs_counts_as_answered_once_those_logs_are_here(county):
     county.publish(tam, subject=PATIENT)
     last = county.publish(tam)
     ask = county.publish(mu, CountyAsk(tam.key, (), False), PATIENT)
-    county.until(lambda: mu.core.scope.answered(ask.lane) > ask.seq)
+    county.until(lambda: mu.core.scope.answered(ask.log_key) > ask.seq)
     assert mu.core.logs.find(last.id), "what withdraws a paper need not name it"
     county.run(100)
     county.restart(mu)
-    assert mu.core.scope.answered(ask.lane) == ask.seq + 1
+    assert mu.core.scope.answered(ask.log_key) == ask.seq + 1
 
 
 def test_only_the_marks_of_a_county_or_of_the_own_place_answer_an_ask(county):
     mu, entry = county.mu.core, county.publish(county.mu)
     state, end = county.office.home.chain.state, entry.seq + 1
     office, tam = member(state, county.office.key), member(state, county.tam.key)
-    for by, marks in ((tam, {entry.lane: end}), (office, {entry.lane: end + 1})):
+    for by, marks in ((tam, {entry.log_key: end}), (office, {entry.log_key: end + 1})):
         assert not mu.scope.settle(county.turn(), by, marks)
-        assert mu.scope.answered(entry.lane) == 0
-    marks = {entry.lane: end, county.office.core.own_log: 2}
+        assert mu.scope.answered(entry.log_key) == 0
+    marks = {entry.log_key: end, county.office.core.own_log: 2}
     assert mu.scope.settle(turn := county.turn(), office, marks)
-    assert (mu.scope.answered(entry.lane), mu.scope.named, turn.staged) == (end, marks, True)
+    assert (mu.scope.answered(entry.log_key), mu.scope.named, turn.staged) == (end, marks, True)
     assert mu.scope.answered(county.office.core.own_log) == 0
     assert not mu.scope.settle(turn, office, marks), "nothing is new"
-    assert mu.scope.settle(turn, office, {entry.lane: end}), "neighbours need the new marks"
+    assert mu.scope.settle(turn, office, {entry.log_key: end}), "neighbours need the new marks"
 
 
 def test_an_ask_needs_a_subject_and_runs_out(county):
@@ -229,18 +229,18 @@ def test_a_village_follows_a_log_until_it_has_heard_what_ended_there(county, mon
     """That is, a grant that it had, or a record that it holds by chance."""
     office, drives = county.office.core, for_drives(county)
     registration = county.register(county.tam)
-    lane, first = registration.lane, registration.seq
-    ended = Concerns(True, ended_in={"shan/mu": {lane: 9}})
-    marks = [drives.marks(ended, "shan/mu", lambda lane, end=end: end) for end in (0, 8, 9)]
-    assert marks == [{}, {lane: 1}, {}]
+    log_key, first = registration.log_key, registration.seq
+    ended = Concerns(True, ended_in={"shan/mu": {log_key: 9}})
+    marks = [drives.marks(ended, "shan/mu", lambda log_key, end=end: end) for end in (0, 8, 9)]
+    assert marks == [{}, {log_key: 1}, {}]
 
     erasure = county.publish(county.tam, subject=PATIENT)
     monkeypatch.setattr(office.registry, "ending", {erasure.kind})
     monkeypatch.setattr(office.records.__class__, "withdrawn", lambda *_: iter([PATIENT]))
     list(drives.look_at_all())
     held = (first, first + 1, erasure.seq + 1)
-    marks = [drives.marks(drives.concerns(), "shan/mu", lambda lane, e=e: e) for e in held]
-    assert marks == [{}, {lane: 1}, {}]
+    marks = [drives.marks(drives.concerns(), "shan/mu", lambda log_key, e=e: e) for e in held]
+    assert marks == [{}, {log_key: 1}, {}]
 
 
 def test_a_new_device_brings_the_list_of_places_up_to_date_by_line_and_for_a_drive(

@@ -122,7 +122,7 @@ class Prover:
             if (anchor := self._covers(entry, ledger, height)) is None:
                 continue
             for opening in self._logs.openings_of(entry.author):
-                if entry.lane in (opening.lane, anchor_log_of(opening.lane)):
+                if entry.log_key in (opening.log_key, anchor_log_of(opening.log_key)):
                     ordered = Ordered(
                         founding=standing_founding(self._node, founding),
                         handovers=proving.handovers(county, proof.block.header.epoch),
@@ -262,7 +262,7 @@ class Prover:
 
     def chain_of(self, entry: Entry) -> tuple[bytes, ...]:
         """The credentials of the device that signed ``entry``. Raises ``Unavailable``."""
-        opening = self._logs.opening(entry.lane)
+        opening = self._logs.opening(entry.log_key)
         body = None if opening is None else self._node.body(opening)
         if not isinstance(body, LogOpen):
             raise Unavailable("the author's credentials are not here")

@@ -290,7 +290,7 @@ def _follows(body: SlotBook | SlotNote, state: Readable) -> Iterator[bytes]:
 
 def _known(act: Act[Any], slot: Slot) -> Slot:
     """What of ``slot`` the author knew."""
-    refs, log = frozenset(act.entry.envelope.refs), act.entry.lane.to_bytes()
+    refs, log = frozenset(act.entry.envelope.refs), act.entry.log_key.to_bytes()
     notes = tuple(each for each in slot.notes if each[0] in refs or each[1].log == log)
     return replace(slot, notes=notes)
 
@@ -389,7 +389,7 @@ def _apply_note(act: Act[SlotNote], view: View) -> None:
 def _write(act: Act[Any], view: View, what: Note, about: bytes) -> None:
     known = _known(act, find_slot(view, act.body.slot))
     number = 1 + max((row.number for _, row in known.notes), default=0)
-    row = NoteRow(what=what, number=number, log=act.entry.lane.to_bytes(), about=about)
+    row = NoteRow(what=what, number=number, log=act.entry.log_key.to_bytes(), about=about)
     NOTES.put(view, row, act.body.slot, act.entry.id)
 
 

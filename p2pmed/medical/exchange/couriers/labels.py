@@ -18,8 +18,8 @@ from p2pmed.app.drives.contents import Known
 from p2pmed.app.drives.notes import Note
 from p2pmed.app.drives.parcel import LABEL_BYTES_MAX
 from p2pmed.functions.local import LocalTable
-from p2pmed.ledger.transaction import LaneKey
-from p2pmed.limits import LANES_MAX
+from p2pmed.ledger.transaction import LogKey
+from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Labelled, OptionalId, Text, TimeMs, Wire
 from p2pmed.world import Disk
@@ -39,15 +39,15 @@ class Reach(Wire):
     end: Count
 
     @property
-    def lane(self) -> LaneKey:
+    def log_key(self) -> LogKey:
         """The log."""
-        return LaneKey(self.author, self.incarnation)
+        return LogKey(self.author, self.incarnation)
 
 
 LISTINGS: Final = Reach(bytes(32), b"listings".ljust(16, b"\0"), 1)
 """The last of a label's logs, if the annex has listings. It counts as lacking until they are taken,
 so a program that cannot take them does not call the parcel whole."""
-Reaches = Annotated[tuple[Reach, ...], msgspec.Meta(max_length=LANES_MAX)]
+Reaches = Annotated[tuple[Reach, ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)]
 
 
 class Label(Labelled):
@@ -62,9 +62,9 @@ class Label(Labelled):
     ledger: OptionalId
     """In which it lives."""
     logs: Reaches
-    ledgers: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=LANES_MAX)]
+    ledgers: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)]
     files: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=FILES_MAX)]
-    carried: Annotated[tuple[Count, ...], msgspec.Meta(max_length=LANES_MAX)]
+    carried: Annotated[tuple[Count, ...], msgspec.Meta(max_length=AUTHOR_LOGS_MAX)]
     """Which of ``logs`` the receiver should then have up to their ends, by their positions."""
     took: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=PARCELS_MAX)]
     """The last parcels from the receiver's place that came whole."""
@@ -74,8 +74,8 @@ class Label(Labelled):
     @property
     def known(self) -> Known:
         """What its sender has."""
-        lanes = {each.lane: each.end for each in self.logs}
-        return Known(lanes, dict(self.ledgers), frozenset(self.files))
+        author_logs = {each.log_key: each.end for each in self.logs}
+        return Known(author_logs, dict(self.ledgers), frozenset(self.files))
 
 
 class Packed(Wire):

@@ -22,7 +22,7 @@ from p2pmed.app.drives.quota import Quota
 from p2pmed.app.drives.wants import due_to
 from p2pmed.errors import DecodeError
 from p2pmed.identity.credentials import place_covers
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.exchange.couriers.labels import LISTINGS, Label, Route
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.places import listed
@@ -60,7 +60,7 @@ class OwnPartParcel(Value):
 
     spans: Spans
     annex: Annex
-    left_out: frozenset[LaneKey]
+    left_out: frozenset[LogKey]
     """The logs that do not go to their ends."""
     listed_count: int
     files: tuple[bytes, ...]
@@ -101,10 +101,12 @@ def _reader_with(
 ) -> Visitor | None:
     if note is None or not note.place or place_covers(note.place, node.desk.scope.own_place):
         return None
-    if not known.lanes:  # a new device there has none of the lists
+    if not known.author_logs:  # a new device there has none of the lists
         marks = tuple(each for each in note.extracts if notes.is_mark(each))
         note = replace(note, anchors=(), extracts=marks)
-    held = {lane.to_bytes(): end for lane, end in known.lanes.items()} | dict(known.ledgers)
+    held = {log_key.to_bytes(): end for log_key, end in known.author_logs.items()} | dict(
+        known.ledgers
+    )
     reader = Visitor(route.sender[0] if route.sender else b"", place, note, held, note.place)
     return reader if parts.can_list_for(node, reader) else None
 
@@ -162,7 +164,9 @@ async def own_part_for(
         found.spans.add(county, 0, 0)
     own = replace(notes.own_note(node, ()), anchors_from=tuple(part_list.anchors_from.values()))
     ends = {each: want.up_to.get(each, 0) for each in want.series}
-    short = (lane for lane, end in desk.logs.frontier() if ends.get(lane.to_bytes(), 0) < end)
+    short = (
+        log_key for log_key, end in desk.logs.frontier() if ends.get(log_key.to_bytes(), 0) < end
+    )
     annex = Annex(own, raw, received_ms if found.fits else 0)
     return OwnPartParcel(found.spans, annex, frozenset(short), part_list.entries_listed, files)
 

@@ -33,7 +33,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.author_log import is_anchor_log
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.exchange.couriers import formatters
 from p2pmed.medical.exchange.couriers.answers import (
     OnTheRoad,
@@ -152,7 +152,7 @@ class Couriers:
         known, first_only, files = await self._left_behind(to, theirs, part, is_abroad=is_abroad)
         label = self._label(name, to, known, first_only, files)
         label = _with_listings(label) if part else label
-        known = Known(known.lanes, known.ledgers, known.files | files)
+        known = Known(known.author_logs, known.ledgers, known.files | files)
         own = tuple(each for each in label.logs if each.author == node.key)
         due = await self._due_files(to, known, part, is_abroad=is_abroad)
         annex = await self._annex(to, part, 0 if is_abroad else size_max)
@@ -201,7 +201,7 @@ class Couriers:
 
     async def _left_behind(
         self, to: str, theirs: Label | None, part: OwnPartParcel | None, *, is_abroad: bool
-    ) -> tuple[Known, frozenset[LaneKey], frozenset[bytes]]:
+    ) -> tuple[Known, frozenset[LogKey], frozenset[bytes]]:
         """What ``to`` has; the logs that do not go to their ends; and the files that stay."""
         node, files = self._node, frozenset[bytes]()
         is_new = theirs is not None and self._has_newcomer(to, theirs)
@@ -216,8 +216,8 @@ class Couriers:
         await node.desk.give_way()
         if not is_abroad:
             return known, first_only, files
-        logs, files = await staying(node, to, known.lanes)
-        known = Known(known.lanes, dict(node.desk.chains.heads()), known.files)
+        logs, files = await staying(node, to, known.author_logs)
+        known = Known(known.author_logs, dict(node.desk.chains.heads()), known.files)
         return known, first_only | logs, files
 
     async def _due_files(
@@ -295,27 +295,33 @@ class Couriers:
         is_behind = desk.chains.height(home.ledger) < home.chain.height
         return is_behind or desk.anchoring.machine.is_due(home.chain.state, ledger, height)
 
-    def _wanted(self, theirs: Label | None) -> tuple[Known, frozenset[LaneKey]]:
+    def _wanted(self, theirs: Label | None) -> tuple[Known, frozenset[LogKey]]:
         """What to leave out, and the logs of which only the first entry goes along."""
         if theirs is None or not theirs.hold:
             return theirs.known if theirs else NOTHING, frozenset()
         desk, known = self._node.desk, theirs.known
         shared = desk.shared_logs
         state = self._node.state()
-        named = shared.marks(shared.concerns(), theirs.hold, lambda at: known.lanes.get(at, 0))
+        named = shared.marks(
+            shared.concerns(), theirs.hold, lambda at: known.author_logs.get(at, 0)
+        )
 
-        def is_wanted(lane: LaneKey) -> bool:
-            by = member(state, lane.author)
-            if lane in named or (by is not None and is_for_all(by.roles)):
+        def is_wanted(log_key: LogKey) -> bool:
+            by = member(state, log_key.author)
+            if log_key in named or (by is not None and is_for_all(by.roles)):
                 return True
-            if by is None or known.lanes.get(lane, 0) > 1 or lane.author == self._node.key:
+            if (
+                by is None
+                or known.author_logs.get(log_key, 0) > 1
+                or log_key.author == self._node.key
+            ):
                 return True
             return place_covers(theirs.hold, by.place) or not COUNTY_ROLES.isdisjoint(by.roles)
 
         others = {at: top for at, top in desk.chains.heads() if at not in desk.counties}
         return (
-            Known(known.lanes, {**others, **known.ledgers}, known.files),
-            frozenset(lane for lane, _ in desk.logs.frontier() if not is_wanted(lane)),
+            Known(known.author_logs, {**others, **known.ledgers}, known.files),
+            frozenset(log_key for log_key, _ in desk.logs.frontier() if not is_wanted(log_key)),
         )
 
     def _has_newcomer(self, place: str, theirs: Label) -> bool:
@@ -331,11 +337,11 @@ class Couriers:
         name: bytes,
         to: str,
         known: Known,
-        first_only: frozenset[LaneKey],
+        first_only: frozenset[LogKey],
         unnamed: frozenset[bytes],
     ) -> Label:
         node, here = self._node, known_here(self._node)
-        logs = tuple(Reach(*lane, end) for lane, end in here.lanes.items())
+        logs = tuple(Reach(*log_key, end) for log_key, end in here.author_logs.items())
         held, route = node.desk.files.held, route_to(node.desk.disk, to)
         files: Iterable[bytes] = (e for e, _ in node.desk.files.each_needed() if e not in unnamed)
         if node.ledger in node.desk.counties:
@@ -348,7 +354,7 @@ class Couriers:
             logs=logs,
             ledgers=tuple(here.ledgers.items()),
             files=tuple(islice(files, FILES_MAX)),
-            carried=tuple(at for at, each in enumerate(logs) if each.lane not in first_only),
+            carried=tuple(at for at, each in enumerate(logs) if each.log_key not in first_only),
             took=route.took,
             no_room=len(self._missing(route.unfit)),
         )
@@ -456,7 +462,7 @@ class Couriers:
         """Add to ``told`` what the annex brings; the label, without ``LISTINGS`` if all came."""
         if annex is None or LISTINGS not in label.logs or not told["complete"]:
             return label
-        node, copies = self._node, self._node.desk.logs.copies.lane
+        node, copies = self._node, self._node.desk.logs.copies.log_key
         before = copies.next_seq
         if await take_own_part(node, label, annex):
             label = replace(label, logs=label.logs[:-1], carried=label.carried[:-1])
@@ -480,8 +486,8 @@ class Couriers:
             return False
         if not label.made_ms < last.made_ms < self._node.desk.clock.wall_ms() + DAY_MS:
             return False
-        ends = last.known.lanes
-        return all(each.end <= ends.get(each.lane, 0) for each in label.logs)
+        ends = last.known.author_logs
+        return all(each.end <= ends.get(each.log_key, 0) for each in label.logs)
 
     def _missing(self, names: Iterable[bytes]) -> tuple[bytes, ...]:
         """Those of some attachments that are neither here nor deleted."""
@@ -499,9 +505,9 @@ class Couriers:
         logs = self._node.desk.logs
         carried = (label.logs[at] for at in label.carried if at < len(label.logs))
         return sum(
-            max(0, each.end - logs.next_seq(each.lane))
+            max(0, each.end - logs.next_seq(each.log_key))
             for each in carried
-            if not ((log := logs.lane(each.lane)) and log.frozen)
+            if not ((log := logs.author_log(each.log_key)) and log.frozen)
         )
 
     async def _keep(self, place: str, route: Route) -> None:
@@ -536,12 +542,12 @@ class Couriers:
         """Across a border only a parcel ends what a referral opened: a province names nobody."""
         if not route.sent:
             return 0
-        desk, sent = self._node.desk, {each.lane: each.end for each in route.sent}
+        desk, sent = self._node.desk, {each.log_key: each.end for each in route.sent}
         patients = {
             entry.envelope.subject: None
-            for lane, end in desk.logs.frontier()
-            if end > sent.get(lane, 0) and desk.describe(lane.author).place != place
-            for entry in desk.logs.of_kinds(lane, sent.get(lane, 0), end, desk.types.ending)
+            for log_key, end in desk.logs.frontier()
+            if end > sent.get(log_key, 0) and desk.describe(log_key.author).place != place
+            for entry in desk.logs.of_kinds(log_key, sent.get(log_key, 0), end, desk.types.ending)
             if entry.envelope.subject
         }
         state = desk.state()
@@ -552,7 +558,7 @@ class Couriers:
         node, desk = self._node, self._node.desk
         epochs = (desk.chains.epoch(each) for each in desk.counties if each != node.ledger)
         seats = (desk.describe(seat).place for each in epochs if each for seat in nodes_of(each))
-        last = (desk.logs.entry(each.lane, each.end - 1) for each in parcel.own)
+        last = (desk.logs.entry(each.log_key, each.end - 1) for each in parcel.own)
         return place in seats and all(each and node.is_anchored(each) for each in last)
 
 
@@ -571,14 +577,14 @@ def _heard(route: Route, label: Label, annex: Annex | None, now_ms: int) -> Rout
     return replace(route, note=annex.note, lacking=annex.lacking) if annex else route
 
 
-def _left_out(node: OperatorPort, label: Label, sender: Member) -> dict[LaneKey, int]:
+def _left_out(node: OperatorPort, label: Label, sender: Member) -> dict[LogKey, int]:
     """The ends of the logs that a parcel leaves out, if a device of this place's county chose."""
     counties = node.desk.sync_times.counties()
     is_countys = not COUNTY_ROLES.isdisjoint(sender.roles) and label.ledger in counties
     if not is_countys or LISTINGS in label.logs:  # that parcel's annex has the time
         return {}
     carried = set(label.carried)
-    return {each.lane: each.end for at, each in enumerate(label.logs) if at not in carried}
+    return {each.log_key: each.end for at, each in enumerate(label.logs) if at not in carried}
 
 
 def _new_path(named: Path, number: str) -> Path:
@@ -620,8 +626,8 @@ def _parcels_in(folder: Path) -> list[Path]:
 
 
 async def staying(
-    node: FilesOperatorPort, to: str, there: Mapping[LaneKey, int]
-) -> tuple[frozenset[LaneKey], frozenset[bytes]]:
+    node: FilesOperatorPort, to: str, there: Mapping[LogKey, int]
+) -> tuple[frozenset[LogKey], frozenset[bytes]]:
     """The logs and attachments that do not go to ``to``, whose logs reach as far as ``there``."""
     members = dict(MEMBERS.scan(node.state()))
     homes = {key: row.place for key, row in members.items()}
@@ -632,27 +638,29 @@ async def staying(
         *(each for each in homes.values() if place_covers(to, each)),
     }
 
-    def goes(lane: LaneKey) -> bool:
-        by = members.get(lane.author)
-        if lane.author == node.key or lane in ending:
+    def goes(log_key: LogKey) -> bool:
+        by = members.get(log_key.author)
+        if log_key.author == node.key or log_key in ending:
             return True
         return by is not None and (by.place in places or not EVERYWHERE.isdisjoint(by.roles))
 
-    lanes = (lane for lane, _ in node.desk.logs.frontier())
+    author_logs = (log_key for log_key, _ in node.desk.logs.frontier())
     state, files = node.state(), (name for name, _ in node.desk.files.each_needed())
     return (
-        frozenset(lane for lane in lanes if is_anchor_log(lane) or not goes(lane)),
+        frozenset(
+            log_key for log_key in author_logs if is_anchor_log(log_key) or not goes(log_key)
+        ),
         frozenset(e for e in files if all(r.place not in places for _, r in FILES.scan(state, e))),
     )
 
 
 async def _concerned(
-    node: OperatorPort, to: str, there: Mapping[LaneKey, int], homes: Mapping[bytes, str]
-) -> tuple[set[str], set[LaneKey]]:
+    node: OperatorPort, to: str, there: Mapping[LogKey, int], homes: Mapping[bytes, str]
+) -> tuple[set[str], set[LogKey]]:
     """Places that wrote what ``to`` may read, and logs with an end of access that it lacks."""
     types, now = node.desk.types, node.desk.clock.wall_ms()
     places: set[str] = set()
-    ending: set[LaneKey] = set()
+    ending: set[LogKey] = set()
     for first in range(256):
         await node.desk.give_way()
         state, holds = node.state(), dict[bytes, bool]()
@@ -669,6 +677,6 @@ async def _concerned(
             for entry in node.desk.about(patient):
                 if is_open and entry.author in homes:
                     places.add(homes[entry.author])
-                if entry.kind in types.ending and entry.seq >= there.get(entry.lane, 0):
-                    ending.add(entry.lane)
+                if entry.kind in types.ending and entry.seq >= there.get(entry.log_key, 0):
+                    ending.add(entry.log_key)
     return places, ending

@@ -20,7 +20,7 @@ from typing import Any, Final, Protocol, TypeAlias
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.roles import Role
 from p2pmed.ledger.state import BlockContext, Layer, Readable
-from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, LogKey
 from p2pmed.medical.exchange.epcis.dialects import Lot, lot_of
 from p2pmed.medical.exchange.epcis.history import device_at
 from p2pmed.medical.exchange.epcis.identifiers import (
@@ -361,7 +361,7 @@ class Movements:
         )
         entry = Entry(
             id=next(self._numbers).to_bytes(32, "big"),
-            lane=LaneKey(self._desk.key, bytes(16)),
+            log_key=LogKey(self._desk.key, bytes(16)),
             envelope=envelope,
             raw=b"",
             signature=b"",

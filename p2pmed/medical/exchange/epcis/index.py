@@ -16,7 +16,7 @@ from p2pmed.aio.threads import in_thread_if_large
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.state import VerdictStatus
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.exchange.epcis.acts import packed_into
 from p2pmed.medical.exchange.epcis.contexts import PREFIXES, prefixes
 from p2pmed.medical.exchange.epcis.documents import MASTER_DATA, as_json, read_kept
@@ -251,7 +251,7 @@ class Index:
                 return numbers[:at]
         return numbers
 
-    def since(self, numbers: Iterable[int], frontier: Mapping[LaneKey, int]) -> list[int]:
+    def since(self, numbers: Iterable[int], frontier: Mapping[LogKey, int]) -> list[int]:
         """Those of them whose transactions came after these places in their authors' logs."""
         found = []
         for number in numbers:

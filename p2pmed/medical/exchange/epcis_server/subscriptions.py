@@ -18,7 +18,7 @@ from aiohttp import web
 
 from p2pmed.app.web.stored_subscriptions import Kept, Lasting
 from p2pmed.errors import InvalidTransaction
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.exchange.epcis.documents import as_json, events_of, from_json
 from p2pmed.medical.exchange.epcis.query_language import Condition, Query, read_query
 from p2pmed.medical.exchange.epcis.subscription_request import Wanted, read_subscription
@@ -75,7 +75,7 @@ class Subscription(Mutable, kw_only=True):
     wanted: Wanted
     reader: str
     created: str
-    frontier: dict[LaneKey, int]
+    frontier: dict[LogKey, int]
     """Up to where each author's log was told."""
     after: int
     """The last event that its program has taken."""
@@ -93,7 +93,7 @@ class Subscription(Mutable, kw_only=True):
             reader=self.reader,
             created=self.created,
             last=self.last,
-            frontier=tuple((lane.to_bytes(), seq) for lane, seq in self.frontier.items()),
+            frontier=tuple((log_key.to_bytes(), seq) for log_key, seq in self.frontier.items()),
         )
 
 
@@ -125,7 +125,7 @@ class Subscriptions:
                 created=kept.created,
                 last=kept.last,
                 after=0,
-                frontier={LaneKey.from_bytes(lane): seq for lane, seq in kept.frontier},
+                frontier={LogKey.from_bytes(log_key): seq for log_key, seq in kept.frontier},
             )
             await self._start(name, again=True)
         await self._kept.drop(over)

@@ -285,9 +285,9 @@ class Subscriptions:
         logs, searched = self._node.desk.logs, dict(kept.frontier)
         moments = [
             entry.envelope.hlc >> 16
-            for lane, end in dict(logs.readable_ends()).items()
-            if (start := searched.get(lane.to_bytes(), 0)) < end
-            for entry in logs.entries(lane, start, start + 1)
+            for log_key, end in dict(logs.readable_ends()).items()
+            if (start := searched.get(log_key.to_bytes(), 0)) < end
+            for entry in logs.entries(log_key, start, start + 1)
         ]
         return min([self._node.desk.clock.wall_ms(), *moments])
 

@@ -24,7 +24,7 @@ from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.author_log import is_anchor_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.exchange.province import spends
 from p2pmed.medical.exchange.province.at_county import brought
 from p2pmed.medical.exchange.province.letters import Rows
@@ -68,7 +68,7 @@ class Bridge:
     def __init__(self, county: OperatorPort) -> None:
         self._county = county
         self._notices: list[Entry] = []
-        self._read: dict[LaneKey, int] = {}
+        self._read: dict[LogKey, int] = {}
         self._done: dict[str, int] = {}
         """By village: how many of the notices it has."""
         self._seen: object = None
@@ -151,13 +151,13 @@ class Bridge:
         desk, found = self._county.desk, list[Entry]()
         if (home := desk.local_ledger) is None:
             return
-        for lane, _ in desk.logs.frontier():
-            start, end = self._read.get(lane, 0), home.chain.ordered_next(lane)
-            if start == end or is_anchor_log(lane):
+        for log_key, _ in desk.logs.frontier():
+            start, end = self._read.get(log_key, 0), home.chain.ordered_next(log_key)
+            if start == end or is_anchor_log(log_key):
                 continue
-            self._read[lane], author = end, member(home.chain.state, lane.author)
+            self._read[log_key], author = end, member(home.chain.state, log_key.author)
             kinds = self._binding(author) if author else ()
-            for entry in desk.logs.of_kinds(lane, start, end, kinds) if kinds else ():
+            for entry in desk.logs.of_kinds(log_key, start, end, kinds) if kinds else ():
                 verdict, body = home.chain.verdict_of(entry), self._county.body(entry)
                 is_notice = entry.kind != "drug.ship" or isinstance(body, Transfer)
                 found += [entry] if verdict and verdict.applied and is_notice else []

@@ -164,7 +164,7 @@ async def report(node: OperatorPort) -> Report:
         controls=tuple(news.controls),
         marks=tuple(news.marks.values()),
         decided=tuple(decided[:CONFLICTS_MAX]),
-        logs=tuple(Reach(*lane, end) for lane, end in logs_of_authorities(node)),
+        logs=tuple(Reach(*log_key, end) for log_key, end in logs_of_authorities(node)),
         number=last_answer(node).number + 1,
         cards=tuple(news.cards),
         certificates=tuple(news.certificates),
@@ -177,7 +177,7 @@ def _ordered(node: OperatorPort, ledger: bytes, height: int) -> Iterator[Entry]:
     kinds = desk.types.having(Trait.PROVINCE_WIDE).union(_READ)
     for tip in body.tips if body else ():
         start = first_seq(desk.disk, ledger, tip)
-        yield from desk.logs.of_kinds(tip.lane, start, tip.seq + 1, kinds)
+        yield from desk.logs.of_kinds(tip.log_key, start, tip.seq + 1, kinds)
 
 
 def brought(node: OperatorPort, ledger: bytes, height: int) -> Iterator[Entry]:
@@ -199,7 +199,7 @@ def _is_applied(node: OperatorPort, ledger: bytes, entry: Entry) -> bool:
 
 def _control(node: OperatorPort, ledger: bytes, entry: Entry) -> Control | None:
     logs, body = node.desk.logs, node.body(entry)
-    opening = logs.entry(entry.lane, 0)
+    opening = logs.entry(entry.log_key, 0)
     if opening is None or not _is_applied(node, ledger, entry):
         return None
     revoked = logs.of_author(body.subject) if isinstance(body, Revocation) else []

@@ -177,7 +177,7 @@ class ProvinceBooks:
         except DecodeError:
             raise CredentialError("a report with a recall or revocation that is false") from None
         is_passed_on = entry.kind in node.desk.types.having(Trait.PROVINCE_WIDE)
-        if not is_passed_on or body is None or opening.lane != entry.lane:
+        if not is_passed_on or body is None or opening.log_key != entry.log_key:
             raise CredentialError("a report with a recall or revocation that is false")
         if node.desk.logs.place(entry.id) or _PASSED.get(node.desk.disk, entry.id) is not None:
             return
@@ -239,7 +239,7 @@ class ProvinceBooks:
             until=change.until if isinstance(change, QualificationSuspend) else None,
             reason=change.reason,
             author=entry.author,
-            incarnation=entry.lane.incarnation,
+            incarnation=entry.log_key.incarnation,
             seq=entry.seq,
             written=entry.envelope.wall,
             place=author.place,
@@ -263,8 +263,8 @@ class ProvinceBooks:
         desk = self._node.desk
         words = [
             (entry.envelope.hlc, said.lifted)
-            for lane, end in logs_of_authorities(self._node)
-            for entry in desk.logs.of_kinds(lane, 0, end, ("medicine.recall",))
+            for log_key, end in logs_of_authorities(self._node)
+            for entry in desk.logs.of_kinds(log_key, 0, end, ("medicine.recall",))
             if isinstance(said := desk.body(entry), MedicineRecall)
             and (said.medicine, said.lot) == (body.medicine, body.lot)
             and _AGAIN.get(desk.disk, entry.id) is None
@@ -287,10 +287,10 @@ class ProvinceBooks:
 
     def _entries(self, report: Report) -> tuple[list[bytes], bool]:
         """What the county lacks, as far as one letter takes it; whether there is more."""
-        has, room = {each.lane: each.end for each in report.logs}, FULL_BYTES
+        has, room = {each.log_key: each.end for each in report.logs}, FULL_BYTES
         found: list[bytes] = []
-        for lane, end in logs_of_authorities(self._node):
-            for entry in self._node.desk.logs.entries(lane, has.get(lane, 0), end):
+        for log_key, end in logs_of_authorities(self._node):
+            for entry in self._node.desk.logs.entries(log_key, has.get(log_key, 0), end):
                 if (room := room - len(entry.raw)) < 0:
                     return found, True
                 found.append(entry.raw)

@@ -14,7 +14,7 @@ from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Handover, LightBlock
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.medical.exchange.couriers.labels import Reaches
 from p2pmed.medical.exchange.province.upkeep import LOCAL
 from p2pmed.medical.record.withdrawn_certificates import CertificateNotice
@@ -198,9 +198,9 @@ def must_be_province(node: NodePort) -> None:
         )
 
 
-def logs_of_authorities(node: NodePort) -> Iterator[tuple[LaneKey, int]]:
+def logs_of_authorities(node: NodePort) -> Iterator[tuple[LogKey, int]]:
     """The logs that go down from a province, and their ends here."""
     state = node.state()
-    for lane, end in node.desk.logs.frontier():
-        if (by := member(state, lane.author)) is not None and "authority" in by.roles:
-            yield lane, end
+    for log_key, end in node.desk.logs.frontier():
+        if (by := member(state, log_key.author)) is not None and "authority" in by.roles:
+            yield log_key, end

@@ -92,7 +92,7 @@ async def read_patient(
 ) -> None:
     """Take in the records of a patient that are ``queued``; ``None``: all."""
     # What a forked log has beside the others was not announced.
-    purpose = Purpose.UPKEEP if any(lane.frozen for lane in node.desk.logs) else None
+    purpose = Purpose.UPKEEP if any(log_key.frozen for log_key in node.desk.logs) else None
     if queued is None or not await _read_some(node, patient, queued, pause, purpose):
         await read_record(node, patient, pause, purpose if queued is None else Purpose.UPKEEP)
 

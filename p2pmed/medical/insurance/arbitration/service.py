@@ -611,7 +611,7 @@ class Arbitration:
         if not isinstance(body, rules.DisputeOpen):
             return []
         openings = self._desk.logs.openings_of(body.matter.office)
-        return [each.id for each in openings if not is_side_log(each.lane)][:1]
+        return [each.id for each in openings if not is_side_log(each.log_key)][:1]
 
     async def _write(
         self,

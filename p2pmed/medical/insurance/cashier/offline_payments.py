@@ -96,7 +96,7 @@ def second_receipt(desk: Desk, bill: VisitBill) -> PatientReceipt | None:
 
 def _were_apart(desk: Desk, *receipts: bytes) -> bool:
     entries = sorted(filter(None, map(desk.find, receipts)), key=lambda each: each.envelope.hlc)
-    lacked = first_lacked(desk, entries[-1], entries[0].lane)
+    lacked = first_lacked(desk, entries[-1], entries[0].log_key)
     return lacked is not None and entries[0].seq >= lacked
 
 

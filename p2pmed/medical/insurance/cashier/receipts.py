@@ -373,7 +373,7 @@ class ReceiptBook:
         """Letters of the log that numbered it: laptops that are apart cannot agree on any."""
         with suppress(OutOfReach):
             if entry := self._desk.find(receipt):
-                drawn = blake2b(entry.lane.to_bytes(), digest_size=4).digest()
+                drawn = blake2b(entry.log_key.to_bytes(), digest_size=4).digest()
                 return "".join(SERIES_LETTERS[each % len(SERIES_LETTERS)] for each in drawn)
         return ""
 

@@ -30,7 +30,7 @@ from p2pmed.kinds.registry import Act, Registry
 from p2pmed.ledger.genesis import ledger_id
 from p2pmed.ledger.light import LightBlock, check_placed
 from p2pmed.ledger.state import APPLIED, BlockContext, EmptyState, Layer, VerdictStatus
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.medical.care.surgery import rules as surgery
 from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE, TeamRole
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose, lacking, signers_fault
@@ -468,31 +468,33 @@ def _check_logs(file: CaseFile, lines: Sequence[Line], body: CaseOpen) -> tuple[
 
     Returns how many entries are given as ids only, and whether all devices' logs are shown.
     """
-    lanes: dict[LaneKey, dict[int, Entry]] = {}
-    bounds: dict[LaneKey, list[int]] = {}
+    author_logs: dict[LogKey, dict[int, Entry]] = {}
+    bounds: dict[LogKey, list[int]] = {}
     for line in lines:
         entry = line.entry
-        if entry.seq in lanes.setdefault(entry.lane, {}):
+        if entry.seq in author_logs.setdefault(entry.log_key, {}):
             raise CredentialError("two entries at one place of a log: it was forked")
-        lanes[entry.lane][entry.seq] = entry
+        author_logs[entry.log_key][entry.seq] = entry
         if body.surgery and _of_surgery(line, body.surgery):
-            bounds.setdefault(entry.lane, []).append(entry.seq)
-    logs = {LaneKey(log.author, log.incarnation): log.skipped for log in file.logs}
-    names = [LaneKey(log.author, log.incarnation) for log in file.logs]
+            bounds.setdefault(entry.log_key, []).append(entry.seq)
+    logs = {LogKey(log.author, log.incarnation): log.skipped for log in file.logs}
+    names = [LogKey(log.author, log.incarnation) for log in file.logs]
     excused = _of_others(bounds, lines[file.case].entry.author) - {*names}
     if names != sorted(bounds.keys() - excused):
         raise CredentialError("logs that are not those of the operation's devices, in their order")
-    for lane in names:
-        seqs = [seq for seq, _ in logs[lane]]
+    for log_key in names:
+        seqs = [seq for seq, _ in logs[log_key]]
         if seqs != sorted(set(seqs)):
             raise CredentialError("skipped entries that do not stand in their order")
-        _check_log(lanes[lane], dict(logs[lane]), min(bounds[lane]), max(bounds[lane]))
+        _check_log(
+            author_logs[log_key], dict(logs[log_key]), min(bounds[log_key]), max(bounds[log_key])
+        )
     return sum(len(log.skipped) for log in file.logs), not excused
 
 
-def _of_others(lanes: Iterable[LaneKey], author: bytes) -> set[LaneKey]:
+def _of_others(author_logs: Iterable[LogKey], author: bytes) -> set[LogKey]:
     """The logs that a file may leave out: its author may hold only single entries of them."""
-    return {each for each in lanes if each.author != author}
+    return {each for each in author_logs if each.author != author}
 
 
 def _check_log(shown: dict[int, Entry], skipped: dict[int, bytes], first: int, last: int) -> None:

@@ -26,7 +26,7 @@ from p2pmed.identity.retired_roots import wrap
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Handover, LightBlock
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose
 from p2pmed.medical.care.surgery.service import OperationId
 from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, number_of
@@ -175,8 +175,8 @@ class Cases:
         logs = self._node.desk.logs
         began = self._node.find(first_issued(self._node.state()))
         issued, changes = [began] if began else [], []
-        for lane, next_seq in logs.readable_ends():
-            for number, entry in enumerate(logs.entries(lane, 0, next_seq)):
+        for log_key, next_seq in logs.readable_ends():
+            for number, entry in enumerate(logs.entries(log_key, 0, next_seq)):
                 if number % ENTRIES_A_SLICE == 0:
                     await yield_to_loop()
                 if entry.kind not in QUALIFYING:
@@ -266,22 +266,22 @@ class Cases:
 
     def _logs(self, about: Sequence[Entry], shown: dict[bytes, Entry]) -> tuple[CaseLog, ...]:
         """Between each device's first and last entry of the operation: ids of what is not shown."""
-        bounds: dict[LaneKey, list[int]] = {}
+        bounds: dict[LogKey, list[int]] = {}
         logs = self._node.desk.logs
-        in_part = {entry.lane for entry in about if logs.place(entry.id) is None}
-        for entry in (each for each in about if each.lane not in in_part):
-            bounds.setdefault(entry.lane, []).append(entry.seq)
+        in_part = {entry.log_key for entry in about if logs.place(entry.id) is None}
+        for entry in (each for each in about if each.log_key not in in_part):
+            bounds.setdefault(entry.log_key, []).append(entry.seq)
         return tuple(
             CaseLog(
-                author=lane.author,
-                incarnation=lane.incarnation,
+                author=log_key.author,
+                incarnation=log_key.incarnation,
                 skipped=tuple(
                     (seq, name)
-                    for seq in range(min(bounds[lane]), max(bounds[lane]) + 1)
-                    if (name := logs.id_at(lane, seq)) and name not in shown  # deleted ones, too
+                    for seq in range(min(bounds[log_key]), max(bounds[log_key]) + 1)
+                    if (name := logs.id_at(log_key, seq)) and name not in shown  # deleted ones, too
                 ),
             )
-            for lane in sorted(bounds)
+            for log_key in sorted(bounds)
         )
 
     async def _opened(self, entries: Sequence[Entry]) -> tuple[CaseOpened, ...]:

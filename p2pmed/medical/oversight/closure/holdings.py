@@ -93,7 +93,7 @@ class Readership:
         given = self._desk.find(grant.row.entry) if sent else None
         return given is not None and any(
             each is not None
-            and (each.lane, each.envelope.wall) == (given.lane, given.envelope.wall)
+            and (each.log_key, each.envelope.wall) == (given.log_key, given.envelope.wall)
             and each.seq > given.seq
             for each in sent
         )

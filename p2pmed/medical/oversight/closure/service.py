@@ -21,7 +21,7 @@ from p2pmed.functions.roles import ADMINISTRATOR, ANYBODY, DESK
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.ledger.author_log import accounts_log_of
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.care.appointments import Note, SlotNote, slots_near
 from p2pmed.medical.care.appointments import State as SlotState
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRelease
@@ -467,7 +467,7 @@ class Closure:
         written = filter(self._desk.logs.next_seq, (own, accounts_log_of(own)))
         return all(self._is_log_carried(closing, log) for log in written)
 
-    def _is_log_carried(self, closing: _Closing, log: LaneKey) -> bool:
+    def _is_log_carried(self, closing: _Closing, log: LogKey) -> bool:
         desk = self._desk
         end = desk.logs.next_seq(log)
         for ledger, _ in desk.chains.heads():

@@ -13,7 +13,7 @@ from p2pmed.errors import StorageError
 from p2pmed.functions.local import LocalTable
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.oversight.facility.rules import FacilityPoint
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -33,15 +33,15 @@ ENTRIES_AT_ONCE: Final = 256
 
 def note_arrivals(node: Records, entries: Iterable[Entry]) -> None:
     """Note when changes came from other laptops of this place."""
-    seqs, state = dict[LaneKey, list[int]](), node.desk.so_far
+    seqs, state = dict[LogKey, list[int]](), node.desk.so_far
     for entry in (e for e in entries if e.kind in RULES and e.author != node.key):
-        seqs.setdefault(entry.lane, []).append(entry.seq)
+        seqs.setdefault(entry.log_key, []).append(entry.seq)
     me = member(state, node.key) if seqs else None
-    for lane, some in seqs.items():
-        if me and (who := member(state, lane.author)) and who.place == me.place:
+    for log_key, some in seqs.items():
+        if me and (who := member(state, log_key.author)) and who.place == me.place:
             row = (max(some) + 1).to_bytes(8) + node.desk.now_ms().to_bytes(8)
             with suppress(StorageError):  # a full disk: the entries' own times remain
-                ARRIVALS.put(node.desk.disk, lane.to_bytes() + min(some).to_bytes(8), row)
+                ARRIVALS.put(node.desk.disk, log_key.to_bytes() + min(some).to_bytes(8), row)
 
 
 def point_now(node: Records, device: bytes) -> list[Draft]:
@@ -79,10 +79,10 @@ def _of_put_out(node: Records, device: bytes) -> list[Draft]:
     put_out_ms = min(row.hlc for row in stated.values()) >> 16
     known = dict(sorted(pair for row in stated.values() for pair in row.ends or ()))
     ends = [
-        (lane, end)
-        for lane in _logs(node, device)
-        for _, end, came_ms in _arrivals(node, lane)
-        if came_ms < put_out_ms and end > known.get(lane.incarnation, 0)
+        (log_key, end)
+        for log_key in _logs(node, device)
+        for _, end, came_ms in _arrivals(node, log_key)
+        if came_ms < put_out_ms and end > known.get(log_key.incarnation, 0)
     ]
     return [_draft(node, device, _ends(ends))] if ends else []
 
@@ -95,16 +95,18 @@ async def _of_theft(node: Records, device: bytes) -> list[Draft]:
         return []
     if not since_ms:
         return [_draft(node, device, None, since_ms=stated.since_ms if stated else 0)]
-    ends = [(lane, await _held_before(node, lane, since_ms)) for lane in _logs(node, device)]
+    ends = [
+        (log_key, await _held_before(node, log_key, since_ms)) for log_key in _logs(node, device)
+    ]
     return [_draft(node, device, _ends(ends), since_ms=since_ms)]
 
 
-async def _held_before(node: Records, lane: LaneKey, since_ms: int) -> int:
+async def _held_before(node: Records, log_key: LogKey, since_ms: int) -> int:
     logs = node.desk.logs
-    late = (first for first, _, came_ms in _arrivals(node, lane) if came_ms >= since_ms)
-    end = min(late, default=logs.next_seq(lane))
+    late = (first for first, _, came_ms in _arrivals(node, log_key) if came_ms >= since_ms)
+    end = min(late, default=logs.next_seq(log_key))
     while end:
-        some = list(logs.entries(lane, max(0, end - ENTRIES_AT_ONCE), end))
+        some = list(logs.entries(log_key, max(0, end - ENTRIES_AT_ONCE), end))
         first = next((each.seq for each in some if each.envelope.wall >= since_ms), None)
         if first is None:
             break
@@ -113,17 +115,17 @@ async def _held_before(node: Records, lane: LaneKey, since_ms: int) -> int:
     return end
 
 
-def _arrivals(node: Records, lane: LaneKey) -> Iterator[tuple[int, int, int]]:
-    for key, row in ARRIVALS.rows(node.desk.disk, lane.to_bytes()):
+def _arrivals(node: Records, log_key: LogKey) -> Iterator[tuple[int, int, int]]:
+    for key, row in ARRIVALS.rows(node.desk.disk, log_key.to_bytes()):
         yield int.from_bytes(key[-8:]), int.from_bytes(row[:8]), int.from_bytes(row[8:])
 
 
-def _logs(node: Records, device: bytes) -> list[LaneKey]:
+def _logs(node: Records, device: bytes) -> list[LogKey]:
     return [each.key for each in node.desk.logs.of_author(device)]
 
 
-def _ends(pairs: Iterable[tuple[LaneKey, int]]) -> LogEnds:
-    return tuple({lane.incarnation: end for lane, end in pairs}.items())[:LOGS_MAX]
+def _ends(pairs: Iterable[tuple[LogKey, int]]) -> LogEnds:
+    return tuple({log_key.incarnation: end for log_key, end in pairs}.items())[:LOGS_MAX]
 
 
 def _draft(node: Records, device: bytes, ends: LogEnds | None, *, since_ms: int = 0) -> Draft:

@@ -61,12 +61,12 @@ class WrapSharing:
         kinds = desk.types.having(SealedFor.FACILITY)
         if self._is_clinical:
             kinds |= desk.types.having(SealedFor.ADMITTED)
-        for lane, end in list(desk.logs.readable_ends()):
-            name = bytes([self._is_clinical]) + lane.to_bytes()
+        for log_key, end in list(desk.logs.readable_ends()):
+            name = bytes([self._is_clinical]) + log_key.to_bytes()
             start = int.from_bytes(SEARCHED.get(desk.disk, name) or b"")
             for at in range(start, end, ENTRIES_AT_ONCE):
                 upto = min(end, at + ENTRIES_AT_ONCE)
-                if drafts := list(self._drafts(desk.logs.of_kinds(lane, at, upto, kinds))):
+                if drafts := list(self._drafts(desk.logs.of_kinds(log_key, at, upto, kinds))):
                     await self._node.submit_drafts(drafts)
                 SEARCHED.put(desk.disk, name, upto.to_bytes(8))
                 await desk.give_way()

@@ -10,7 +10,7 @@ from p2pmed.errors import DecodeError, StorageError
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.staff_list import Account, Decision, Report, StaffList
 from p2pmed.functions.typed_lookups import own_place
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.oversight.facility.staff_applicants import ApplicantAccounts
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.colleague_notes import new_notes, note_drafts
@@ -108,7 +108,7 @@ class ClinicStaff:
         """If this laptop was put out: when it wrote the last entry that its clinic then held."""
         desk, found = self._desk, list[int]()
         for _, ends in points(desk.state(), desk.key):
-            logs = ((LaneKey(desk.key, name), end) for name, end in ends.items() if end)
+            logs = ((LogKey(desk.key, name), end) for name, end in ends.items() if end)
             held = (
                 e
                 for log, end in logs
@@ -152,7 +152,7 @@ class ClinicStaff:
 
     def _counts(self, entry: Entry) -> bool:
         """What a laptop decided before it joined was not the clinic's."""
-        is_known = entry.lane == self._desk.own_log
+        is_known = entry.log_key == self._desk.own_log
         return not is_known and entry.envelope.hlc > self._last_join(entry.author)[0]
 
     def _last_join(self, device: bytes) -> tuple[int, bytes]:

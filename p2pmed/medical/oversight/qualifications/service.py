@@ -318,8 +318,8 @@ def stopped_by_the_first(node: Records, holder: bytes, scopes: Iterable[str]) ->
     needed: dict[bytes, set[str]] = {}
     seen_at: dict[bytes, bytes] = {}
     logs = node.desk.logs
-    for lane, end in logs.readable_ends():
-        for entry in logs.entries(lane, max(0, end - ENTRIES_MAX), end):
+    for log_key, end in logs.readable_ends():
+        for entry in logs.entries(log_key, max(0, end - ENTRIES_MAX), end):
             for person, scope in _acts(node.desk, entry, scopes_of):
                 needed.setdefault(person, set()).add(scope)
                 seen_at[person] = entry.author

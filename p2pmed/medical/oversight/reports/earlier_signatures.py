@@ -76,11 +76,11 @@ def _since(node: Records, signed: Sums) -> Iterator[Entry]:
     desk, read = node.desk, dict[bytes, list[int]]()
     for author, count in signed.read:
         read.setdefault(author, []).append(count)
-    for lane, end in desk.logs.frontier():
-        if desk.describe(lane.author).place == own_place(desk):
-            counts = read.get(lane.author, [])
-            if len(counts) <= 1 and len(desk.logs.of_author(lane.author)) == 1:
-                yield from desk.logs.undropped(lane, sum(counts), end)
+    for log_key, end in desk.logs.frontier():
+        if desk.describe(log_key.author).place == own_place(desk):
+            counts = read.get(log_key.author, [])
+            if len(counts) <= 1 and len(desk.logs.of_author(log_key.author)) == 1:
+                yield from desk.logs.undropped(log_key, sum(counts), end)
             else:  # a restored device has several logs, which a signature does not tell apart
-                later = desk.logs.undropped(lane, 0, end)
+                later = desk.logs.undropped(log_key, 0, end)
                 yield from (each for each in later if each.envelope.wall > signed.at)

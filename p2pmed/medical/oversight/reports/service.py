@@ -314,9 +314,9 @@ class Reports:
 
     def _logs(self) -> Iterator[tuple[bytes, int]]:
         desk = self._node.desk
-        for lane, count in desk.logs.frontier():
-            if desk.describe(lane.author).place == own_place(desk):
-                yield lane.author, count
+        for log_key, count in desk.logs.frontier():
+            if desk.describe(log_key.author).place == own_place(desk):
+                yield log_key.author, count
 
     @property
     def has_county(self) -> bool:

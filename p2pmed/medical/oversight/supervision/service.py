@@ -18,7 +18,7 @@ from p2pmed.functions.typed_lookups import own_place, validated_body
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.author_log import is_copy_log
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.oversight.qualifications.answers import KnownQualification
 from p2pmed.medical.oversight.supervision import formatters, seals
 from p2pmed.medical.oversight.supervision.answers import (
@@ -78,7 +78,7 @@ class Supervision:
             seals=tuple(self._checked(key, row) for key, row in self._seals(span.name, office)),
             # A later loss counts too: it takes late entries and seals with it.
             as_of=desk.asking.losses_under(office, since),
-            has_entries=seals.any_before(desk.logs, self._lanes(office), until),
+            has_entries=seals.any_before(desk.logs, self._author_logs(office), until),
         )
 
     @act(ADMINISTRATOR, example="2027-03", reads_to="decide", turn=TurnMode.NONE)
@@ -99,9 +99,9 @@ class Supervision:
             raise Conflict("This period is not over.")
         async with self._sealing:
             heads = []
-            for lane in self._lanes(at):
+            for log_key in self._author_logs(at):
                 await yield_to_loop()
-                if head := seals.head_of(desk.logs, lane, until):
+                if head := seals.head_of(desk.logs, log_key, until):
                     heads.append(head)
             if not heads:
                 raise Conflict("nothing was written here until the end of this period")
@@ -119,9 +119,11 @@ class Supervision:
     def _is_under(self, office: str, device: bytes) -> bool:
         return place_covers(office, self._desk.describe(device).place or "")
 
-    def _lanes(self, office: str) -> list[LaneKey]:
-        lanes = (lane for lane, _ in self._desk.logs.frontier() if not is_copy_log(lane))
-        return sorted(lane for lane in lanes if self._is_under(office, lane.author))
+    def _author_logs(self, office: str) -> list[LogKey]:
+        author_logs = (
+            log_key for log_key, _ in self._desk.logs.frontier() if not is_copy_log(log_key)
+        )
+        return sorted(log_key for log_key in author_logs if self._is_under(office, log_key.author))
 
     def _name(self, person: bytes) -> str:
         known = self._node.sessions._device_staff.names()  # also of those who have left
@@ -200,7 +202,7 @@ class Supervision:
     def _checked(self, key: bytes, row: SealRow) -> Seal:
         desk, seal = self._desk, row.seal
         faults = list(dict.fromkeys(seals.faults(desk.logs, seal)))
-        late = Counter(seals.unsealed(desk.logs, seal, self._lanes(seal.place)))
+        late = Counter(seals.unsealed(desk.logs, seal, self._author_logs(seal.place)))
         return Seal(
             id=key,
             place=seal.place,

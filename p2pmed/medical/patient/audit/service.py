@@ -260,8 +260,8 @@ class Audit:
                 hint="a patient can see who read their record with `p2pmed patient reads`",
             )
         logs = self._node.desk.logs
-        for lane, next_seq in logs.readable_ends():
-            for entry in logs.entries(lane, 0, next_seq):
+        for log_key, next_seq in logs.readable_ends():
+            for entry in logs.entries(log_key, 0, next_seq):
                 if entry.seq % LOOKED_AT_ONCE == 0:
                     yield None
                 if reader not in (entry.author, entry.envelope.actor):

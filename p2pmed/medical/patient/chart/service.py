@@ -278,7 +278,7 @@ class Charts:
         node = self._node
         is_alone = linked_pseudonyms(node.state(), patient) == (patient,)
         # What a forked log has beside the others was not announced.
-        is_announced &= is_alone and not any(lane.frozen for lane in node.desk.logs)
+        is_announced &= is_alone and not any(log_key.frozen for log_key in node.desk.logs)
         purpose = None if is_announced else Purpose.UPKEEP
         items = await node.timelines.of(patient, person=True, bundles=True, purpose=purpose)
         opened = await self._open_items(patient, items)

@@ -17,7 +17,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.roles import STAFF
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.patient.consent.policies import SharingPolicies
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.clinic import clinic_of
@@ -124,7 +124,7 @@ class Facility:
         """Side logs come last: no other village gets them, and it would refuse what names one."""
         logs = incarnations(self._node.state(), device)
         return [
-            logs[e].opened_by for e in sorted(logs, key=lambda e: is_side_log(LaneKey(device, e)))
+            logs[e].opened_by for e in sorted(logs, key=lambda e: is_side_log(LogKey(device, e)))
         ]
 
     def _newest(self) -> Entry | None:

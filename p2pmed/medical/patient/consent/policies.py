@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.identity.sealing import box_id
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access.clinic import Clinic, clinic_of
 from p2pmed.medical.record.facilities import HOLDERS, FacilityPolicy, policy_entry, policy_of
 from p2pmed.medical.record.keys.keyring import Category
@@ -31,7 +31,7 @@ class SharingPolicies:
 
     def __init__(self, desk: NodeDesk) -> None:
         self._desk = desk
-        self._found: dict[LaneKey, tuple[int, list[bytes]]] = {}
+        self._found: dict[LogKey, tuple[int, list[bytes]]] = {}
         """How far each log was searched, and the ids of its policies."""
 
     def here(self) -> Policy:

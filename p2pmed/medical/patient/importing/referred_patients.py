@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.local import put_rows
 from p2pmed.functions.purposes import reads_to
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.importing.journal import ImportJournal, journal_key
 from p2pmed.medical.record.access.people import entries_in
@@ -27,7 +27,7 @@ class Tail:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._ends: dict[LaneKey, int] | None = None
+        self._ends: dict[LogKey, int] | None = None
 
     def new(self) -> Iterator[Entry] | None:
         """``None`` at the first call, when the caller must read the state."""
@@ -35,9 +35,12 @@ class Tail:
         self._ends = ends = dict(logs.readable_ends())
         if before is None:
             return None
-        grown = ((lane, before.get(lane, 0), end) for lane, end in ends.items())
+        grown = ((log_key, before.get(log_key, 0), end) for log_key, end in ends.items())
         return (
-            e for lane, start, end in grown if start < end for e in logs.entries(lane, start, end)
+            e
+            for log_key, start, end in grown
+            if start < end
+            for e in logs.entries(log_key, start, end)
         )
 
 

@@ -33,7 +33,7 @@ from p2pmed.functions.hooks import Erased
 from p2pmed.functions.local import LocalTable
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.partly import or_later, pass_over
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.blind_index import (
     TOKEN_BYTES,
     IndexEntry,
@@ -84,7 +84,7 @@ class IndexTable:
         self._body = body
         self._flush = flush
         self._lock = asyncio.Lock()
-        self._ahead: dict[LaneKey, int] = {}
+        self._ahead: dict[LogKey, int] = {}
         """How far a log was read beyond its cursor, while dropped entries were out of reach."""
         self.keys_seen = 0
         """How many ``index.key`` were read since the node opened: rings may have changed."""
@@ -93,18 +93,18 @@ class IndexTable:
         """Read what the logs got since last time; how many entries. May be cancelled."""
         async with self._lock:
             count = 0
-            for lane in self._logs().readable():
-                key = lane.key.to_bytes()
+            for author_log in self._logs().readable():
+                key = author_log.key.to_bytes()
                 at = int.from_bytes(CURSOR.get(self._disk, key) or b"", "big")
-                end = lane.durable_next
+                end = author_log.durable_next
                 while at < end:
                     until = min(end, at + SLICE)
                     try:
-                        for entry in self._logs().entries(lane.key, at, until):
+                        for entry in self._logs().entries(author_log.key, at, until):
                             self._take(entry)
                     except OutOfReach:
                         pass_over()
-                        await self._read_ahead(lane.key, at, end)
+                        await self._read_ahead(author_log.key, at, end)
                         break
                     flushes, count = count // FLUSH_EVERY, count + until - at
                     at = until
@@ -116,13 +116,13 @@ class IndexTable:
                 await self._flush()
             return count
 
-    async def _read_ahead(self, lane: LaneKey, start: int, end: int) -> None:
+    async def _read_ahead(self, log_key: LogKey, start: int, end: int) -> None:
         """Take what is on this disk, such as keys and new patients; it is taken again later."""
-        for at in range(max(start, self._ahead.get(lane, 0)), end, SLICE):
-            for entry in self._logs().undropped(lane, at, until := min(end, at + SLICE)):
+        for at in range(max(start, self._ahead.get(log_key, 0)), end, SLICE):
+            for entry in self._logs().undropped(log_key, at, until := min(end, at + SLICE)):
                 with or_later():
                     self._take(entry)
-            self._ahead[lane] = until
+            self._ahead[log_key] = until
             await yield_to_loop()
 
     def _take(self, entry: Entry) -> None:

@@ -28,7 +28,7 @@ from p2pmed.functions.roles import CARE
 from p2pmed.functions.typed_lookups import moment_text
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.partly import partly
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.long_texts import long_texts
@@ -164,7 +164,7 @@ class Timelines:
     def _not_come(self, patient: bytes) -> int:
         """At least so many of a patient's entries at other places have not been sent here."""
         desk = self._node.desk
-        if not desk.logs.copies.lane.next_seq:
+        if not desk.logs.copies.log_key.next_seq:
             return 0
         key = patient, desk.logs.grown, desk.state()
         if self._last_not_come[0] != key:
@@ -383,9 +383,9 @@ class Timelines:
         for entry in (each for each in named if each.kind in self._kinds):
             known.add(entry.id)
             story.entries.append(entry)
-            lane = logs.lane(entry.lane) if entry.lane in forked else None
-            if lane is not None and entry.seq >= (lane.forked_at or 0):
-                story.lost.update({entry.id} - forked[entry.lane].keys())
+            log_key = logs.author_log(entry.log_key) if entry.log_key in forked else None
+            if log_key is not None and entry.seq >= (log_key.forked_at or 0):
+                story.lost.update({entry.id} - forked[entry.log_key].keys())
         for branch in forked.values():
             story.entries += [
                 entry
@@ -553,7 +553,7 @@ class _Items:
         """Of the entries in hand, those that the county refuses."""
         self.by_own_key: list[bytes] = []
         """The entries that were opened, but not by a category's key."""
-        self._final: dict[LaneKey, int] = {}
+        self._final: dict[LogKey, int] = {}
         """By log, the seq of a record that is final: so are all before it."""
         self._left = {device for device, _ in points(self._state)}
         self._awaited = awaited_changes(node, patient) if self._left else set()
@@ -669,10 +669,10 @@ class _Items:
         state nobody need ask for the verdict.
         """
         if row is not None:
-            lane, seq = self._node.desk.logs.executed_at(entry)
-            is_final = seq < self._final.get(lane, 0)
+            log_key, seq = self._node.desk.logs.executed_at(entry)
+            is_final = seq < self._final.get(log_key, 0)
             if not is_final and (is_final := self._node.final_height(entry) is not None):
-                self._final[lane] = seq
+                self._final[log_key] = seq
             return is_final, ""
         place = self._node.final_place(entry)
         if place is not None:

@@ -22,7 +22,7 @@ from p2pmed.errors import CorruptRow, Denied, NotFound, OutOfReach
 from p2pmed.functions.hooks import Result, Withdrawal
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.guests import past_days
 from p2pmed.medical.record.access.role_limit import role_limit
@@ -98,10 +98,13 @@ class Kept:
     """By the event loop's clock."""
 
 
-def ordered_branches(node: RecordAccess) -> dict[LaneKey, dict[bytes, Entry]]:
+def ordered_branches(node: RecordAccess) -> dict[LogKey, dict[bytes, Entry]]:
     """By forked log, the entries beyond the fork that a block orders."""
-    forked = (lane for lane in node.desk.logs if lane.frozen)
-    return {lane.key: node.desk.ordered_since(lane.key, lane.forked_at or 0) for lane in forked}
+    forked = (author_log for author_log in node.desk.logs if author_log.frozen)
+    return {
+        author_log.key: node.desk.ordered_since(author_log.key, author_log.forked_at or 0)
+        for author_log in forked
+    }
 
 
 def _is_plain(item: TimelineItem) -> bool:
@@ -116,7 +119,7 @@ class KeptTimelines:
         self._kept: OrderedDict[tuple[bytes, ...], Kept] = OrderedDict()
         self._across: dict[str, tuple[object, Any]] = {}
         self._logs: AuthorLogs | None = None
-        self._next: dict[LaneKey, int] = {}
+        self._next: dict[LogKey, int] = {}
         self._grown = self._added = 0
         self._change = object()
         self._timer: asyncio.TimerHandle | None = None
@@ -174,7 +177,7 @@ class KeptTimelines:
             return None
         self._follow()
         ledger, order, is_settled = node.desk.order_marks()
-        forked = {lane: [*branch] for lane, branch in ordered_branches(node).items()}
+        forked = {log_key: [*branch] for log_key, branch in ordered_branches(node).items()}
         waiting = [entry.id for entry in node.desk.held_back.entries()]
         return Stamp(
             stored=(self._change, logs.revisions, [*logs.ahead], waiting, forked, ledger),
@@ -205,8 +208,8 @@ class KeptTimelines:
             self.forget()
         elif not types.having(EffectOnReads.ADDS).isdisjoint(kinds):
             self._added += 1
-        lanes = logs.grown_since(self._grown) if logs is self._logs else logs
-        self._next |= {lane.key: lane.next_seq for lane in lanes}
+        author_logs = logs.grown_since(self._grown) if logs is self._logs else logs
+        self._next |= {author_log.key: author_log.next_seq for author_log in author_logs}
         self._logs, self._grown = logs, logs.grown
 
     def _new_kinds(self, logs: AuthorLogs) -> list[str] | None:

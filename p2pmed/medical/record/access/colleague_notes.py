@@ -10,7 +10,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.local import LocalTable
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.parties import shared_key
 from p2pmed.medical.record.facility_notes import (
@@ -177,7 +177,7 @@ def notes_by(
 
 
 def _notes_of(
-    node: RecordAccess, log: LaneKey, span: range, positions: LocalTable
+    node: RecordAccess, log: LogKey, span: range, positions: LocalTable
 ) -> Iterator[list[tuple[Entry, NoteText]]]:
     desk, raw = node.desk, positions.get(node.desk.disk, log.to_bytes())
     read = codec.decode(raw, _Position) if raw else _Position(0, (), bytes(32), 0)

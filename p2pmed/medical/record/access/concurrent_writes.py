@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from p2pmed.functions.desk import Desk
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS, share_row
 from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.mesh.membership import member
@@ -29,7 +29,7 @@ class TimeApart(NamedTuple):
 
     first_ms: int
     last_ms: int
-    log: LaneKey
+    log: LogKey
     last_seq: int
 
     def entries(self, node: Records) -> Iterator[Entry]:
@@ -45,7 +45,7 @@ def note_arrivals(node: Records, entries: Sequence[Entry]) -> None:
     """Hook for new entries: note those of a colleague that are older than an own one."""
     desk = node.desk
     compared = desk.types.having(MedicalTrait.COMPARED_APART)
-    firsts = {each.lane: each for each in reversed(entries) if each.kind in compared}
+    firsts = {each.log_key: each for each in reversed(entries) if each.kind in compared}
     for log, entry in firsts.items():
         if _is_neighbour(node, log.author) and _has_written_since(node, entry):
             end = desk.logs.next_seq(desk.own_log).to_bytes(8)
@@ -71,9 +71,9 @@ def _has_written_since(node: Records, entry: Entry) -> bool:
     return logs.next_seq(own) > LOOK_BACK
 
 
-def first_lacked(desk: Desk, later: Entry, log: LaneKey) -> int | None:
+def first_lacked(desk: Desk, later: Entry, log: LogKey) -> int | None:
     """The position from which the writer of ``later`` lacked a log, if it has said so."""
-    rows = SHARED_ROWS.first(desk.disk, 1, _prefix(later.lane, log), later.seq.to_bytes(8))
+    rows = SHARED_ROWS.first(desk.disk, 1, _prefix(later.log_key, log), later.seq.to_bytes(8))
     return int.from_bytes(rows[0][1]) if rows else None
 
 
@@ -81,12 +81,14 @@ def times_apart(node: Records, since_ms: int) -> Iterator[TimeApart]:
     """Yield each stretch in which two computers wrote apart."""
     logs = node.desk.logs
     for key, first in SHARED_ROWS.rows(node.desk.disk, _LACKED):
-        last = logs.entry(LaneKey.from_bytes(key[:48]), int.from_bytes(key[96:]) - 1)
+        last = logs.entry(LogKey.from_bytes(key[:48]), int.from_bytes(key[96:]) - 1)
         if last is None or last.envelope.wall < since_ms:
             continue
-        if lacked := logs.entry(LaneKey.from_bytes(key[48:96]), int.from_bytes(first)):
-            yield TimeApart(lacked.envelope.hlc >> 16, last.envelope.hlc >> 16, last.lane, last.seq)
+        if lacked := logs.entry(LogKey.from_bytes(key[48:96]), int.from_bytes(first)):
+            yield TimeApart(
+                lacked.envelope.hlc >> 16, last.envelope.hlc >> 16, last.log_key, last.seq
+            )
 
 
-def _prefix(own: LaneKey, other: LaneKey) -> bytes:
+def _prefix(own: LogKey, other: LogKey) -> bytes:
     return _LACKED + own.to_bytes() + other.to_bytes()

@@ -51,7 +51,7 @@ def _before(desk: Desk, patient: bytes, name: bytes, kind: str) -> Iterator[tupl
         return
     for grant in (e for e in grants(desk.state(), patient) if e.row.author == last.author):
         entry = desk.find(grant.row.entry)
-        if entry and (entry.kind, entry.lane) == (kind, last.lane) and entry.seq < last.seq:
+        if entry and (entry.kind, entry.log_key) == (kind, last.log_key) and entry.seq < last.seq:
             yield grant, last.envelope.wall - entry.envelope.wall
 
 

@@ -142,8 +142,8 @@ def unreadable(node: RecordAccess, patient: bytes, hint: str = "") -> Denied | N
 async def of_kinds(node: RecordAccess, kinds: Collection[str]) -> AsyncIterator[Entry]:
     """All transactions of these types on this device, log by log, giving way between slices."""
     logs = node.desk.logs
-    for lane in logs.readable():
-        for start in range(0, lane.next_seq, ENTRIES_A_SLICE):
-            for entry in list(logs.of_kinds(lane.key, start, start + ENTRIES_A_SLICE, kinds)):
+    for author_log in logs.readable():
+        for start in range(0, author_log.next_seq, ENTRIES_A_SLICE):
+            for entry in list(logs.of_kinds(author_log.key, start, start + ENTRIES_A_SLICE, kinds)):
                 yield entry
             await yield_to_loop()

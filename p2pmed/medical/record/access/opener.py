@@ -755,8 +755,8 @@ class Opener:
         short = [(entry, sealed) for entry, sealed in every if not _is_long(sealed)]
         for entry, sealed in short if self.watchers else ():
             self.tell("body", ring.patient, entry.id, ring.category_of(sealed.key_id))
-        places = {log: self.place(ring.patient, log.author) for log in {e.lane for e in entries}}
-        opened = open_bodies([(sealed, keys[e.id], places[e.lane], ()) for e, sealed in short])
+        places = {log: self.place(ring.patient, log.author) for log in {e.log_key for e in entries}}
+        opened = open_bodies([(sealed, keys[e.id], places[e.log_key], ()) for e, sealed in short])
         return {entry.id: body for (entry, _), body in zip(short, opened, strict=True)}
 
     @contextlib.asynccontextmanager

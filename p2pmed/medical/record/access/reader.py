@@ -267,7 +267,7 @@ class Reader:
             entry
             for entry in entries
             if entry.envelope.seq < since
-            or entry.lane != own
+            or entry.log_key != own
             or (is_attended and entry.envelope.actor != actor)
             or (is_program and node.tokens.is_news(entry.id))
         ]
@@ -275,7 +275,7 @@ class Reader:
     def _is_recent(self, entry: Entry | None) -> bool:
         """Whether this device wrote it since the node was opened."""
         own = self._node.desk.own_log
-        return entry is not None and entry.lane == own and entry.seq >= self._own_since
+        return entry is not None and entry.log_key == own and entry.seq >= self._own_since
 
     @contextlib.asynccontextmanager
     async def _audit_shown(

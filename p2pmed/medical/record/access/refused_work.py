@@ -72,7 +72,7 @@ def _patients_near(node: Records, entry: Entry) -> Iterator[bytes]:
     """The patients of the entries around one in its log."""
     if not entry.envelope.subject:
         return
-    around = node.desk.logs.entries(entry.lane, max(0, entry.seq - NEARBY), entry.seq + NEARBY)
+    around = node.desk.logs.entries(entry.log_key, max(0, entry.seq - NEARBY), entry.seq + NEARBY)
     subjects = dict.fromkeys(each.envelope.subject for each in around)
     yield from (each for each in subjects if each and patient_row(node.state(), each))
 

@@ -139,12 +139,12 @@ def following(node: Records, withdrawn: Mapping[bytes, bytes], names: Iterable[b
     """Those results among ``names`` that come right after a withdrawal in their log, each with
     what that withdrew. ``withdrawn`` has the records by their withdrawals.
     """
-    ends = {(e.lane, e.seq): withdrawn[e.id] for e in map(node.find, withdrawn) if e}
+    ends = {(e.log_key, e.seq): withdrawn[e.id] for e in map(node.find, withdrawn) if e}
     for name in names if ends else ():
         new = returned_entry(node, name)
         if not new or not isinstance(body := node.body(new), ResultReturn):
             continue
-        if old := ends.get((new.lane, new.seq - len(body.sealed.parts) - 1)):
+        if old := ends.get((new.log_key, new.seq - len(body.sealed.parts) - 1)):
             yield name, old
 
 

@@ -40,7 +40,7 @@ from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.logs import REVISED
 from p2pmed.ledger.partly import partly
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.patient.chart.record_status import CLINICAL_TABLES
 from p2pmed.medical.record.access.closed_places import closed_places, granted_at
 from p2pmed.medical.record.access.grant_times import grant_times
@@ -120,21 +120,21 @@ class Follower:
         self._seen: object = None
         self._until = 0
         rows = self.store.sql.execute("SELECT * FROM followed").fetchall()
-        self._next = {LaneKey.from_bytes(log): seq for log, seq, _, _ in rows}
-        self._final = {LaneKey.from_bytes(log): final for log, _, _, final in rows}
+        self._next = {LogKey.from_bytes(log): seq for log, seq, _, _ in rows}
+        self._final = {LogKey.from_bytes(log): final for log, _, _, final in rows}
         self._find_backlogs()
         for statement in ADDED_LATER:
             self.store.sql.execute(statement)
         self._is_lost = True
         with suppress(OutOfReach):
             self._is_lost = not rows or any(
-                seq and self.logs.id_at(LaneKey.from_bytes(log), seq - 1) != last
+                seq and self.logs.id_at(LogKey.from_bytes(log), seq - 1) != last
                 for log, seq, last, _ in rows
             )
 
     def _find_backlogs(self) -> None:
         self._unread = Backlog(self.logs, lambda e: self._next.get(e, 0), with_copies=True)
-        self._not_final = Backlog(self.logs, lambda lane: self._final.get(lane, 0))
+        self._not_final = Backlog(self.logs, lambda log_key: self._final.get(log_key, 0))
         self._unflushed = Backlog(self.logs, self.logs.next_seq, with_copies=True)
 
     def declare(self, view: View) -> None:
@@ -227,7 +227,7 @@ class Follower:
 
     def is_durable(self) -> bool:
         """Whether all entries that were followed are on the disk."""
-        return not self._unflushed.lanes()
+        return not self._unflushed.author_logs()
 
     # --- what changed -------------------------------------------------------------------------
 
@@ -276,8 +276,8 @@ class Follower:
             if CHANGES.get(state, name):
                 self.reset(filter(None, [subject]))
             else:
-                lane = LaneKey(name, subject)
-                later = self.logs.entries(lane, number, self.logs.next_seq(lane))
+                log_key = LogKey(name, subject)
+                later = self.logs.entries(log_key, number, self.logs.next_seq(log_key))
                 self.reset({each.envelope.subject: None for each in later if self._matters(each)})
         if changed:
             self.store.note(b"leavers", msgspec.msgpack.encode(sorted(now)))
@@ -291,8 +291,8 @@ class Follower:
             self.store.empty()
         self._next, self._final, self._is_lost = {}, {}, False
         self._find_backlogs()
-        for lane in self.logs.readable():
-            self._move(lane.key, lane.next_seq, self._ordered(lane.key))
+        for author_log in self.logs.readable():
+            self._move(author_log.key, author_log.next_seq, self._ordered(author_log.key))
 
     def _list(self) -> bool:
         found = self.store.sql.execute(
@@ -312,29 +312,29 @@ class Follower:
         return True
 
     def _new(self) -> bool:
-        for lane in self._unread.lanes():
-            at, final = self._next.get(lane.key, 0), self._final.get(lane.key, 0)
-            if at < lane.next_seq:
-                end = min(lane.next_seq, at + STEP)
-                for entry in self.logs.entries(lane.key, at, end):
+        for author_log in self._unread.author_logs():
+            at, final = self._next.get(author_log.key, 0), self._final.get(author_log.key, 0)
+            if at < author_log.next_seq:
+                end = min(author_log.next_seq, at + STEP)
+                for entry in self.logs.entries(author_log.key, at, end):
                     self._take(entry)
                 if final >= at:  # what is final already has no other verdict to come
-                    final = max(final, min(end, self._ordered(lane.key)))
-                self._move(lane.key, end, final)
+                    final = max(final, min(end, self._ordered(author_log.key)))
+                self._move(author_log.key, end, final)
                 return True
         return False
 
     def _newly_final(self) -> bool:
         home = self._node.desk.local_ledger
-        for lane in self._not_final.lanes():
-            at = self._final.get(lane.key, 0)
-            end = min(self._ordered(lane.key), lane.next_seq, at + STEP)
+        for author_log in self._not_final.author_logs():
+            at = self._final.get(author_log.key, 0)
+            end = min(self._ordered(author_log.key), author_log.next_seq, at + STEP)
             if home is not None and at < end:
-                for entry in filter(self._matters, self.logs.entries(lane.key, at, end)):
+                for entry in filter(self._matters, self.logs.entries(author_log.key, at, end)):
                     verdict = home.chain.verdict_of(entry)
                     if verdict is None or not verdict.applied:
                         self.reset([entry.envelope.subject])
-                self._move(lane.key, self._next[lane.key], end)
+                self._move(author_log.key, self._next[author_log.key], end)
                 return True
         return False
 
@@ -361,13 +361,13 @@ class Follower:
             self.reset(filter(None, [patient]))
             self.store.sql.execute("INSERT INTO unsettled VALUES (?, ?)", (name, patient))
 
-    def _ordered(self, lane: LaneKey) -> int:
+    def _ordered(self, log_key: LogKey) -> int:
         home = self._node.desk.local_ledger
-        return home.chain.ordered_next(lane) if home else 0
+        return home.chain.ordered_next(log_key) if home else 0
 
-    def _move(self, lane: LaneKey, seq: int, final: int) -> None:
-        self._next[lane], self._final[lane] = seq, final
-        row = lane.to_bytes(), seq, self.logs.id_at(lane, seq - 1), final
+    def _move(self, log_key: LogKey, seq: int, final: int) -> None:
+        self._next[log_key], self._final[log_key] = seq, final
+        row = log_key.to_bytes(), seq, self.logs.id_at(log_key, seq - 1), final
         self.store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
 
     def _matters(self, entry: Entry) -> bool:

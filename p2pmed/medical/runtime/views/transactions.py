@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import OutOfReach
 from p2pmed.functions.views import Row, View
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.runtime.erasure import VIEWED
 from p2pmed.medical.runtime.views.store import Store
 from p2pmed.world import Space
@@ -38,7 +38,7 @@ class TransactionView:
         is_new, logs = store.declare(view), node.desk.logs
         sql = "SELECT log, next, last FROM followed WHERE view = ?"
         if is_new or any(
-            logs.id_at(LaneKey.from_bytes(log), seq - 1) != last
+            logs.id_at(LogKey.from_bytes(log), seq - 1) != last
             for log, seq, last in store.sql.execute(sql, (view.name,)).fetchall()
         ):
             store.delete(view.name, "true", ())
@@ -51,16 +51,16 @@ class TransactionView:
         if self._rest is not None:
             self._insert(*self._rest)
             return True
-        for lane, end in desk.logs.readable_ends():
-            log = lane.to_bytes()
+        for log_key, end in desk.logs.readable_ends():
+            log = log_key.to_bytes()
             if desk.disk.get(Space.LOCAL, VIEWED + log) is None:  # new, or its gaps were filled
                 if store.sql.execute("DELETE FROM followed WHERE log = ?", (log,)).rowcount:
                     store.commit(scrub=True)  # durable before the note is
                 desk.disk.stage(Space.LOCAL, VIEWED + log, b"")
             sql = "SELECT next FROM followed WHERE log = ? AND view = ?"
             if (at := store.one(sql, log, self._view.name) or 0) < end:
-                at = self._map(lane, at, min(end, at + LOOKED_AT_ONCE))
-                row = log, self._view.name, at, desk.logs.id_at(lane, at - 1)
+                at = self._map(log_key, at, min(end, at + LOOKED_AT_ONCE))
+                row = log, self._view.name, at, desk.logs.id_at(log_key, at - 1)
                 store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
                 return True
         early = store.sql.execute("SELECT key, lacks FROM early WHERE view = ?", (self._view.name,))
@@ -75,25 +75,25 @@ class TransactionView:
                 return True
         return False
 
-    def _map(self, lane: LaneKey, start: int, end: int) -> int:
+    def _map(self, log_key: LogKey, start: int, end: int) -> int:
         """Map entries of a log; returns the first that is left."""
         sql = self._store.sql
         enough = sql.total_changes + ROWS_AT_ONCE
-        for mapped, entry in enumerate(self._entries(lane, start, end)):
+        for mapped, entry in enumerate(self._entries(log_key, start, end)):
             if mapped == MAPPED_AT_ONCE or self._rest is not None or sql.total_changes >= enough:
-                return self._node.desk.logs.seq_in(lane, entry)
+                return self._node.desk.logs.seq_in(log_key, entry)
             self._add(entry)
         return end
 
-    def _entries(self, lane: LaneKey, start: int, end: int) -> Iterator[Entry]:
+    def _entries(self, log_key: LogKey, start: int, end: int) -> Iterator[Entry]:
         """Those of the view's types; one that comes twice is mapped once."""
         logs, kinds = self._node.desk.logs, self._view.kinds
         try:
-            yield from logs.of_kinds(lane, start, end, kinds)
+            yield from logs.of_kinds(log_key, start, end, kinds)
         except OutOfReach:
             if not self._view.kept_only:
                 raise
-            yield from (each for each in logs.undropped(lane, start, end) if each.kind in kinds)
+            yield from (each for each in logs.undropped(log_key, start, end) if each.kind in kinds)
 
     def _add(self, entry: Entry) -> None:
         desk, view, store = self._node.desk, self._view, self._store

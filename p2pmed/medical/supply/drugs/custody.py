@@ -27,7 +27,7 @@ from p2pmed.kinds.roles import CARE_ROLES, Role, roles
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.state import Readable, View
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.supply.drugs.boxes import take_out
 from p2pmed.medical.supply.drugs.notes_on_packs import notes_on
 from p2pmed.medical.supply.drugs.refusals import DrugRefusal
@@ -140,7 +140,7 @@ def _before_ship(body: Ship, state: Readable) -> Iterator[bytes]:
     """The packs are here, and the addressee is known, before they leave."""
     yield from last_moves(state, body.units)
     logs = incarnations(state, body.to).items()  # not every village holds a side log
-    yield from (log.opened_by for name, log in logs if not is_side_log(LaneKey(body.to, name)))
+    yield from (log.opened_by for name, log in logs if not is_side_log(LogKey(body.to, name)))
 
 
 def _may_ship_for(act: Act[Ship], view: View, holder: bytes) -> bool:

@@ -106,7 +106,7 @@ def copy_pack(desk: NodeDesk, note: Entry, line: GivenPack | ReturnedPack, patie
     if isinstance(line, GivenPack) and (booked := _booking(desk, line)):
         # If ``drop_pack`` has returned it, the same patient now has it again.
         desk.held_back.forget(booked.id[:NUMBER_BYTES])
-    elif note.lane != desk.own_log:  # else its row was stored with the note
+    elif note.log_key != desk.own_log:  # else its row was stored with the note
         desk.held_back.copy(line.number, note, *_transaction(desk, line, patient))
 
 
@@ -118,7 +118,7 @@ def drop_pack(desk: NodeDesk, note: Entry, number: bytes) -> bool:
     if not known or note.author == desk.key:
         return False
     booked = _booking(desk, given := codec.decode(known, GivenPack))
-    if booked is None or booked.lane != desk.own_log:
+    if booked is None or booked.log_key != desk.own_log:
         return False
     desk.held_back.copy(booked.id[:NUMBER_BYTES], booked, _undone(given), b"", (booked.id,))
     return True

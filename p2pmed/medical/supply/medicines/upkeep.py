@@ -45,7 +45,7 @@ async def keep(node: MedicinesContext) -> None:
     """Background task: enter medicines given on earlier days in the stock book."""
     desk = node.desk
     own = logs_beside(desk.own_log)
-    if any(lane.key not in own for lane in desk.logs.of_author(desk.key)):
+    if any(author_log.key not in own for author_log in desk.logs.of_author(desk.key)):
         await asyncio.sleep(REGAIN_S)
     while True:
         with suppress(P2pmedError):  # a full disk, say: it waits for the next round

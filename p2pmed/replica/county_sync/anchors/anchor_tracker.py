@@ -23,7 +23,7 @@ from typing import Final
 
 from p2pmed.consensus.interface import header_digest
 from p2pmed.errors import CorruptRow, DecodeError
-from p2pmed.gossip.messages import LaneRange
+from p2pmed.gossip.messages import LogRange
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.author_log import is_copy_log, rows_of
 from p2pmed.ledger.block import Body, Tip, decode_body
@@ -34,7 +34,7 @@ from p2pmed.ledger.history import holding
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.stored_blocks import StoredBlock, newest_time_ms
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.copies import named_by
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor
@@ -51,7 +51,7 @@ from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space, rows_under
 
 _HEIGHT: Final = b"watch height"
-_LANE: Final = b"watch lane"
+_LOG_KEY: Final = b"watch lane"
 _VILLAGE: Final = b"watch village"
 _PROVEN: Final = b"watch proven"
 TIPS_READ: Final = 64
@@ -68,7 +68,7 @@ class _Block(Value):
     time_ms: int
     digest: bytes
     entries: list[Entry]
-    tips: list[tuple[LaneKey, int]]
+    tips: list[tuple[LogKey, int]]
     verdict_root: bytes
     next_epoch: Epoch | None
 
@@ -78,7 +78,7 @@ def index_tips(disk: Disk, stored: StoredBlock) -> None:
     header = stored.block.header
     body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     for tip in body.tips:
-        key = header.ledger + tip.lane.to_bytes() + tip.seq.to_bytes(8, "big")
+        key = header.ledger + tip.log_key.to_bytes() + tip.seq.to_bytes(8, "big")
         disk.stage(Space.TIP, key, header.height.to_bytes(8, "big"))
 
 
@@ -127,7 +127,7 @@ class VillageBlocks:
             time_ms=body.summary.time,
             digest=header_digest(stored.block.header),
             entries=entries,
-            tips=[(tip.lane, tip.seq) for tip in body.tips],
+            tips=[(tip.log_key, tip.seq) for tip in body.tips],
             verdict_root=body.summary.verdicts,
             next_epoch=body.next_epoch,
         )
@@ -135,7 +135,7 @@ class VillageBlocks:
     def _inherited(self, ledger: bytes, tip: Tip) -> int:
         """Where a restarted ledger goes on in a log that it orders for the first time."""
         ends = self._chains.restarted_from(ledger).items()
-        ordered = (self._ordered(elder, tip.lane, height) for elder, height in ends)
+        ordered = (self._ordered(elder, tip.log_key, height) for elder, height in ends)
         return max((seq for seq in ordered if seq <= tip.seq), default=0)
 
     def body(self, ledger: bytes, height: int) -> Body | None:
@@ -151,7 +151,7 @@ class VillageBlocks:
         branch = self._logs.branch(place[0], place[1], place[1], entry_id)
         return branch[0] if branch else None
 
-    def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+    def place(self, entry_id: bytes) -> tuple[LogKey, int] | None:
         """The log and seq of an entry, also of one whose body is not here."""
         return self._logs.place(entry_id)
 
@@ -205,9 +205,9 @@ class VillageBlocks:
         """Whether the home ledger, in this state, has ordered an entry with its log."""
         return is_ordered(self._disk, self._logs, entry_id, state)
 
-    def ordered_next(self, ledger: bytes, lane: LaneKey) -> int:
+    def ordered_next(self, ledger: bytes, log_key: LogKey) -> int:
         """The first seq of a log that ``ledger`` has not ordered, as far as known here."""
-        return self._ordered(ledger, lane, None)
+        return self._ordered(ledger, log_key, None)
 
     def editions(self, ledger: bytes) -> list[tuple[int, bytes]]:
         """The rules that a carried ledger has had, each with the first height that it judged.
@@ -226,52 +226,52 @@ class VillageBlocks:
             for tip in decode_body(seal.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips:
                 seats = self._chains.epochs(ledger)
                 seated = seats is not None and tip.author in nodes_of(seats.at(header.height))
-                whole &= not seated or self._logs.next_seq(tip.lane) > tip.seq
+                whole &= not seated or self._logs.next_seq(tip.log_key) > tip.seq
                 start = first_seq(self._disk, ledger, tip)
-                entries = self._logs.undropped(tip.lane, start, tip.seq + 1)
+                entries = self._logs.undropped(tip.log_key, start, tip.seq + 1)
                 asked = (_rules_asked(entry, ledger, header.epoch) for entry in entries)
                 found += [(header.height + 1, rules) for rules in asked if rules]
         if whole:
             self._editions[ledger] = epoch.number, found
         return found
 
-    def written(self, ledger: bytes, lane: LaneKey, kind: str) -> Iterator[tuple[Entry, int]]:
+    def written(self, ledger: bytes, log_key: LogKey, kind: str) -> Iterator[tuple[Entry, int]]:
         """A log's entries of one type that ``ledger`` has ordered, each with its height."""
-        log, name = self._logs.lane(lane), kind.encode("ascii")
+        log, name = self._logs.author_log(log_key), kind.encode("ascii")
         if log is None:
             return
         for seq, raw in enumerate(rows_of(self._disk, log, 0, log.durable_next)):
-            entry = self._logs.entry(lane, seq) if raw is not None and name in raw else None
+            entry = self._logs.entry(log_key, seq) if raw is not None and name in raw else None
             if entry is not None and entry.kind == kind and (at := self.height_of(ledger, entry)):
                 yield entry, at
 
-    def lacking(self, ledger: bytes, height: int) -> list[LaneRange]:
+    def lacking(self, ledger: bytes, height: int) -> list[LogRange]:
         """The entries that a block orders and that are not here, one by one; none if it is not."""
         stored = self._chains.block_at(ledger, height)
         if stored is None:
             return []
         return [
-            LaneRange(author=tip.author, incarnation=tip.incarnation, start=seq, end=seq + 1)
+            LogRange(author=tip.author, incarnation=tip.incarnation, start=seq, end=seq + 1)
             for tip in decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips
             for seq in range(first_seq(self._disk, ledger, tip), tip.seq + 1)
-            if not self._logs.read(tip.lane, seq, seq + 1, bytes_max=1)
+            if not self._logs.read(tip.log_key, seq, seq + 1, bytes_max=1)
         ]
 
     def height_of(self, ledger: bytes, entry: Entry) -> int | None:
         """The height at which a carried ledger orders ``entry`` itself, as far as known here."""
-        start = ledger + entry.lane.to_bytes() + entry.seq.to_bytes(8, "big")
-        end = ledger + entry.lane.to_bytes() + b"\xff" * 9
+        start = ledger + entry.log_key.to_bytes() + entry.seq.to_bytes(8, "big")
+        end = ledger + entry.log_key.to_bytes() + b"\xff" * 9
         rows = self._disk.scan(Space.TIP, start, end, limit=1)
         if not rows:
             return None
         height = int.from_bytes(rows[0][1], "big")
-        log = self._logs.lane(entry.lane)
+        log = self._logs.author_log(entry.log_key)
         if log is None or not log.frozen:
             return height
         block = self._block(ledger, height)  # another branch may stand there
         return height if block and any(each.id == entry.id for each in block.entries) else None
 
-    def before(self, device: bytes, entry: Entry) -> list[tuple[LaneKey, int]]:
+    def before(self, device: bytes, entry: Entry) -> list[tuple[LogKey, int]]:
         """How far carried ledgers ordered the logs of ``device`` up to ``entry``.
 
         Where one has not ordered that yet, all that it did order came before.
@@ -282,9 +282,9 @@ class VillageBlocks:
             for ledger, _ in self._chains.heads()
         ]
 
-    def _ordered(self, ledger: bytes, lane: LaneKey, height: int | None) -> int:
+    def _ordered(self, ledger: bytes, log_key: LogKey, height: int | None) -> int:
         """The first seq of a log that blocks up to ``height`` do not order; ``None``: any."""
-        start = ledger + lane.to_bytes()
+        start = ledger + log_key.to_bytes()
         end = start + b"\xff" * 9
         while rows := self._disk.scan(Space.TIP, start, end, limit=TIPS_READ, reverse=True):
             for key, at in rows:
@@ -294,7 +294,7 @@ class VillageBlocks:
         return 0
 
     def lacks(
-        self, ledger: bytes, entry: Entry, of: Callable[[LaneKey], bool] | None = None
+        self, ledger: bytes, entry: Entry, of: Callable[[LogKey], bool] | None = None
     ) -> bool:
         """Whether not all is here that ``ledger`` ordered up to ``entry``, or not even that block.
 
@@ -311,8 +311,10 @@ class VillageBlocks:
             if stored is None:
                 continue
             body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
-            short = (tip.lane for tip in body.tips if self._logs.next_seq(tip.lane) <= tip.seq)
-            if any(of is None or of(lane) for lane in short):
+            short = (
+                tip.log_key for tip in body.tips if self._logs.next_seq(tip.log_key) <= tip.seq
+            )
+            if any(of is None or of(log_key) for log_key in short):
                 return True
         return False
 
@@ -386,7 +388,7 @@ class AnchorWatch:
         chains: Chains,
         villages: VillageBlocks,
         registry: Registry,
-        speaks: Callable[[LaneKey], bool],
+        speaks: Callable[[LogKey], bool],
     ) -> None:
         self.ledger = ledger
         self._disk = disk
@@ -401,7 +403,7 @@ class AnchorWatch:
         """By village and county height: up to where the village was anchored below that."""
         self.height = 0
         """County blocks taken in."""
-        self._ordered: dict[LaneKey, tuple[int, bytes]] = {}
+        self._ordered: dict[LogKey, tuple[int, bytes]] = {}
         self._villages: dict[bytes, _Reached] = {}
         self._proven: dict[bytes, _Proven] = {}
         self._load()
@@ -409,8 +411,8 @@ class AnchorWatch:
     def _load(self) -> None:
         raw = self._disk.get(Space.LOCAL, _HEIGHT + self.ledger)
         self.height = int.from_bytes(raw or b"", "big")
-        for key, value in self._rows(_LANE + self.ledger):
-            self._ordered[LaneKey.from_bytes(key)] = (int.from_bytes(value[:8], "big"), value[8:])
+        for key, value in self._rows(_LOG_KEY + self.ledger):
+            self._ordered[LogKey.from_bytes(key)] = (int.from_bytes(value[:8], "big"), value[8:])
         for key, value in self._rows(_PROVEN + self.ledger):
             self._proven[key] = codec.decode(value, _Proven)
         for key, value in self._rows(_VILLAGE + self.ledger):
@@ -436,17 +438,17 @@ class AnchorWatch:
             body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
             news: list[Entry] = []
             for tip in body.tips:
-                if self._logs.next_seq(tip.lane) and not self._speaks(tip.lane):
+                if self._logs.next_seq(tip.log_key) and not self._speaks(tip.log_key):
                     continue  # a village's log: no anchor is in it, and it need not be here
-                start, _ = self._ordered.get(tip.lane, (0, b""))
-                entries = left_of(self._disk, self._logs, tip.lane, start, tip.seq, tip.id)
+                start, _ = self._ordered.get(tip.log_key, (0, b""))
+                entries = left_of(self._disk, self._logs, tip.log_key, start, tip.seq, tip.id)
                 if entries is None:
                     return anchors
                 news += [entry for entry in entries if entry.kind in (ANCHOR, RESUME)]
             for tip in body.tips:
-                self._ordered[tip.lane] = (tip.seq + 1, tip.id)
+                self._ordered[tip.log_key] = (tip.seq + 1, tip.id)
                 row = (tip.seq + 1).to_bytes(8, "big") + tip.id
-                self._disk.stage(Space.LOCAL, _LANE + self.ledger + tip.lane.to_bytes(), row)
+                self._disk.stage(Space.LOCAL, _LOG_KEY + self.ledger + tip.log_key.to_bytes(), row)
             if self._resumed is not None:
                 self._resumed |= {
                     r: None for e in news if e.kind == RESUME for r in e.envelope.refs
@@ -460,7 +462,7 @@ class AnchorWatch:
     def _believed(self, entry: Entry) -> Anchor | None:
         """The anchor in ``entry``, noted; ``None`` if it is none that the county can have meant."""
         anchor = self._registry.body(entry)
-        if not isinstance(anchor, Anchor) or not self._speaks(entry.lane):
+        if not isinstance(anchor, Anchor) or not self._speaks(entry.log_key):
             return None
         if entry.envelope.ledger not in (b"", self.ledger):
             return None  # written before a restore: this ledger only carries it
@@ -496,7 +498,7 @@ class AnchorWatch:
 
     def covers(self, entry: Entry, *, whatever_type: bool = False) -> bool:
         """Whether a proven anchor says that the county has ordered ``entry`` and knew its type."""
-        log = self._logs.lane(entry.lane)
+        log = self._logs.author_log(entry.log_key)
         if log is not None and log.forked_at is not None and entry.seq >= log.forked_at:
             return False  # the county may have ordered the other branch
         return any(
@@ -516,13 +518,13 @@ class AnchorWatch:
 
     def orders(self, entry: Entry) -> bool:
         """Whether the county has ordered ``entry`` itself."""
-        next_seq, last = self._ordered.get(entry.lane, (0, b""))
+        next_seq, last = self._ordered.get(entry.log_key, (0, b""))
         if entry.seq >= next_seq:
             return False
-        log = self._logs.lane(entry.lane)
+        log = self._logs.author_log(entry.log_key)
         if log is None or not log.frozen:
             return True
-        branch = self._logs.branch(entry.lane, entry.seq, next_seq - 1, last)
+        branch = self._logs.branch(entry.log_key, entry.seq, next_seq - 1, last)
         return branch is not None and branch[0].id == entry.id
 
     def knew(self, entry: Entry) -> bool:

@@ -18,7 +18,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.effects import StepEffects
 from p2pmed.world import Disk, Space
 
@@ -36,28 +36,29 @@ class AnnouncedLogs:
         self._logs = logs
         rows = disk.scan(Space.LOCAL, _ROW, _ROW + b"\xff" * 49, limit=OWED_MAX)
         self._ends = {
-            LaneKey.from_bytes(key[len(_ROW) :]): int.from_bytes(value, "big")
-            for key, value in rows
+            LogKey.from_bytes(key[len(_ROW) :]): int.from_bytes(value, "big") for key, value in rows
         }
 
-    def left(self, turn: StepEffects, claims: Iterable[tuple[LaneKey, int]]) -> None:
+    def left(self, turn: StepEffects, claims: Iterable[tuple[LogKey, int]]) -> None:
         """A peer is gone that said to hold these logs so far, which is more than is here."""
-        for lane in [lane for lane, end in self._ends.items() if self._has_come(lane, end)]:
-            del self._ends[lane]
-            self._disk.stage(Space.LOCAL, _ROW + lane.to_bytes(), None)
+        for log_key in [
+            log_key for log_key, end in self._ends.items() if self._has_come(log_key, end)
+        ]:
+            del self._ends[log_key]
+            self._disk.stage(Space.LOCAL, _ROW + log_key.to_bytes(), None)
             turn.staged = True
-        for lane, end in claims:
-            known = self._ends.get(lane)
+        for log_key, end in claims:
+            known = self._ends.get(log_key)
             if end > (known or 0) and (known is not None or len(self._ends) < OWED_MAX):
-                self._ends[lane] = end
-                self._disk.stage(Space.LOCAL, _ROW + lane.to_bytes(), end.to_bytes(8, "big"))
+                self._ends[log_key] = end
+                self._disk.stage(Space.LOCAL, _ROW + log_key.to_bytes(), end.to_bytes(8, "big"))
                 turn.staged = True
 
     def lacks(self) -> bool:
         """Whether some of it has not come yet."""
-        return not all(self._has_come(lane, end) for lane, end in self._ends.items())
+        return not all(self._has_come(log_key, end) for log_key, end in self._ends.items())
 
-    def _has_come(self, lane: LaneKey, end: int) -> bool:
+    def _has_come(self, log_key: LogKey, end: int) -> bool:
         """Nothing more comes of a log that forked."""
-        log = self._logs.lane(lane)
+        log = self._logs.author_log(log_key)
         return log is not None and (log.frozen or log.durable_next >= end)

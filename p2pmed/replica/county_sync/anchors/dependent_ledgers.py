@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.logs import AuthorLogs
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.outcomes import is_spend
 
 
@@ -25,7 +25,7 @@ class DependentLedgers:
         self._logs = logs
         self._spends = {kind.name for kind in registry if is_spend(kind)}
         self._issued: set[bytes] = set()
-        self._read: dict[LaneKey, int] = {}
+        self._read: dict[LogKey, int] = {}
 
     def look(self) -> None:
         """Read what has come since the last look; of others nothing, until something is issued."""
@@ -36,6 +36,6 @@ class DependentLedgers:
                 if entry.envelope.ledger and not self._issued.isdisjoint(entry.envelope.refs):
                     self.ledgers[entry.envelope.ledger] = None
 
-    def _new_spends(self, log: LaneKey) -> Iterator[Entry]:
+    def _new_spends(self, log: LogKey) -> Iterator[Entry]:
         start, self._read[log] = self._read.get(log, 0), self._logs.next_seq(log)
         return self._logs.of_kinds(log, start, self._read[log], self._spends)

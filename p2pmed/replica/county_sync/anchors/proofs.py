@@ -175,7 +175,7 @@ class AnchorProofServer(Component):
                     )
         if villages:
             turn.when_durable(lambda later: self.tell(later, villages))
-        if any(is_accounts_log(entry.lane) for entry in decided.entries):
+        if any(is_accounts_log(entry.log_key) for entry in decided.entries):
             turn.when_durable(self._extract_server.tell)
 
     def _concerned(self, anchor: Anchor) -> dict[bytes, None]:

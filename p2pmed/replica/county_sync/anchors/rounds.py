@@ -25,7 +25,7 @@ from typing import Any, Final
 
 from p2pmed.engine import Instant
 from p2pmed.errors import OutOfReach
-from p2pmed.gossip.messages import LaneRange
+from p2pmed.gossip.messages import LogRange
 from p2pmed.kinds.editions import is_applications
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Registry
@@ -33,7 +33,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding, ledger_id
 from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.state import Layer
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import TAKE, named_by
 from p2pmed.mesh.county import (
     ANCHOR,
@@ -121,9 +121,9 @@ class AnchorRounds(Component):
         watches: dict[bytes, AnchorWatch],
         trust: Trust,
         home: Callable[[], LocalLedger | None],
-        holds: Callable[[bytes, LaneKey], int],
+        holds: Callable[[bytes, LogKey], int],
         write: Callable[[StepEffects, tuple[Draft, ...]], list[Entry]],
-        fetch_back: Callable[[StepEffects, Sequence[LaneRange]], None],
+        fetch_back: Callable[[StepEffects, Sequence[LogRange]], None],
         ask_blocks: Callable[[StepEffects, bytes, bytes, int], None],
         own_part: bool = False,
     ) -> None:
@@ -289,7 +289,7 @@ class AnchorRounds(Component):
     def _is_next_ordered(self, ledger: bytes, state: Layer) -> bool:
         """Whether the county has ordered the entries of a village's next block."""
         body = self.village_blocks.body(ledger, anchored_height(state, ledger) + 1)
-        return body is not None and all(is_ordered_here(state, t.lane, t.seq) for t in body.tips)
+        return body is not None and all(is_ordered_here(state, t.log_key, t.seq) for t in body.tips)
 
     def _fetch(self, turn: StepEffects, home: LocalLedger, ledger: bytes) -> None:
         """Get back what a village's next block orders: it may have come, and gone, before it."""
@@ -360,7 +360,7 @@ class AnchorRounds(Component):
             self._wanted[entry.id] = entry
         return not lacks
 
-    def _lacking(self, entry: Entry) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+    def _lacking(self, entry: Entry) -> Iterator[tuple[LogKey, int] | tuple[bytes, int]]:
         home = self._home()
         if home is not None:
             yield from self.home_machine.lacking(entry, home.chain.state, home.ledger)
@@ -375,9 +375,9 @@ class AnchorRounds(Component):
             if isinstance(anchor := self.registry.body(entry), Anchor):
                 self._ask_blocks(turn, entry.author, anchor.ledger, anchor.height)
             for where, at in self._lacking(entry):
-                if isinstance(where, LaneKey):
-                    lane = {"author": where.author, "incarnation": where.incarnation}
-                    self.fetch_back(turn, [LaneRange(**lane, start=at, end=at + 1)])
+                if isinstance(where, LogKey):
+                    log_key = {"author": where.author, "incarnation": where.incarnation}
+                    self.fetch_back(turn, [LogRange(**log_key, start=at, end=at + 1)])
                 else:
                     self.fetch_back(turn, self.village_blocks.lacking(where, at))
 
@@ -408,7 +408,7 @@ class AnchorRounds(Component):
             return False
         return self.village_blocks.height_of(ledger, entry) is None
 
-    def left(self, turn: StepEffects, claims: Iterable[tuple[LaneKey, int]]) -> None:
+    def left(self, turn: StepEffects, claims: Iterable[tuple[LogKey, int]]) -> None:
         """A peer is gone, and with it what it said to hold of these logs beyond what is here."""
         if self._writes:
             self._owed.left(turn, claims)
@@ -433,9 +433,9 @@ class AnchorRounds(Component):
         """Whether a county's or hospital's devices alone founded it."""
         return is_county(founding, self._trust.roles_of)
 
-    def _speaks_for_county(self, lane: LaneKey) -> bool:
+    def _speaks_for_county(self, log_key: LogKey) -> bool:
         """Whether the log was opened with a county's or hospital's credential."""
-        opening = self._logs.entry(lane, 0)
+        opening = self._logs.entry(log_key, 0)
         author = self._trust.opened_by(opening) if opening else None
         return author is not None and not COUNTY_ROLES.isdisjoint(author.roles)
 

@@ -24,7 +24,7 @@ from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.ledger.author_log import is_accounts_log, is_copy_log, is_side_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.limits import REFS_MAX
 from p2pmed.mesh.copies import TAKEN_MAX, WANT, EntryTake, copy_verdict, is_to_take, waiting_copies
 from p2pmed.mesh.extracts import Addressed, extracted
@@ -111,11 +111,13 @@ class CopyClient(Component):
         self._local_log, self._scope, self._is_placing = local_log, scope, is_placing
         self._disk = disk
         rows = rows_under(disk, Space.LOCAL, _POSITION)
-        self._positions = {LaneKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
+        self._positions = {LogKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
         self._sources: dict[bytes, _Source] = {}
         final = disk.get(Space.LOCAL, _FINAL) or bytes(8)
         self._final, self._final_in = int.from_bytes(final[:8]), final[8:]
-        self._review_at: Instant | None = Instant(0) if basics.logs.copies.lane.next_seq else None
+        self._review_at: Instant | None = (
+            Instant(0) if basics.logs.copies.log_key.next_seq else None
+        )
         self._retake_at = Instant(0)
 
     @property
@@ -224,7 +226,7 @@ class CopyClient(Component):
         if is_complete or all(each.kind != REVOKE for each in listed):
             source.progress = None
             return False
-        counts = missing, copies.lane.next_seq
+        counts = missing, copies.log_key.next_seq
         if source.progress is None or source.progress[0] != counts:
             source.progress = counts, Instant(turn.now + STUCK_MS)
         return not turn.due(source.progress[1])
@@ -248,7 +250,7 @@ class CopyClient(Component):
     def take(self, turn: StepEffects, listing: Listing, *, is_county: bool) -> bool:
         """Name a listing's entries in a take, and move on; ``False`` if that cannot be done now."""
         start = listing.start
-        series = LaneKey(start.author, start.incarnation)
+        series = LogKey(start.author, start.incarnation)
         known = self._positions.get(series, start.number if is_accounts_log(series) else 0)
         if start.number > known or not self.can_take:
             return False
@@ -271,7 +273,7 @@ class CopyClient(Component):
         """Only a county can say that an entry precedes a revocation, or answer a want."""
         entry = self._find(entry_id)
         assert entry is not None  # the listing is complete
-        return not (is_side_log(entry.lane) or self._trust.is_revoked(entry.author))
+        return not (is_side_log(entry.log_key) or self._trust.is_revoked(entry.author))
 
     def _is_to_name(self, entry_id: bytes) -> bool:
         entry = self._find(entry_id)
@@ -295,18 +297,20 @@ class CopyClient(Component):
 
     def _follows(self, entries: Sequence[Entry]) -> tuple[bytes, ...]:
         """Of each log the last entry that these copies rest on, unless it is final already."""
-        ends = dict[LaneKey, int]()
+        ends = dict[LogKey, int]()
         # A thief could fork what a ``log.held`` names, and so hold up the revocation beside it.
         refs = (ref for each in entries if each.kind != HELD for ref in each.envelope.refs)
-        for lane, seq in filter(None, map(self._logs.place, refs)):
-            ends[lane] = max(seq + 1, ends.get(lane, 0))
+        for log_key, seq in filter(None, map(self._logs.place, refs)):
+            ends[log_key] = max(seq + 1, ends.get(log_key, 0))
         for log in self._logs:
             is_others = is_copy_log(log.key) and log.key.author != self._me
             if is_others and not log.frozen and not self._trust.is_revoked(log.key.author):
                 ends[log.key] = self._copy_keeper.kept_to(log.key)
-        ordered = self._ledgers.home.chain.ordered_next if self._ledgers.home else lambda lane: 0
+        ordered = self._ledgers.home.chain.ordered_next if self._ledgers.home else lambda log_key: 0
         last = (
-            self._logs.id_at(lane, end - 1) for lane, end in ends.items() if end > ordered(lane)
+            self._logs.id_at(log_key, end - 1)
+            for log_key, end in ends.items()
+            if end > ordered(log_key)
         )
         return tuple(filter(None, last))[:REFS_MAX]
 
@@ -316,7 +320,7 @@ class CopyClient(Component):
         """Look soon at what the block has done to the copies."""
         self._filter_client.renew_if_changed(turn)
         self.ask_neighbours(turn)
-        if self._logs.copies.lane.next_seq:
+        if self._logs.copies.log_key.next_seq:
             self._review_at = earliest(self._review_at, Instant(turn.now + REVIEW_MS))
 
     def _review(self, turn: StepEffects) -> None:
@@ -334,14 +338,14 @@ class CopyClient(Component):
     def _count_final(self, turn: StepEffects) -> None:
         home, copies = self._ledgers.home, self._logs.copies
         start = count = self.final_count
-        while home and count < min(copies.lane.durable_next, start + REVIEWED_AT_ONCE):
+        while home and count < min(copies.log_key.durable_next, start + REVIEWED_AT_ONCE):
             if not self._has_verdict(count, is_final=True):
                 break
             count += 1
         if home and count > start:
             self._final, self._final_in = count, home.ledger
             self._disk.stage(Space.LOCAL, _FINAL, count.to_bytes(8) + home.ledger)
-            self._review_at = Instant(turn.now + 1) if count < copies.lane.durable_next else None
+            self._review_at = Instant(turn.now + 1) if count < copies.log_key.durable_next else None
 
     def _has_verdict(self, position: int, *, is_final: bool) -> bool:
         name = self._logs.copies.id_at(position)
@@ -360,7 +364,7 @@ class CopyClient(Component):
     def _unexecuted(self) -> Iterator[Addressed]:
         state = self._ledgers.overlay.state()
         copies, start = self._logs.copies, self.final_count
-        for position in range(start, min(copies.lane.next_seq, start + REVIEWED_AT_ONCE)):
+        for position in range(start, min(copies.log_key.next_seq, start + REVIEWED_AT_ONCE)):
             if not self._has_verdict(position, is_final=False):
                 yield self._copy_keeper.named_as(copies.id_at(position) or b"")
         if not isinstance(machine := self._ledgers.overlay.machine, TakingMachine):

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.engine import Instant
 from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.gossip.engine import GossipEngine
-from p2pmed.ledger.author_log import Lane, is_copy_log
+from p2pmed.ledger.author_log import AuthorLog, is_copy_log
 from p2pmed.ledger.backlog import Backlog
 from p2pmed.ledger.gaps import Gaps
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.mesh.copies import CITE, TAKEN_MAX, WANT, EntryWant, named_by
 from p2pmed.mesh.extracts import Addressed
 from p2pmed.quorum.certificate import VerifySignature
@@ -91,7 +91,7 @@ class CopyKeeper(Component):
         self._scope, self._copy_client = scope, copy_client
         self._disk, self._verify = disk, verify
         rows = rows_under(disk, Space.LOCAL, _KEPT)
-        self._kept = {LaneKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
+        self._kept = {LogKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
         self._backlog = Backlog(basics.logs, self.kept_to)
         self.wants = Wants(disk)
         self.arrived: dict[bytes, Entry] = {}
@@ -108,9 +108,9 @@ class CopyKeeper(Component):
         """When to go on; at once if a reader has met a damaged copy."""
         return self._due if self._due or not self._logs.copies.missing else Instant(0)
 
-    def kept_to(self, lane: LaneKey) -> int:
+    def kept_to(self, log_key: LogKey) -> int:
         """The first take of a log whose copies are not all here."""
-        return self._kept.get(lane, 0) if is_copy_log(lane) else _NEVER
+        return self._kept.get(log_key, 0) if is_copy_log(log_key) else _NEVER
 
     def lacks(self, entry_id: bytes) -> bool:
         """Whether an entry is neither stored nor waiting to be."""
@@ -142,15 +142,15 @@ class CopyKeeper(Component):
         if self._anchoring.home_machine.is_countys:
             self._due, self._logs.copies.are_coming = None, False
             return
-        is_done = [self._advance(turn, log) for log in self._backlog.lanes()]
-        self._logs.copies.are_coming = bool(self._backlog.lanes())
+        is_done = [self._advance(turn, log) for log in self._backlog.author_logs()]
+        self._logs.copies.are_coming = bool(self._backlog.author_logs())
         self._lacking |= dict.fromkeys(self._logs.copies.missing, b"")
         if not all(is_done):
             self._due = turn.now
         elif self._asked is None:
             self._ask(turn)
 
-    def _advance(self, turn: StepEffects, log: Lane) -> bool:
+    def _advance(self, turn: StepEffects, log: AuthorLog) -> bool:
         """Whether all was done that can be done now."""
         start = seq = self.kept_to(log.key)
         with suppress(OutOfReach, CorruptRow):
@@ -162,17 +162,17 @@ class CopyKeeper(Component):
             turn.staged = True
         return seq < start + TAKES_AT_ONCE
 
-    def _keep(self, turn: StepEffects, lane: LaneKey, seq: int) -> bool:
+    def _keep(self, turn: StepEffects, log_key: LogKey, seq: int) -> bool:
         """Take in one entry of a copy log; ``False`` if it, or a copy that it names, is missing."""
-        if (entry := self._logs.entry(lane, seq)) is None:
-            return not self._gaps.awaits(lane, seq)
+        if (entry := self._logs.entry(log_key, seq)) is None:
+            return not self._gaps.awaits(log_key, seq)
         ids = dict.fromkeys(each.id for each in named_by(entry))
         if lacking := [name for name in ids if self.lacks(name)]:
-            self._lacking |= dict.fromkeys(lacking, lane.author)
+            self._lacking |= dict.fromkeys(lacking, log_key.author)
             return False
         came = filter(None, (self.arrived.pop(name, None) for name in ids))
         self._store(turn, [e for e in came if self._logs.find_intact(e.id) is None], entry)
-        author = self._moved_devices.author(self._logs.entry(lane, 0))
+        author = self._moved_devices.author(self._logs.entry(log_key, 0))
         if author is not None and author.place == self._scope.own_place:
             self._note_wants(entry, ids)
         return True
@@ -210,7 +210,7 @@ class CopyKeeper(Component):
 
     def _has_whole_take(self) -> bool:
         authors = set(self._lacking.values())
-        return any(log.key.author not in authors for log in self._backlog.lanes())
+        return any(log.key.author not in authors for log in self._backlog.author_logs())
 
     def accept(self, turn: StepEffects, entry: Entry) -> None:
         """Hold an entry until its take is complete. Raises ``DecodeError`` if it is forged."""

@@ -25,9 +25,9 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.engine import Instant, earliest
 from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.identity.credentials import place_covers
-from p2pmed.ledger.author_log import Lane, is_accounts_log, is_anchor_log
+from p2pmed.ledger.author_log import AuthorLog, is_accounts_log, is_anchor_log
 from p2pmed.ledger.backlog import Backlog
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import TAKEN_MAX, has_copies
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.extracts import Addressed, addressed
@@ -71,7 +71,7 @@ LATE_MAX: Final = 65_536
 class Listed(Value):
     """One entry of one of a village's lists."""
 
-    series: LaneKey
+    series: LogKey
     number: int
     named: Addressed
 
@@ -150,7 +150,7 @@ class CopyServer(Component):
         if self._lists.id:
             self._late += ((entry.id,) for entry, _ in final.resumed)
             self.soon(Instant(turn.now + GATHER_MS))
-            if any(is_accounts_log(entry.lane) for entry in final.entries):
+            if any(is_accounts_log(entry.log_key) for entry in final.entries):
                 self._lists.grown[EVERYBODY] = None
 
     def note_stored(self, turn: StepEffects) -> None:
@@ -194,7 +194,7 @@ class CopyServer(Component):
         self._plan_next_pass(turn)
 
     def _plan_next_pass(self, turn: StepEffects) -> None:
-        left = [log for log in self._backlog.lanes() if log.durable_next > self._read(log)]
+        left = [log for log in self._backlog.author_logs() if log.durable_next > self._read(log)]
         if self._late or any(self._ordered(log) > self._read(log) for log in left):
             self.deadline = Instant(turn.now + 1)
         elif left:
@@ -211,10 +211,10 @@ class CopyServer(Component):
         elif not self._is_patient:
             self.complete_at = self._began
 
-    def _read(self, log: Lane) -> int:
+    def _read(self, log: AuthorLog) -> int:
         return self._lists.read_to(log.key)
 
-    def _ordered(self, log: Lane) -> int:
+    def _ordered(self, log: AuthorLog) -> int:
         if not self._scope.is_county:
             return log.durable_next
         home = self._ledgers.home
@@ -226,7 +226,7 @@ class CopyServer(Component):
             found = open_discrepancies(self._ledgers.overlay.state())
             self._late += ((each.first, each.second) for each in found)
             self._has_looked_back = True
-        for log in list(self._backlog.lanes()):
+        for log in list(self._backlog.author_logs()):
             end = self._ordered(log) if self._is_patient else log.durable_next
             while (start := self._read(log)) < end:
                 yield from self._go_through(log, start, min(end, start + ENTRIES_AT_ONCE))
@@ -238,7 +238,7 @@ class CopyServer(Component):
             self._late.popleft()
         yield from self._recipients.consider_placed()
 
-    def _go_through(self, log: Lane, start: int, end: int) -> Steps:
+    def _go_through(self, log: AuthorLog, start: int, end: int) -> Steps:
         is_skipped = is_anchor_log(log.key) or is_accounts_log(log.key)
         for entry in () if is_skipped else self._logs.undropped(log.key, start, end):
             self.is_ahead_of_ledger = entry.seq >= self._ordered(log)
@@ -323,13 +323,13 @@ class CopyServer(Component):
         if not (place := self._place_of(peer)):
             del self._asks[peer]
             return
-        known = {LaneKey(e.author, e.incarnation): e.number for e in self._asks[peer].known}
+        known = {LogKey(e.author, e.incarnation): e.number for e in self._asks[peer].known}
         for answer, _ in islice(self.listings(place, known), 1):
             del self._asks[peer]
             turn.when_durable(partial(StepEffects.send, peer=peer, message=answer, control=False))
 
     def listings(
-        self, place: str, known: Mapping[LaneKey, int]
+        self, place: str, known: Mapping[LogKey, int]
     ) -> Iterator[tuple[Listing, list[Entry]]]:
         """What concerns a place from the positions in ``known`` on, the most urgent first.
 
@@ -363,7 +363,7 @@ class CopyServer(Component):
         forwarded = self._moved_devices.forwarded
         return lambda each: each == EVERYBODY or place_covers(place, forwarded(each))
 
-    def _since(self, place: str, known: Mapping[LaneKey, int]) -> Iterator[Listed]:
+    def _since(self, place: str, known: Mapping[LogKey, int]) -> Iterator[Listed]:
         lists = self._lists
         for name in lists.names(self._lists_of(place)):
             series = lists.series(name, self._local_log.key.incarnation)

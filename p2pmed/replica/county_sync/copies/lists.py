@@ -28,7 +28,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.replica.county_sync.routing import Priority
 from p2pmed.wire.hashing import digest
 from p2pmed.world import Disk, Space, rows_under
@@ -66,7 +66,7 @@ class Lists:
             for key, raw in rows_under(disk, Space.LOCAL, _END)
         }
         rows = rows_under(disk, Space.LOCAL, _READ)
-        self._read = {LaneKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
+        self._read = {LogKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
         self.grown: dict[str, None] = {}
         """The places whose lists have grown; whoever tells the villages empties it."""
 
@@ -75,18 +75,18 @@ class Lists:
         self.id = name
         self._disk.stage(Space.LOCAL, _ID, name)
 
-    def series(self, name: ListName, boot: bytes) -> LaneKey:
+    def series(self, name: ListName, boot: bytes) -> LogKey:
         """What a village calls a list. After a restore, with another ``boot``, it is a new one."""
-        return LaneKey(bytes(32), digest("copy list", self.id + boot + name.to_bytes())[:16])
+        return LogKey(bytes(32), digest("copy list", self.id + boot + name.to_bytes())[:16])
 
-    def read_to(self, lane: LaneKey) -> int:
+    def read_to(self, log_key: LogKey) -> int:
         """The first entry of a log that has not been gone through."""
-        return self._read.get(lane, 0)
+        return self._read.get(log_key, 0)
 
-    def note_read(self, lane: LaneKey, end: int) -> None:
+    def note_read(self, log_key: LogKey, end: int) -> None:
         """A log has been gone through up to ``end``."""
-        self._read[lane] = end
-        self._disk.stage(Space.LOCAL, _READ + lane.to_bytes(), end.to_bytes(8))
+        self._read[log_key] = end
+        self._disk.stage(Space.LOCAL, _READ + log_key.to_bytes(), end.to_bytes(8))
 
     # --- the lists --------------------------------------------------------------------------
 

@@ -24,7 +24,7 @@ from p2pmed.gossip.scopes import NO_END
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_copy_log
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.mesh.copies import TAKE, has_copies
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
@@ -118,7 +118,7 @@ class ByNeed:
     @property
     def is_on(self) -> bool:
         """Whether a county sends this village single entries, and not whole logs."""
-        has_begun = self._has_changed_over or self._logs.copies.lane.next_seq > 0
+        has_begun = self._has_changed_over or self._logs.copies.log_key.next_seq > 0
         return has_begun and self.is_possible
 
     def begin(self, turn: StepEffects) -> None:
@@ -141,9 +141,11 @@ class ByNeed:
     def places(self) -> set[str]:
         """The places that this device has seen take single entries."""
         logs, home = self._logs, self._shared_logs.home
-        lanes = (log.key for log in logs if is_copy_log(log.key))
+        author_logs = (log.key for log in logs if is_copy_log(log.key))
         return {
-            home(e.author) for e in lanes if any(logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,)))
+            home(e.author)
+            for e in author_logs
+            if any(logs.of_kinds(e, 0, logs.next_seq(e), (TAKE,)))
         }
 
     def look_up_listings(self, lookup: Lookup, arguments: Sequence[bytes]) -> None:
@@ -175,22 +177,24 @@ class ByNeed:
         logs = (log.key for seat in seats for log in self._logs.of_author(seat))
         return any(self._village_blocks.ordered_next(ledger, each) > 1 for each in logs)
 
-    def ceiling(self, lane: LaneKey) -> int:
+    def ceiling(self, log_key: LogKey) -> int:
         """The seq below which a log of another place is fetched while ``is_served``."""
-        ends = [self._village_blocks.ordered_next(e, lane) for e in self._filter_client.ledgers()]
-        ends.append(self._logs.ordered.get(lane, 0))  # by a block that is only proposed
+        ends = [
+            self._village_blocks.ordered_next(e, log_key) for e in self._filter_client.ledgers()
+        ]
+        ends.append(self._logs.ordered.get(log_key, 0))  # by a block that is only proposed
         for peer, marks in self._gossip.scopes.opened.items():
-            if lane in marks and peer in self._links:
-                ends.append(self._asked_by(peer, lane, marks[lane]))
+            if log_key in marks and peer in self._links:
+                ends.append(self._asked_by(peer, log_key, marks[log_key]))
         return max(ends)
 
-    def _asked_by(self, peer: bytes, lane: LaneKey, mark: int) -> int:
+    def _asked_by(self, peer: bytes, log_key: LogKey, mark: int) -> int:
         known = self._moved_devices.peer(peer)
         if known is None or not COUNTY_ROLES.isdisjoint(known.roles):
             return 0
         if place_covers(self._scope.place, known.place) or peer in self._ledgers.validators.seats:
             return mark
-        is_its_own = self._shared_logs.home(lane.author) == known.place
+        is_its_own = self._shared_logs.home(log_key.author) == known.place
         is_due = mark == ALL_OF_IT or (mark == FOR_COUNTY and self._can_carry)
         return NO_END if is_due and is_its_own else 0
 
@@ -208,7 +212,7 @@ class ByNeed:
         is_long = self._common_wall() - times.received_ms >= CARRY_AFTER_MS
         return FOR_COUNTY if is_long else 0
 
-    def unordered(self) -> dict[LaneKey, int]:
+    def unordered(self) -> dict[LogKey, int]:
         """The ends of the logs of which this device holds more than its ledger has ordered."""
         ordered = self._ledgers.overlay.ordered_next
         return {log.key: end for log in self._logs if (end := log.durable_next) > ordered(log.key)}

@@ -19,9 +19,11 @@ def count_left_out(node: Core, subject: bytes) -> int:
         return 0
     every = (*node.subjects.about(subject, strict=False), *node.kept_answers.about(subject))
     count = 0
-    for lane, group in groupby(sorted(every, key=lambda e: (e.lane, e.seq)), lambda e: e.lane):
+    for log_key, group in groupby(
+        sorted(every, key=lambda e: (e.log_key, e.seq)), lambda e: e.log_key
+    ):
         entries = list(group)
         copies = [each.id for each in entries if each.id in logs.copies]
-        is_skipping = copies and has_gap(entries, node.registry.counted, logs.next_seq(lane))
+        is_skipping = copies and has_gap(entries, node.registry.counted, logs.next_seq(log_key))
         count += bool(is_skipping or any(is_waiting(state, each) for each in copies))
     return count

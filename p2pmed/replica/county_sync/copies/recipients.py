@@ -21,7 +21,7 @@ from p2pmed.kinds.entry_ids import EntryRole
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import EntryCite, EntryWant
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.seats import nodes_of
@@ -118,9 +118,9 @@ class ReplicaFacts:
 
     def whole_log_holders(self, subject: bytes) -> Iterable[str]:
         """The places whose ledgers have ordered an entry about a subject."""
-        first = dict[LaneKey, int]()
-        for lane, seq, _ in self._subjects.places(subject):
-            first.setdefault(lane, seq)
+        first = dict[LogKey, int]()
+        for log_key, seq, _ in self._subjects.places(subject):
+            first.setdefault(log_key, seq)
         for ledger, _ in self._chains.heads():
             is_holder = (
                 self._village_blocks.ordered_next(ledger, e) > seq for e, seq in first.items()
@@ -169,7 +169,7 @@ class Recipients:
 
     def consider(self, entry: Entry) -> Steps:
         """Put an entry on the lists of all places that it concerns."""
-        if is_side_log(entry.lane):
+        if is_side_log(entry.log_key):
             yield from self._follow_request(entry)
         elif self._may_be_sent(entry):
             is_local = self._concerns(entry).reach is EntryReach.LOCAL
@@ -456,7 +456,7 @@ class Recipients:
     def _rests_on(self, entry: Entry, name: ListName) -> list[Entry]:
         """Its author's membership, its actor's qualifications, and the entries that it names."""
         logs, envelope = self._logs, entry.envelope
-        found = [logs.entry(entry.lane, 0)]
+        found = [logs.entry(entry.log_key, 0)]
         for key in filter(None, (entry.author, envelope.actor)):
             if not self._lists.following(topic_of(key), name.place)[0]:
                 self._lists.set_following(topic_of(key), name.place, follows=True)
@@ -490,7 +490,7 @@ class Recipients:
         if (kind and kind.local) or (is_held_back and not self._lists.citing(entry.id)):
             return False
         is_connected = all(map(self._logs.has, entry.envelope.refs))
-        return is_connected and not is_side_log(entry.lane) and not self._was_revoked(entry)
+        return is_connected and not is_side_log(entry.log_key) and not self._was_revoked(entry)
 
     def _was_revoked(self, entry: Entry) -> bool:
         author = member(self.facts.state, entry.author)

@@ -23,7 +23,7 @@ from p2pmed.errors import CorruptRow, OutOfReach
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.backlog import Backlog
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.replica.basics import NodeBasics
 from p2pmed.replica.component import Component
 from p2pmed.replica.county_sync.copies.need_mode import ByNeed
@@ -74,18 +74,18 @@ class StrangerKeys(Component):
         self._scope, self._shared_logs, self._sync_times = scope, shared_logs, sync_times
         self._disk, self._keys = disk, key_backfill
         rows = rows_under(disk, Space.LOCAL, _SWEPT)
-        self._swept = {LaneKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
+        self._swept = {LogKey.from_bytes(key): int.from_bytes(raw) for key, raw in rows}
         self._backlog = Backlog(basics.logs, self._swept_to)
         self._work: Iterator[None] | None = None
         self._is_review_due = self._keys.has_dropped
         """Whether patients with dropped keys may have stopped being strangers unnoticed."""
         self._pause_ms, self._has_staged = PAUSE_MS, False
-        is_due = self._swept or basics.logs.copies.lane.next_seq
+        is_due = self._swept or basics.logs.copies.log_key.next_seq
         self.deadline: Instant | None = Instant(0) if is_due else None
 
-    def _swept_to(self, lane: LaneKey) -> int:
-        is_skipped = is_side_log(lane) or lane.author == self._me
-        return _NEVER if is_skipped else self._swept.get(lane, 0)
+    def _swept_to(self, log_key: LogKey) -> int:
+        is_skipped = is_side_log(log_key) or log_key.author == self._me
+        return _NEVER if is_skipped else self._swept.get(log_key, 0)
 
     def soon(self, turn: StepEffects) -> None:
         """Look soon at what has changed."""
@@ -129,20 +129,20 @@ class StrangerKeys(Component):
                 if not self._is_stranger(patient):
                     self._has_staged |= self._keys.need_again(patient)
                 yield
-        for lane in self._others_logs() if self._by_need.is_on else ():
-            yield from self._sweep(lane)
+        for log_key in self._others_logs() if self._by_need.is_on else ():
+            yield from self._sweep(log_key)
 
     # --- dropping ---------------------------------------------------------------------------
 
-    def _others_logs(self) -> list[LaneKey]:
+    def _others_logs(self) -> list[LogKey]:
         """Those of which this device has more than it has looked at."""
-        lanes = (log.key for log in self._backlog.lanes())
-        return [each for each in lanes if not self._is_here(each.author)]
+        author_logs = (log.key for log in self._backlog.author_logs())
+        return [each for each in author_logs if not self._is_here(each.author)]
 
-    def _sweep(self, lane: LaneKey) -> Iterator[None]:
+    def _sweep(self, log_key: LogKey) -> Iterator[None]:
         logs = self._logs
-        for seq in range(self._swept_to(lane), logs.next_seq(lane)):
-            entry = logs.entry(lane, seq)
+        for seq in range(self._swept_to(log_key), logs.next_seq(log_key)):
+            entry = logs.entry(log_key, seq)
             if entry is not None and entry.mark and (patient := entry.envelope.subject):
                 if not self._is_at_county(entry):
                     return
@@ -150,8 +150,8 @@ class StrangerKeys(Component):
                 is_first = not self._keys.has_dropped_of(patient)
                 if self._is_stranger(patient):
                     self._drop(list(logs.about(patient)) if is_first else [entry])
-            self._swept[lane], self._has_staged = seq + 1, True
-            self._disk.stage(Space.LOCAL, _SWEPT + lane.to_bytes(), (seq + 1).to_bytes(8))
+            self._swept[log_key], self._has_staged = seq + 1, True
+            self._disk.stage(Space.LOCAL, _SWEPT + log_key.to_bytes(), (seq + 1).to_bytes(8))
             yield
 
     def _drop(self, entries: Iterable[Entry]) -> None:
@@ -180,8 +180,8 @@ class StrangerKeys(Component):
             return False
         ledgers = self._filter_client.ledgers()
         newest = (
-            next(self._logs.newest_about(lane, patient), None)
-            for lane in self._logs.writing_about(patient)
+            next(self._logs.newest_about(log_key, patient), None)
+            for log_key in self._logs.writing_about(patient)
         )
         return not any(
             each is None or self._is_here(each.author) or each.envelope.ledger in ledgers

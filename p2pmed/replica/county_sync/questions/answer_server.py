@@ -13,7 +13,7 @@ from typing import Final
 
 from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.kinds.registry import Act
-from p2pmed.ledger.author_log import Lane
+from p2pmed.ledger.author_log import AuthorLog
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry
@@ -418,7 +418,7 @@ class Answering:
         is_linked = any(each == self._me or news.is_linked(each) for each in working)
         return News(place, min(times), is_linked) if times else None
 
-    def _first_waiting(self, log: Lane) -> int:
+    def _first_waiting(self, log: AuthorLog) -> int:
         """When a log's first transaction was written that waits for its village's block; or 0."""
 
         def is_open(seq: int) -> bool:

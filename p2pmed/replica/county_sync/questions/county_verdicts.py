@@ -14,7 +14,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.shown_things import Thing
 from p2pmed.ledger.author_log import is_side_log
 from p2pmed.ledger.state import APPLIED, Verdict
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.lost_work import revived_from
 from p2pmed.mesh.postponed_steps import is_postponed
 from p2pmed.mesh.questions import RESULT, Lookup
@@ -61,33 +61,33 @@ def look_up_verdicts(lookup: Lookup, arguments: Sequence[bytes]) -> None:
     assert isinstance(lookup, CountyLookup)
     logs, ledgers, room = lookup.basics.logs, lookup.basics.ledgers, READ_MAX
     for each in arguments:
-        lane, start = LaneKey.from_bytes(each), int.from_bytes(each[48:56])
-        if lane.incarnation == _REVIVED:
-            _look_up_revived(lookup, lane, start)
+        log_key, start = LogKey.from_bytes(each), int.from_bytes(each[48:56])
+        if log_key.incarnation == _REVIVED:
+            _look_up_revived(lookup, log_key, start)
             continue
-        end = max(start, min(logs.next_seq(lane), start + room))
+        end = max(start, min(logs.next_seq(log_key), start + room))
         room, reached = room - (end - start), end
-        for entry in logs.undropped(lane, start, end):
+        for entry in logs.undropped(log_key, start, end):
             verdict = ledgers.final_verdict(entry)
             waits = ledgers.home is not None and is_lapsed(ledgers.home.chain.state, entry.id)
             if verdict is None or verdict.code in _NOT_FINAL or waits:
                 reached = min(reached, entry.seq if entry.seq >= end - BEHIND_MAX else end)
             elif not verdict.applied and verdict.code not in _VILLAGES_OWN:
                 lookup.result(entry.id, cbor.encode([verdict.code, verdict.other]))
-        lookup.result(lane.to_bytes(), reached.to_bytes(8))
+        lookup.result(log_key.to_bytes(), reached.to_bytes(8))
 
 
-def _look_up_revived(lookup: CountyLookup, lane: LaneKey, start: int) -> None:
+def _look_up_revived(lookup: CountyLookup, log_key: LogKey, start: int) -> None:
     """The new verdicts of the revived entries of the asker's place, from a number on."""
     logs, ledgers = lookup.basics.logs, lookup.basics.ledgers
-    names = revived_from(lookup.unrecorded, lane.author, start)
+    names = revived_from(lookup.unrecorded, log_key.author, start)
     for number, entry in enumerate(map(logs.find, islice(names, READ_MAX)), start + 1):
         if entry is None or (verdict := ledgers.final_verdict(entry)) is None:
             return
         if ledgers.home and is_postponed(ledgers.home.chain.state, entry.id):
             return
         lookup.result(entry.id, cbor.encode([verdict.code, verdict.other]))
-        lookup.result(lane.to_bytes(), number.to_bytes(8))
+        lookup.result(log_key.to_bytes(), number.to_bytes(8))
 
 
 class CountyVerdicts:
@@ -109,7 +109,7 @@ class CountyVerdicts:
         self._shared_logs = shared_logs
         self._disk = disk
 
-    def _unread(self) -> Iterator[tuple[LaneKey, int, int]]:
+    def _unread(self) -> Iterator[tuple[LogKey, int, int]]:
         """The logs of this place, each from the first seq without a verdict to its end."""
         place_of = self._shared_logs.home
         for log in self._logs:
@@ -123,7 +123,7 @@ class CountyVerdicts:
 
     def thing(self) -> Thing:
         """The question about all that has no verdict yet."""
-        logs = tuple(lane.to_bytes() + start.to_bytes(8) for lane, start, _ in self._unread())
+        logs = tuple(log_key.to_bytes() + start.to_bytes(8) for log_key, start, _ in self._unread())
         if any(self.refusals()) or self._anchoring.county_alarms():
             revived = self._me + _REVIVED
             logs += (revived + (self._disk.get(Space.LOCAL, _READ + revived) or bytes(8)),)
@@ -142,12 +142,12 @@ class CountyVerdicts:
 
     def is_due(self) -> bool:
         """Whether a transaction is anchored whose verdict has not come."""
-        firsts = (self._logs.entry(lane, start) for lane, start, _ in self._unread())
+        firsts = (self._logs.entry(log_key, start) for log_key, start, _ in self._unread())
         return any(each is None or self._anchoring.is_anchored(each) for each in firsts)
 
     def is_known(self, entry: Entry) -> bool:
         """Whether the county has answered for a transaction of this place."""
-        raw = self._disk.get(Space.LOCAL, _READ + entry.lane.to_bytes())
+        raw = self._disk.get(Space.LOCAL, _READ + entry.log_key.to_bytes())
         return entry.seq < int.from_bytes(raw or b"")
 
     def take(self, content: Content) -> None:

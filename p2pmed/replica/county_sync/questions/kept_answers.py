@@ -407,7 +407,7 @@ class KeptAnswers:
         logs = self._logs
         if not self._rows:
             self._seen = {log.key: log.next_seq for log in logs.readable()}
-        for log in (*logs.grown_since(self._mark), logs.copies.lane):
+        for log in (*logs.grown_since(self._mark), logs.copies.log_key):
             for entry in logs.undropped(log.key, self._seen.get(log.key, 0), log.next_seq):
                 for kept in self._records.get(entry.envelope.subject, ()):
                     self._rows.pop(kept.slot, None)

@@ -26,7 +26,7 @@ from p2pmed.errors import DecodeError, OutOfReach
 from p2pmed.identity.credentials import place_covers
 from p2pmed.ledger.author_log import is_accounts_log, is_side_log
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import LaneKey, open_entry
+from p2pmed.ledger.transaction import LogKey, open_entry
 from p2pmed.mesh.extracts import Extract, addressed, extracted, is_extracted
 from p2pmed.mesh.membership import incarnations, member
 from p2pmed.quorum.certificate import VerifySignature
@@ -93,7 +93,7 @@ class ExtractServer(Component):
         self._asks.pop(peer, None)
 
     def _next(self, ask: ExtractAsk) -> tuple[Extract, ...]:
-        known = {LaneKey(each.author, each.incarnation): each.number for each in ask.known}
+        known = {LogKey(each.author, each.incarnation): each.number for each in ask.known}
         found, size = list[Extract](), 0
         for each in self.since(ask.place, known):
             found.append(each)
@@ -102,7 +102,7 @@ class ExtractServer(Component):
                 break
         return tuple(found)
 
-    def since(self, place: str, known: Mapping[LaneKey, int]) -> Iterator[Extract]:
+    def since(self, place: str, known: Mapping[LogKey, int]) -> Iterator[Extract]:
         """What concerns a place, from the numbers in ``known`` on; nothing but at a county."""
         if self._ledgers.home is None or self._ledgers.home.ledger not in self._watches:
             return
@@ -140,7 +140,7 @@ class ExtractClient(Component):
         """When to ask again."""
         self._asked: tuple[bytes, str] | None = None
         """Who was asked last, and for which place."""
-        self._known: dict[LaneKey, int] = {}
+        self._known: dict[LogKey, int] = {}
         self._round = 0
         """Which of the connected county devices is asked."""
 
@@ -204,7 +204,7 @@ class ExtractClient(Component):
         """For a drive: from where the place lacks extracts."""
         return tuple(ExtractsFrom(*log, number) for log, number in self._numbers(place).items())
 
-    def _numbers(self, place: str) -> dict[LaneKey, int]:
+    def _numbers(self, place: str) -> dict[LogKey, int]:
         held = {log.key: WHOLE for log in self._logs if is_accounts_log(log.key)}
         return extracted(self._ledgers.overlay.state(), place) | held
 
@@ -229,11 +229,11 @@ class ExtractClient(Component):
             raise DecodeError("an extract with a false signature")
         kind = self._registry.find(entry.kind, entry.envelope.kind_version)
         logs = incarnations(state, entry.author).items()
-        opened = [row.opened_by for at, row in logs if not is_side_log(LaneKey(entry.author, at))]
+        opened = [row.opened_by for at, row in logs if not is_side_log(LogKey(entry.author, at))]
         author = member(state, entry.author) if opened else None
         if kind is None or kind.concerns.extract is None or author is None or given.place != place:
             return False
-        log = LaneKey(entry.author, given.incarnation)
+        log = LogKey(entry.author, given.incarnation)
         if given.number == self._known.get(log, 0):
             self._known[log] = given.number + 1
             if not is_extracted(state, place, log, given.number):

@@ -47,7 +47,7 @@ from p2pmed.ledger.author_log import is_accounts_log, is_anchor_log, is_copy_log
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.stored_blocks import StoredBlock
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import closed_into, closed_ledgers
 from p2pmed.mesh.invited_devices import is_invited
@@ -340,7 +340,7 @@ class FilterServer(Component):
         self._spread = spread
         self._disk = disk
         self._villages: dict[bytes, _Village] = {}
-        self._logs_at: dict[str | None, list[LaneKey]] | None = None
+        self._logs_at: dict[str | None, list[LogKey]] | None = None
         """By place; under ``None`` those that go everywhere. Made when the first peer asks."""
         self._could_serve = False
         self.deadline: Instant | None = None
@@ -360,7 +360,7 @@ class FilterServer(Component):
             return
         village = self._villages[peer] = _Village(asked, is_by_need=is_by_need)
         own = self._own_logs(village)
-        ordered = (lane for ledger in asked.ledgers for lane in self.ordered_by(ledger))
+        ordered = (log_key for ledger in asked.ledgers for log_key in self.ordered_by(ledger))
         self.show(turn, peer, (*own, *(() if is_by_need else self.of_counties()), *ordered))
         if is_by_need:
             self._copy_server().begin(turn)
@@ -393,11 +393,15 @@ class FilterServer(Component):
         """The place whose part a peer has asked for; empty if it has not."""
         return self._villages[peer].asked.place if peer in self._villages else ""
 
-    def _own_logs(self, village: _Village) -> list[LaneKey]:
+    def _own_logs(self, village: _Village) -> list[LogKey]:
         """Find the logs of a village's place, and note their devices."""
-        found = (lanes for place, lanes in self._index().items() if _is_in(village.asked, place))
-        own = [lane for lanes in found for lane in lanes]
-        village.devices = dict.fromkeys(lane.author for lane in own)
+        found = (
+            author_logs
+            for place, author_logs in self._index().items()
+            if _is_in(village.asked, place)
+        )
+        own = [log_key for author_logs in found for log_key in author_logs]
+        village.devices = dict.fromkeys(log_key.author for log_key in own)
         return own
 
     def forget_places(self, turn: StepEffects) -> None:
@@ -413,25 +417,25 @@ class FilterServer(Component):
 
     # --- logs -------------------------------------------------------------------------------
 
-    def show(self, turn: StepEffects, peer: bytes, lanes: Iterable[LaneKey]) -> None:
+    def show(self, turn: StepEffects, peer: bytes, author_logs: Iterable[LogKey]) -> None:
         """Tell ``peer`` of these logs too, if it is told of some only."""
         if peer in self._villages:
-            self._spread(turn, Show(peer, tuple(lanes)))
+            self._spread(turn, Show(peer, tuple(author_logs)))
 
     def grew(self, turn: StepEffects, grown: Iterable[Grew]) -> None:
         """Entries are durable, and gossip is about to tell of them: place the new logs."""
         if self._logs_at is None:
             return
-        for lane in [lane for grew in grown for lane, seq, _ in grew.entries if seq == 0]:
-            place = self._place_of(lane)
-            self._logs_at.setdefault(place, []).append(lane)
-            is_seats = not is_side_log(lane) and lane.author in self._county_seats()
+        for log_key in [log_key for grew in grown for log_key, seq, _ in grew.entries if seq == 0]:
+            place = self._place_of(log_key)
+            self._logs_at.setdefault(place, []).append(log_key)
+            is_seats = not is_side_log(log_key) and log_key.author in self._county_seats()
             is_general = place is None or is_seats
             for peer, village in self._villages.items():
                 if _is_in(village.asked, place):
-                    village.devices[lane.author] = None
+                    village.devices[log_key.author] = None
                 if (is_general and not village.is_by_need) or _is_in(village.asked, place):
-                    self.show(turn, peer, (lane,))
+                    self.show(turn, peer, (log_key,))
 
     def verified(self, turn: StepEffects, ledger: bytes, blocks: Sequence[StoredBlock]) -> None:
         """Blocks of a carried ledger have come: whoever lives in it needs what they order."""
@@ -440,11 +444,11 @@ class FilterServer(Component):
                 bodies = (
                     decode_body(b.block.content, limit=BLOCK_CONTENT_BYTES_MAX) for b in blocks
                 )
-                self.show(turn, peer, (tip.lane for body in bodies for tip in body.tips))
+                self.show(turn, peer, (tip.log_key for body in bodies for tip in body.tips))
 
-    def logs_at(self, places: Iterable[str]) -> list[LaneKey]:
+    def logs_at(self, places: Iterable[str]) -> list[LogKey]:
         """The logs of these places, but for those that go everywhere."""
-        return [lane for place in places for lane in self._index().get(place, ())]
+        return [log_key for place in places for log_key in self._index().get(place, ())]
 
     def places(self) -> list[str]:
         """The places that have such logs."""
@@ -453,7 +457,7 @@ class FilterServer(Component):
     def all_places(self) -> list[str]:
         """Those places, and the offices' whose logs go everywhere."""
         home = self._shared_logs.home
-        return [*self.places(), *(home(lane.author) for lane in self._index().get(None, ()))]
+        return [*self.places(), *(home(log_key.author) for log_key in self._index().get(None, ()))]
 
     def list_soon(self, turn: StepEffects) -> None:
         """A device has come, gone or moved."""
@@ -482,7 +486,7 @@ class FilterServer(Component):
             for body in changes(before, now):
                 self._admission.write(turn, (Draft(body=body),))
 
-    def _index(self) -> dict[str | None, list[LaneKey]]:
+    def _index(self) -> dict[str | None, list[LogKey]]:
         if self._logs_at is None:
             self._logs_at = {}
             for log in self._logs:
@@ -490,19 +494,21 @@ class FilterServer(Component):
                     self._logs_at.setdefault(self._place_of(log.key), []).append(log.key)
         return self._logs_at
 
-    def _place_of(self, lane: LaneKey) -> str | None:
+    def _place_of(self, log_key: LogKey) -> str | None:
         """``None`` for a log that goes everywhere; empty for one that belongs to no place."""
-        if is_anchor_log(lane):
+        if is_anchor_log(log_key):
             return ""
-        if is_accounts_log(lane) and (self._ledgers.knows_extracts or not self._is_county()):
+        if is_accounts_log(log_key) and (self._ledgers.knows_extracts or not self._is_county()):
             return ""
-        known = member(self._ledgers.home.chain.state, lane.author) if self._ledgers.home else None
-        if known is None and (opening := self._logs.entry(lane, 0)) is not None:
+        known = (
+            member(self._ledgers.home.chain.state, log_key.author) if self._ledgers.home else None
+        )
+        if known is None and (opening := self._logs.entry(log_key, 0)) is not None:
             known = self._trust.opened_by(opening)
-        if (known := self._moved_devices.placed(lane.author, known)) is None:
+        if (known := self._moved_devices.placed(log_key.author, known)) is None:
             return ""
         # An office's copy log is its own matter, and a ledger before edition 12 would warn of it.
-        return None if is_for_all(known.roles) and not is_copy_log(lane) else known.place
+        return None if is_for_all(known.roles) and not is_copy_log(log_key) else known.place
 
     def _county_seats(self) -> list[bytes]:
         return county_seats(self._chains, self._watches)
@@ -510,20 +516,20 @@ class FilterServer(Component):
     def _is_county(self) -> bool:
         return self._ledgers.home is not None and self._ledgers.home.ledger in self._watches
 
-    def of_counties(self) -> Iterator[LaneKey]:
+    def of_counties(self) -> Iterator[LogKey]:
         """The logs that every village is told of. Without a county, no list names this device."""
         yield from self._index().get(None, ())
         for seat in self._county_seats() or [self._me] * self._scope.is_county:
             logs = self._logs.of_author(seat)
             yield from (log.key for log in logs if not is_side_log(log.key))
 
-    def ordered_by(self, ledger: bytes) -> Iterator[LaneKey]:
+    def ordered_by(self, ledger: bytes) -> Iterator[LogKey]:
         """The logs of which a village's ledger has ordered anything."""
         start, end = ledger, ledger + b"\xff" * 57
         while ledger not in self._watches and (
             rows := self._disk.scan(Space.TIP, start, end, limit=1)
         ):
-            yield LaneKey.from_bytes(rows[0][0][32:])
+            yield LogKey.from_bytes(rows[0][0][32:])
             start = rows[0][0][:80] + b"\xff" * 9
 
     # --- ledgers and urgent entries ---------------------------------------------------------
@@ -576,13 +582,15 @@ class FilterServer(Component):
             return village is None
         if entry.author in village.devices or is_alert(self._registry, entry):
             return True
-        if not village.is_by_need and entry.lane not in self._gossip.scopes.untold(peer):
+        if not village.is_by_need and entry.log_key not in self._gossip.scopes.untold(peer):
             return True
         way = self._copy_server().route_of(entry)
         if way.is_for_everybody or any(_is_in(village.asked, place) for place in way.places):
             return True
         subjects = entry.envelope.subject, *way.patients, *way.ended
-        writers = (lane.author for each in subjects for lane in self._logs.writing_about(each))
+        writers = (
+            log_key.author for each in subjects for log_key in self._logs.writing_about(each)
+        )
         return not village.devices.keys().isdisjoint(writers)
 
 

@@ -57,14 +57,14 @@ from p2pmed.engine import Instant, earliest
 from p2pmed.errors import OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.events import Grew, LeavesOut
-from p2pmed.gossip.messages import PAGE_LANES_MAX
+from p2pmed.gossip.messages import PAGE_LOGS_MAX
 from p2pmed.gossip.scopes import opened_page
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.author_log import is_copy_log, is_side_log
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.county_requests import ASK, has_asked, sources_asked
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import ADMIT, MEMBERS, member
@@ -119,11 +119,11 @@ class _Opened(Value):
     to: tuple[str, ...]
     once: tuple[str, ...]
     written_at: tuple[str, ...]
-    written_in: tuple[tuple[LaneKey, int], ...]
+    written_in: tuple[tuple[LogKey, int], ...]
     """Logs, with the seq after their last entry about the patient."""
-    ended_in: tuple[tuple[LaneKey, int], ...]
+    ended_in: tuple[tuple[LogKey, int], ...]
     """Logs, with the seq after the last word that ends something."""
-    withdrawn_from: tuple[tuple[LaneKey, int], ...]
+    withdrawn_from: tuple[tuple[LogKey, int], ...]
     """After an erasure or a lost card: logs, with the seq of their first such entry."""
     answering: tuple[str, ...]
     """Places that were given the record, and may have written without naming the patient."""
@@ -140,8 +140,8 @@ class Concerns(Mutable):
     is_whole: bool
     """Whether every patient that concerns anybody is in it."""
     written_at: dict[str, set[str]] = field(default_factory=dict)
-    written_in: dict[str, dict[LaneKey, int]] = field(default_factory=dict)
-    ended_in: dict[str, dict[LaneKey, int]] = field(default_factory=dict)
+    written_in: dict[str, dict[LogKey, int]] = field(default_factory=dict)
+    ended_in: dict[str, dict[LogKey, int]] = field(default_factory=dict)
     withdrawn: list[_Opened] = field(default_factory=list)
 
 
@@ -170,7 +170,7 @@ class SharedLogs(Component):
         self._common_wall, self._county_ledgers = common_wall, county_ledgers
         self._filter_server = filter_server
         self._disk = disk
-        self._told: dict[bytes, dict[LaneKey, int]] = {}
+        self._told: dict[bytes, dict[LogKey, int]] = {}
         """By peer that leaves logs out: what it was told last."""
         self._opened: dict[bytes, _Opened] = {}
         self._opened_to: dict[str, set[bytes]] = {}
@@ -243,13 +243,13 @@ class SharedLogs(Component):
     def grew(self, turn: StepEffects, grown: Iterable[Grew]) -> None:
         """Entries are durable: look again at the patients that they are about."""
         for grew in grown:
-            for lane, seq, _ in grew.entries:
-                entry = self._logs.entry(lane, seq)
+            for log_key, seq, _ in grew.entries:
+                entry = self._logs.entry(log_key, seq)
                 self._moved_devices.stored(turn, entry)
                 if entry is not None and entry.kind in self._registry.calling:
                     self._note_call(turn, entry)
-                if entry is not None and entry.kind == ASK and lane.author in self._links:
-                    self.begin(turn, lane.author)  # it may not have left anything out yet
+                if entry is not None and entry.kind == ASK and log_key.author in self._links:
+                    self.begin(turn, log_key.author)  # it may not have left anything out yet
                 if seq == 0 or (entry and entry.kind in (_REVOKE, ADMIT)):  # the list of places
                     self._list_at, self._listed_keys = turn.now, {}
                     self._filter_server().list_soon(turn)
@@ -517,23 +517,25 @@ class SharedLogs(Component):
         to, once = self.readers(state, patient)
         asked, visited = sources_asked(state, patient, self._now), self._asking(state, patient)
         to, once = to - visited, once - visited
-        begun, written, ended = dict[LaneKey, int](), {}, {}
-        for lane, seq, kind in self._subjects.places(patient):
-            if self.home(lane.author) not in visited:
-                begun.setdefault(lane, seq)
-            written[lane] = seq + 1
+        begun, written, ended = dict[LogKey, int](), {}, {}
+        for log_key, seq, kind in self._subjects.places(patient):
+            if self.home(log_key.author) not in visited:
+                begun.setdefault(log_key, seq)
+            written[log_key] = seq + 1
             if kind in self._registry.ending:
-                ended[lane] = seq + 1
+                ended[log_key] = seq + 1
         if asked is not None:
             # What withdraws a paper need not name it, so these logs are needed to their ends.
-            for lane in self._logs_of([*(each.author for each in written), *self._rests_on(asked)]):
-                if end := self._logs.next_seq(lane):
-                    written[lane] = end
+            for log_key in self._logs_of(
+                [*(each.author for each in written), *self._rests_on(asked)]
+            ):
+                if end := self._logs.next_seq(log_key):
+                    written[log_key] = end
         lost = (self.place_of(state, key) for key in self._records.lost_readers(state, patient))
         return _Opened(
             tuple(sorted(to)),
             tuple(sorted(once - to)),
-            tuple(sorted({*(self.home(lane.author) for lane in written), *lost} - {""})),
+            tuple(sorted({*(self.home(log_key.author) for log_key in written), *lost} - {""})),
             tuple(written.items()),
             tuple(ended.items()),
             tuple(begun.items()) if any(self._records.withdrawn(state, patient)) else (),
@@ -552,7 +554,7 @@ class SharedLogs(Component):
             if not has_asked(state, patient, place, self._now)
         }
 
-    def _logs_of(self, sources: Iterable[bytes]) -> Iterator[LaneKey]:
+    def _logs_of(self, sources: Iterable[bytes]) -> Iterator[LogKey]:
         """The logs of the places of these devices, or of entries that are out of reach."""
         logs = self._logs
         devices = {at[0].author if (at := logs.place(each)) else each for each in sources}
@@ -590,7 +592,7 @@ class SharedLogs(Component):
     @property
     def _known_logs(self) -> int:
         """Grows whenever a device may have become known."""
-        return len(self._logs) + self._logs.copies.lane.next_seq
+        return len(self._logs) + self._logs.copies.log_key.next_seq
 
     def home(self, key: bytes) -> str:
         """The place of the device with this key or ``box_id``; or empty."""
@@ -634,7 +636,7 @@ class SharedLogs(Component):
             found.written_at.setdefault(place, set()).add(other)
         return found
 
-    def told(self, peer: bytes) -> Iterable[LaneKey]:
+    def told(self, peer: bytes) -> Iterable[LogKey]:
         """The logs of other places that ``peer`` was last told to follow."""
         return self._told.get(peer, ())
 
@@ -647,21 +649,23 @@ class SharedLogs(Component):
         self,
         concerns: Concerns,
         place: str,
-        has: Callable[[LaneKey], int],
+        has: Callable[[LogKey], int],
         *also: str,
-        named: Iterable[tuple[LaneKey, int]] = (),
+        named: Iterable[tuple[LogKey, int]] = (),
         with_copy_logs: bool = False,
-    ) -> dict[LaneKey, int]:
+    ) -> dict[LogKey, int]:
         """The logs that concern ``place``, which ``has`` each so far; and those of ``also``."""
         places = {*also}.union(*_within(place, concerns.written_at))
         marks = dict(named)
         for ends in _within(place, concerns.ended_in):  # 0: it has not said yet
-            _extend(marks, ((lane, 1) for lane, end in ends.items() if 0 < has(lane) < end))
+            _extend(
+                marks, ((log_key, 1) for log_key, end in ends.items() if 0 < has(log_key) < end)
+            )
         for each in concerns.withdrawn:
-            holds = any(has(lane) > seq for lane, seq in each.withdrawn_from)
-            if holds and any(has(lane) < end for lane, end in each.ended_in):
+            holds = any(has(log_key) > seq for log_key, seq in each.withdrawn_from)
+            if holds and any(has(log_key) < end for log_key, end in each.ended_in):
                 places.update(each.written_at)
-        _extend(marks, ((lane, 1) for lane in self._filter_server().logs_at(sorted(places))))
+        _extend(marks, ((log_key, 1) for log_key in self._filter_server().logs_at(sorted(places))))
         for ends in _within(place, concerns.written_in):
             _extend(marks, ends.items())
         if not with_copy_logs:  # a ledger before edition 12 would warn of their types
@@ -669,21 +673,23 @@ class SharedLogs(Component):
         return self._with_own_ends(marks, place, is_whole=concerns.is_whole)
 
     def _with_own_ends(
-        self, marks: dict[LaneKey, int], place: str, *, is_whole: bool
-    ) -> dict[LaneKey, int]:
+        self, marks: dict[LogKey, int], place: str, *, is_whole: bool
+    ) -> dict[LogKey, int]:
         """One page of marks; for a place's own logs they say how far all is told."""
-        scope, is_whole = self._scope, is_whole and len(marks) <= PAGE_LANES_MAX
-        for lane in [lane for lane in marks if place_covers(place, self.home(lane.author))]:
-            sure = min(marks[lane], scope.answered(lane)) if scope.limited else marks[lane]
-            marks[lane] = max(1, sure) if is_whole else 1
-        return dict(sorted(marks.items())[:PAGE_LANES_MAX])
+        scope, is_whole = self._scope, is_whole and len(marks) <= PAGE_LOGS_MAX
+        for log_key in [
+            log_key for log_key in marks if place_covers(place, self.home(log_key.author))
+        ]:
+            sure = min(marks[log_key], scope.answered(log_key)) if scope.limited else marks[log_key]
+            marks[log_key] = max(1, sure) if is_whole else 1
+        return dict(sorted(marks.items())[:PAGE_LOGS_MAX])
 
-    def _is_others_copy_log(self, lane: LaneKey, place: str) -> bool:
-        return is_copy_log(lane) and not place_covers(place, self.home(lane.author))
+    def _is_others_copy_log(self, log_key: LogKey, place: str) -> bool:
+        return is_copy_log(log_key) and not place_covers(place, self.home(log_key.author))
 
     def _marks_for(
         self, peer: bytes, place: str, concerns: Concerns, *, is_seat: bool
-    ) -> dict[LaneKey, int]:
+    ) -> dict[LogKey, int]:
         own = self._scope.own_place
         has, is_near = partial(self._gossip.peer_next_seq, peer), is_seat or place == own
         named = self._by_need().unordered() if self._by_need().is_on else self._scope.named
@@ -701,7 +707,7 @@ class SharedLogs(Component):
             and place != own
             and (mark := self._by_need().own_mark(peer, is_seat=is_seat))
         ):
-            marks |= {lane: mark for lane in marks if self.home(lane.author) == own}
+            marks |= {log_key: mark for log_key in marks if self.home(log_key.author) == own}
         return marks
 
     def _tell_all(self, turn: StepEffects) -> None:
@@ -719,15 +725,15 @@ class SharedLogs(Component):
             has = partial(self._gossip.peer_next_seq, peer)
             now = self._marks_for(peer, device.place, concerns, is_seat=peer in seats)
             # A page can be lost, so one that is not acted on is said again each minute.
-            is_behind = (has(lane) < self._logs.next_seq(lane) for lane in now)
+            is_behind = (has(log_key) < self._logs.next_seq(log_key) for log_key in now)
             if now != before or (turn.due(self._list_at) and any(is_behind)):
                 self._told[peer] = now
                 turn.send(peer, opened_page(now), control=True)
                 self._filter_server().show(turn, peer, now)
 
 
-def _extend(ends: dict[LaneKey, int], more: Iterable[tuple[LaneKey, int]]) -> None:
-    ends.update((lane, max(end, ends.get(lane, 0))) for lane, end in more)
+def _extend(ends: dict[LogKey, int], more: Iterable[tuple[LogKey, int]]) -> None:
+    ends.update((log_key, max(end, ends.get(log_key, 0))) for log_key, end in more)
 
 
 def _within[ValueT](place: str, rows: Mapping[str, ValueT]) -> list[ValueT]:

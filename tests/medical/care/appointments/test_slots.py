@@ -134,7 +134,7 @@ def test_a_booking_and_a_withdrawal_that_crossed(c: Calendar) -> None:
 def test_two_people_booked_by_a_device_and_its_copy(c: Calendar) -> None:
     """Both bookings stand, the discrepancy names both, and whom the hospital saw has the time."""
     first = c.book()
-    c.h.lanes.pop("mu")
+    c.h.author_logs.pop("mu")
     copy = {"incarnation": bytes([1] * 16)}
     opened = c.h.sign("mu", c.h.opening("mu"), **copy)
     assert c.h.apply(opened).code == "applied"

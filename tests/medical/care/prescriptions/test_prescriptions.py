@@ -244,7 +244,7 @@ async def test_after_a_merge_an_older_prescription_is_given_in_full():
         )
         await until(lambda: blocks.height_of(south.ledger, admitted.entry), "the admission")
         await until(
-            lambda: clinic.inner.replica.logs.next_seq(admitted.entry.lane) > admitted.entry.seq,
+            lambda: clinic.inner.replica.logs.next_seq(admitted.entry.log_key) > admitted.entry.seq,
             "its entry",
         )
         await clinic.mesh.merge("south")

@@ -110,7 +110,7 @@ async def test_a_dose_is_written_as_a_medicine_is(clinic):
     """Its note comes first, and its record is long enough to be any dispensing."""
     desk = clinic.desk
     dose = desk.find(await give(desk, "penta"))
-    last = [*desk.desk.logs.of_kinds(dose.lane, dose.seq - 1, dose.seq + 9, (NOTE, dose.kind))]
+    last = [*desk.desk.logs.of_kinds(dose.log_key, dose.seq - 1, dose.seq + 9, (NOTE, dose.kind))]
     assert [each.kind for each in last] == [NOTE, dose.kind]
     assert len(desk.body(dose).sealed.data) >= DISPENSING_BYTES_MIN
 

@@ -67,10 +67,10 @@ async def test_a_visit_is_one_piece(opened_at):
         note="Lives by the bridge",
         gives=("Paracetamol",),
     )
-    lane = laptop.inner.replica.local_log.key
-    end = laptop.inner.replica.logs.next_seq(lane)
+    log_key = laptop.inner.replica.local_log.key
+    end = laptop.inner.replica.logs.next_seq(log_key)
     written = [
-        e for e in laptop.inner.replica.logs.entries(lane, start, end) if e.kind == "record.add"
+        e for e in laptop.inner.replica.logs.entries(log_key, start, end) if e.kind == "record.add"
     ]
     assert all(isinstance(laptop.body(each), RecordAdd) for each in written)
     kinds = [item.kind for item in await laptop.patients.timeline(patient)][1:]
@@ -315,12 +315,12 @@ async def test_half_a_visit_is_none(opened_at, meet):
     await laptop.visits.arrive(patient, reasons=("Cough",))
     await meet(laptop, door)
     await laptop.visits.record(patient, temperature="38", diagnoses=("Bronchitis",))
-    lane, logs = laptop.inner.replica.local_log.key, laptop.inner.replica.logs
-    first, end = door.inner.replica.logs.next_seq(lane), logs.next_seq(lane)
-    last = max(e.seq for e in logs.entries(lane, first, end) if e.kind == "record.amend")
-    await door.import_entries(logs.read(lane, first, last, bytes_max=2**20))
+    log_key, logs = laptop.inner.replica.local_log.key, laptop.inner.replica.logs
+    first, end = door.inner.replica.logs.next_seq(log_key), logs.next_seq(log_key)
+    last = max(e.seq for e in logs.entries(log_key, first, end) if e.kind == "record.amend")
+    await door.import_entries(logs.read(log_key, first, last, bytes_max=2**20))
     assert [each.text for each in (await door.visits.today()).waiting] == ["Cough"]
-    await door.import_entries(logs.read(lane, last, end, bytes_max=2**20))
+    await door.import_entries(logs.read(log_key, last, end, bytes_max=2**20))
     assert not (await door.visits.today()).waiting
 
 

@@ -203,7 +203,9 @@ def _hidden(file: CaseFile, at: int) -> CaseFile | None:
     entry = open_entry(file.entries[at].raw, network=network)
     logs = []
     for log in file.logs:
-        if (log.author, log.incarnation) == tuple(entry.lane) and entry.kind.startswith("surgery"):
+        if (log.author, log.incarnation) == tuple(entry.log_key) and entry.kind.startswith(
+            "surgery"
+        ):
             skipped = tuple(sorted((*log.skipped, (entry.seq, entry.id))))
             logs.append(replace(log, skipped=skipped))
         else:

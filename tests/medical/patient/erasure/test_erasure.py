@@ -207,7 +207,7 @@ async def answered(node: Node, patient: bytes) -> None:
 
     def done() -> bool:
         waiting = {each.device for each in node.erasure.known(patient)[0].waiting}
-        own = node.inner.replica.logs.lane(node.inner.replica.local_log.key)
+        own = node.inner.replica.logs.author_log(node.inner.replica.local_log.key)
         return node.key not in waiting and own.durable_next == own.next_seq
 
     await until(done, "a receipt")

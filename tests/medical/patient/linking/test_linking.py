@@ -29,10 +29,11 @@ async def register(node: Node, family: str, given: str, birth: str) -> bytes:
 
 async def arrived(source: Node, target: Node) -> None:
     """All that ``source`` wrote is at ``target``."""
-    lane = source.inner.replica.local_log.key
+    log_key = source.inner.replica.local_log.key
     await until(
         lambda: (
-            target.inner.replica.logs.next_seq(lane) >= source.inner.replica.logs.next_seq(lane)
+            target.inner.replica.logs.next_seq(log_key)
+            >= source.inner.replica.logs.next_seq(log_key)
         ),
         "one log at the other node",
     )
@@ -170,8 +171,8 @@ async def test_without_the_linkage_key_there_is_nothing_to_see() -> None:
         with pytest.raises(Denied):
             await other.linking.candidates()
         sizes = set()
-        for lane in other.inner.replica.logs:
-            for entry in other.inner.replica.logs.entries(lane.key, 0, lane.next_seq):
+        for log_key in other.inner.replica.logs:
+            for entry in other.inner.replica.logs.entries(log_key.key, 0, log_key.next_seq):
                 body = other.body(entry)
                 if isinstance(body, MatchEntry):
                     sizes.add(len(body.sealed))

@@ -258,8 +258,8 @@ async def test_a_reader_who_was_put_out_finds_nothing_new_and_loses_the_old() ->
             for token in query_tokens(kept, field, term)
         }
         named = set()
-        for lane in other.inner.replica.logs:
-            for entry in other.inner.replica.logs.entries(lane.key, 0, lane.next_seq):
+        for log_key in other.inner.replica.logs:
+            for entry in other.inner.replica.logs.entries(log_key.key, 0, log_key.next_seq):
                 body = other.body(entry)
                 if isinstance(body, IndexEntry):
                     row = body.tokens
@@ -354,10 +354,11 @@ async def arrived(source: Node, target: Node) -> None:
     """All that ``source`` wrote is at ``target``."""
     if not target.inner.replica.links:
         target.dial(f"127.0.0.1:{source.port}")
-    lane = source.inner.replica.local_log.key
+    log_key = source.inner.replica.local_log.key
     await until(
         lambda: (
-            target.inner.replica.logs.next_seq(lane) >= source.inner.replica.logs.next_seq(lane)
+            target.inner.replica.logs.next_seq(log_key)
+            >= source.inner.replica.logs.next_seq(log_key)
         ),
         "one log at the other node",
     )

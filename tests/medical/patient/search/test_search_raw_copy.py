@@ -59,8 +59,8 @@ async def test_no_row_holds_a_term_or_what_can_be_checked_against_a_guess() -> N
         assert not [word for word in words if word.encode() in whole]
 
         tokens = set()
-        for lane in node.inner.replica.logs:
-            for entry in node.inner.replica.logs.entries(lane.key, 0, lane.next_seq):
+        for log_key in node.inner.replica.logs:
+            for entry in node.inner.replica.logs.entries(log_key.key, 0, log_key.next_seq):
                 body = node.body(entry)
                 if isinstance(body, IndexEntry):
                     row = body.tokens

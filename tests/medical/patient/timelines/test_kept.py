@@ -262,8 +262,10 @@ async def test_a_visitors_kept_chart_follows_the_countys_answers(county, monkeyp
 
 async def final(node):
     """Wait until no block can come between two readings that are compared."""
-    for lane in node.desk.logs:
-        await node.receipt(node.desk.logs.id_at(lane.key, lane.next_seq - 1)).decided(timeout=20)
+    for log_key in node.desk.logs:
+        await node.receipt(node.desk.logs.id_at(log_key.key, log_key.next_seq - 1)).decided(
+            timeout=20
+        )
 
 
 @pytest.fixture

@@ -199,7 +199,7 @@ async def test_a_record_in_a_lost_branch_is_marked_as_forked_and_not_as_refused(
         [item] = [each for each in await reader.timelines.of(patient) if each.id == one.id]
         return {TimelineMark.REFUSED, TimelineMark.FORKED}.intersection(item.marks), item.refusal
 
-    await reader.import_entries(faulty.desk.logs.read(one.lane, 0, one.seq + 1, bytes_max=2**30))
+    await reader.import_entries(faulty.desk.logs.read(one.log_key, 0, one.seq + 1, bytes_max=2**30))
     assert await standing() == ({TimelineMark.REFUSED}, refused.verdict.code)
     await reader.import_entries([other.raw])
     assert await standing() == ({TimelineMark.FORKED}, "")
@@ -222,10 +222,10 @@ async def test_of_a_log_with_two_stories_the_ordered_one_is_told(
         network=liar.network,
         loose=one.loose,
     )
-    story = liar.inner.replica.logs.read(one.lane, 0, one.seq + 1, bytes_max=2**30)
+    story = liar.inner.replica.logs.read(one.log_key, 0, one.seq + 1, bytes_max=2**30)
     await reader.import_entries(story)
     await reader.import_entries([other.raw])
-    (lane,) = [lane for lane in reader.inner.replica.logs if lane.frozen]
+    (log_key,) = [log_key for log_key in reader.inner.replica.logs if log_key.frozen]
 
     async def told() -> dict[bytes, Any]:
         return {item.id: item for item in await reader.timelines.of(patient)}
@@ -252,7 +252,7 @@ async def test_of_a_log_with_two_stories_the_ordered_one_is_told(
     assert TimelineMark.FORKED in items[one.id].marks
     assert TimelineMark.FORKED not in items[other.id].marks
     assert items[other.id].kind == "Encounter"
-    assert lane.forked_at == one.seq
+    assert log_key.forked_at == one.seq
 
 
 async def test_what_has_happened_and_is_dated_ahead_says_so() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from p2pmed.ledger.transaction import Entry, Envelope, LaneKey
+from p2pmed.ledger.transaction import Entry, Envelope, LogKey
 from p2pmed.medical.record.timeline import LATE_MS, causal_order, is_late
 from p2pmed.wire.hashing import digest
 
@@ -20,8 +20,8 @@ def entry(author: int, seq: int, hlc: int, refs: tuple[bytes, ...] = (), salt: i
         clock=0, kind="record.add", kind_version=1, actor=b"", subject=bytes(16), refs=refs,
         body=[],
     )  # fmt: skip
-    lane = LaneKey(bytes([author]) * 32, bytes(16))
-    return Entry(name, lane, envelope, b"", b"", b"")
+    log_key = LogKey(bytes([author]) * 32, bytes(16))
+    return Entry(name, log_key, envelope, b"", b"", b"")
 
 
 @st.composite
@@ -48,7 +48,7 @@ def test_causes_come_first_in_one_order(made: list[Entry], seed: int) -> None:
     for each in made:
         assert all(place[ref] < place[each.id] for ref in each.envelope.refs)
         for other in made:
-            if other.lane == each.lane and other.seq < each.seq:
+            if other.log_key == each.log_key and other.seq < each.seq:
                 assert place[other.id] < place[each.id]
     shuffled = list(made)
     random.Random(seed).shuffle(shuffled)

@@ -99,7 +99,7 @@ async def test_a_result_goes_back_and_only_its_writer_corrects_it(referred, meet
     await meet(clinic, hospital)
     assert [each.id for each in await clinic.referrals._results(patient)] == [second.id]
     [withdrawal] = hospital.desk.logs.entries(
-        first.entry.lane, second.entry.seq - 1, second.entry.seq
+        first.entry.log_key, second.entry.seq - 1, second.entry.seq
     )
     pairs = returned_records.following(
         clinic, {withdrawal.id: first.id}, [referral, first.id, second.id]

@@ -64,7 +64,7 @@ def unseen_pairs(
         if earlier.entry.author == later.entry.author:
             continue
         first, late_ms = (
-            lacked(later.entry, earlier.entry.lane),
+            lacked(later.entry, earlier.entry.log_key),
             earlier.came_ms - later.knew_until_ms,
         )
         if (first is not None and earlier.entry.seq >= first) or _was_closed(earlier, later):

@@ -28,7 +28,7 @@ import msgspec
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.revisions import revision, revision_count
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.patient.chart.record_status import CLINICAL_TABLES
 from p2pmed.medical.patient.chart.sources import first_day
@@ -132,7 +132,7 @@ class ChangeFeed(Stream[FeedEvent]):
         self._stack.close()
         self._unread = self._stack.enter_context(self._node.desk.unread(at.stored or None))
         self._reader, self._keys = at.reader, at.keys
-        self._provisional = {LaneKey.from_bytes(log): seq for log, seq in at.provisional}
+        self._provisional = {LogKey.from_bytes(log): seq for log, seq in at.provisional}
         self._revisions, self._unlogged, self._swept = at.revisions, set(at.unlogged), at.swept
         self._trust, self._day, self._since = at.trust[:HASH_BYTES], *_days_in(at.trust)
         self._earlier_timer = at.timer
@@ -267,7 +267,9 @@ class ChangeFeed(Stream[FeedEvent]):
         desk, logs = self._node.desk, self._node.desk.logs
         self._read.clear()
         self._check_trust()
-        final = {log: desk.final_next(log) for log in (*self._provisional, *self._unread.lanes())}
+        final = {
+            log: desk.final_next(log) for log in (*self._provisional, *self._unread.author_logs())
+        }
         self._provisional = final | self._provisional
         sources = (
             map(_cause_of, self._unread),
@@ -291,7 +293,7 @@ class ChangeFeed(Stream[FeedEvent]):
             self._sweep_all(self._day if trust == self._trust and self._swept is None else None)
             self._trust, self._day = trust, day
 
-    def _newly_final(self, final: dict[LaneKey, int]) -> Iterator[_Cause]:
+    def _newly_final(self, final: dict[LogKey, int]) -> Iterator[_Cause]:
         desk = self._node.desk
         for log, end in final.items():
             for entry in desk.logs.entries(log, self._provisional[log], end):

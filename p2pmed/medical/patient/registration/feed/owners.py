@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.records import RecordRetract
 from p2pmed.medical.record.unlinkable_notes import NOTE
@@ -23,7 +23,7 @@ class Owners:
     def __init__(self, node: RegistrationContext) -> None:
         self._node = node
         self._found: dict[bytes, bytes] = {}
-        self._searched: dict[LaneKey, int] = {}
+        self._searched: dict[LogKey, int] = {}
         """How far each log reached when the last search of all patients began."""
         self._unsearched: Iterator[bytes] = iter(())
         """The patients that this search has not come to."""
@@ -43,8 +43,8 @@ class Owners:
         node = self._node
         if entry.kind == NOTE and not entry.envelope.refs:
             return b""  # a note aside is in no timeline, so all patients would be searched in vain
-        lane, seq = node.desk.logs.position(entry.id) or (entry.lane, entry.seq)
-        is_searched = seq < self._searched.get(lane, 0)
+        log_key, seq = node.desk.logs.position(entry.id) or (entry.log_key, entry.seq)
+        is_searched = seq < self._searched.get(log_key, 0)
         if entry.id not in self._found and not (is_searched and node.desk.is_in_logs(entry.id)):
             reached = dict(node.desk.logs.readable_ends())
             await node.catch_up()
