@@ -100,7 +100,7 @@ class RequestContext(Redacted, kw_only=True):
     opened: OpenRequest | None = None
     call: OperationCall | None = None
     turn: Any = None
-    """The ``WriteTurn`` of the built-in operation that is changing something."""
+    """The ``WriteLock`` of the built-in operation that is changing something."""
 
     # --- who asks ---
     origin: str = ""

@@ -16,7 +16,7 @@ import threading
 from collections.abc import AsyncIterator, Callable
 from typing import Final
 
-from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.errors import wrong_loop
 
 __all__ = ["Changes"]
@@ -89,7 +89,7 @@ class Changes:
         end = self._loop.time() + seconds
         if holds():
             return True
-        async with out_of_turn():
+        async with without_write_lock():
             while not self.is_past(end):
                 await self.after(self.count)
                 if holds():

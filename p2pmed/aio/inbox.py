@@ -32,7 +32,7 @@ class Inbox[EventT]:
         self._own: deque[EventT] = deque()
         self._of: dict[bytes, deque[tuple[EventT, int]]] = {}
         self._bytes: dict[bytes, int] = {}
-        self._turns: deque[bytes] = deque()
+        self._peer_order: deque[bytes] = deque()
         """Peers with something to say, the next one first."""
 
     def __len__(self) -> int:
@@ -59,7 +59,7 @@ class Inbox[EventT]:
             return
         if peer not in self._of:
             self._of[peer], self._bytes[peer] = deque(), 0
-            self._turns.append(peer)
+            self._peer_order.append(peer)
         self._of[peer].append((event, size))
         self._bytes[peer] += size
         self.count += 1
@@ -69,11 +69,11 @@ class Inbox[EventT]:
         self.count -= 1
         if self._own:
             return self._own.popleft()
-        peer = self._turns.popleft()
+        peer = self._peer_order.popleft()
         event, size = self._of[peer].popleft()
         self._bytes[peer] -= size
         if self._of[peer]:
-            self._turns.append(peer)
+            self._peer_order.append(peer)
         else:
             del self._of[peer], self._bytes[peer]
         return event

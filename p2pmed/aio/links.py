@@ -649,7 +649,7 @@ class Links:
         )
         up = LinkUp(event.peer, event.chain, address, inbound, start, version, connection.is_far)
         if version < OLDEST_SERVED:
-            self._turn_away(connection, up)
+            self._reject(connection, up)
             return
         if refusal := self._settle(event.peer, standing):
             connection.close(refusal)
@@ -664,7 +664,7 @@ class Links:
         )
         self._emit(up)
 
-    def _turn_away(self, connection: Connection, up: LinkUp) -> None:
+    def _reject(self, connection: Connection, up: LinkUp) -> None:
         """End a too old peer's channel. It has had our proof, so it blames no credential."""
         self._emit(TooOld(up))
         if not up.inbound or (not up.is_far and is_on_lan(up.address)):

@@ -9,14 +9,14 @@ from typing import Final
 
 from p2pmed.exports import imported, loading
 
-TURNS: Final = 4
+LOOP_ROUNDS: Final = 4
 """A timer or a message takes up to three turns of the event loop to reach its task. After a
 single turn, it would wait for three steps of the long work instead of one."""
 
 
 async def yield_to_loop() -> None:
     """Return when the tasks have run whose timers are due or whose messages have arrived."""
-    for _ in range(TURNS):
+    for _ in range(LOOP_ROUNDS):
         await asyncio.sleep(0)
 
 
@@ -37,7 +37,7 @@ async def sleep_about(pause_s: float) -> None:
     await asyncio.sleep(pause_s)
 
 
-async def import_in_turns(modules: Iterable[str]) -> None:
+async def import_with_pauses(modules: Iterable[str]) -> None:
     """Import modules one by one, and let other tasks run in between."""
     with loading():
         for name in modules:

@@ -9,7 +9,7 @@ import asyncio
 import sys
 from collections.abc import Callable
 
-from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.request import current_request
 from p2pmed.values import Value
@@ -57,7 +57,7 @@ class Waiters:
             ):  # the usual case, which must be quick
                 await future
             else:
-                async with out_of_turn(), asyncio.timeout(seconds):
+                async with without_write_lock(), asyncio.timeout(seconds):
                     await future
         finally:
             del waiting[future]

@@ -52,15 +52,15 @@ class _SharedLock:
             self._waiting.popleft()
 
 
-class WriteTurn:
+class WriteLock:
     """The locks of one running operation. Only its own task takes or releases them."""
 
     def __init__(
-        self, turns: WriteTurns, subject: _SharedLock, resource: _SharedLock, *, shared: bool
+        self, write_locks: WriteLocks, subject: _SharedLock, resource: _SharedLock, *, shared: bool
     ) -> None:
-        self.turns, self.task, self.is_shared = turns, asyncio.current_task(), shared
+        self.turns, self.task, self.is_shared = write_locks, asyncio.current_task(), shared
         self.subject, self.keeps_resource = subject, False
-        self._locks = subject, turns.node, resource
+        self._locks = subject, write_locks.node, resource
         self.held = 0
         """How many of its locks it has, from the first on."""
         self.kept_in_waits = _SUBJECT
@@ -97,7 +97,7 @@ class WriteTurn:
 _NOTHING, _SUBJECT, _NODE, _RESOURCE = range(4)
 
 
-class WriteTurns:
+class WriteLocks:
     """Gives one node's operations their turns."""
 
     def __init__(self) -> None:
@@ -107,13 +107,17 @@ class WriteTurns:
     @property
     def is_nested(self) -> bool:
         """Whether the caller runs in a turn of this node already."""
-        turn = current_request().turn
-        return turn is not None and turn.turns is self and turn.task is not None
+        write_lock = current_request().turn
+        return write_lock is not None and write_lock.turns is self and write_lock.task is not None
 
-    def is_turn_of(self, key: Hashable) -> bool:
+    def holds_lock_of(self, key: Hashable) -> bool:
         """Whether the caller runs in the turn of the subject with this ``key``."""
-        turn = current_request().turn
-        return turn is not None and self.is_nested and turn.subject is self._by_key.get(key)
+        write_lock = current_request().turn
+        return (
+            write_lock is not None
+            and self.is_nested
+            and write_lock.subject is self._by_key.get(key)
+        )
 
     @asynccontextmanager
     async def turn(
@@ -131,17 +135,17 @@ class WriteTurns:
             return
         while True:
             key = await subject() if subject else object()
-            turn = WriteTurn(self, self._lock_of(key), self._lock_of(resource), shared=shared)
+            write_lock = WriteLock(self, self._lock_of(key), self._lock_of(resource), shared=shared)
             try:
-                await turn.hold(_NODE)
+                await write_lock.hold(_NODE)
                 # Two subjects may have become one while it waited.
                 if subject is None or key == await subject():
-                    with changed_request(turn=turn):
+                    with changed_request(turn=write_lock):
                         yield
                     return
             finally:
-                turn.keep_only(_NOTHING)
-                turn.task = None  # tasks that outlive it take turns of their own
+                write_lock.keep_only(_NOTHING)
+                write_lock.task = None  # tasks that outlive it take turns of their own
 
     @asynccontextmanager
     async def long_work(self, key: Hashable) -> AsyncIterator[None]:
@@ -157,17 +161,23 @@ class WriteTurns:
         return self._by_key.setdefault(key, _SharedLock())
 
 
-def _own_turn() -> WriteTurn | None:
-    turn: WriteTurn | None = current_request().turn
-    return turn if turn is not None and turn.task is asyncio.current_task() else None
+def _own_write_lock() -> WriteLock | None:
+    write_lock: WriteLock | None = current_request().turn
+    return (
+        write_lock if write_lock is not None and write_lock.task is asyncio.current_task() else None
+    )
 
 
-def out_of_turn() -> AbstractAsyncContextManager[None]:
+def without_write_lock() -> AbstractAsyncContextManager[None]:
     """Let other operations run while a block waits, as for a peer. Check again afterwards.
 
     Only those that name the same subject go on waiting, but see ``asking_once``.
     """
-    return turn.paused(turn.kept_in_waits) if (turn := _own_turn()) else nullcontext()
+    return (
+        write_lock.paused(write_lock.kept_in_waits)
+        if (write_lock := _own_write_lock())
+        else nullcontext()
+    )
 
 
 @contextmanager
@@ -177,31 +187,31 @@ def asking_once(question: Hashable) -> Iterator[bool]:
     It yields whether ``question`` is new in this turn. Otherwise the block must not ask again:
     checks may rest on what was read after the first time.
     """
-    if (turn := _own_turn()) is None:
+    if (write_lock := _own_write_lock()) is None:
         yield True
         return
-    is_new, turn.kept_in_waits = question not in turn.asked, _NOTHING
-    turn.asked.add(question)
+    is_new, write_lock.kept_in_waits = question not in write_lock.asked, _NOTHING
+    write_lock.asked.add(question)
     try:
         yield is_new
     finally:
-        turn.kept_in_waits = _SUBJECT
+        write_lock.kept_in_waits = _SUBJECT
 
 
 async def hold_resource(*, to_the_end: bool = False) -> None:
     """Keep other turns from this turn's resource, until its entries are staged."""
-    if turn := _own_turn():
-        turn.keeps_resource |= to_the_end
-        await turn.hold(_RESOURCE)
+    if write_lock := _own_write_lock():
+        write_lock.keeps_resource |= to_the_end
+        await write_lock.hold(_RESOURCE)
 
 
 def resource_release() -> Callable[[], None]:
     """Return the function that ends ``hold_resource``; the step that stages them calls it."""
-    turn = _own_turn()
+    write_lock = _own_write_lock()
 
     def release() -> None:
-        if turn and not turn.keeps_resource:
-            turn.keep_only(_NODE)
+        if write_lock and not write_lock.keeps_resource:
+            write_lock.keep_only(_NODE)
 
     return release
 
@@ -216,10 +226,10 @@ class WorkLock:
         self._lock, self._users = asyncio.Lock(), 0
 
     async def __aenter__(self) -> None:
-        turn, is_held = _own_turn() if self._users else None, False
+        write_lock, is_held = _own_write_lock() if self._users else None, False
         self._users += 1
         try:
-            async with turn.paused(_NOTHING) if turn else nullcontext():
+            async with write_lock.paused(_NOTHING) if write_lock else nullcontext():
                 is_held = await self._lock.acquire()
         except BaseException:
             self._users -= 1

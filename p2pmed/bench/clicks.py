@@ -62,8 +62,8 @@ async def clicks_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResu
 async def _first_readings(packages: list[Path], homes: list[Path]) -> list[Round]:
     """By package, the mean of ``STARTS`` processes. They take turns: a machine's load changes."""
     pairs = [*zip(packages, homes, strict=True)]
-    turns = [[await work(one, "first", home, 0) for one, home in pairs] for _ in range(STARTS)]
-    return [{key: mean(e[key] for e in own) for key in own[0]} for own in zip(*turns, strict=True)]
+    rounds = [[await work(one, "first", home, 0) for one, home in pairs] for _ in range(STARTS)]
+    return [{key: mean(e[key] for e in own) for key in own[0]} for own in zip(*rounds, strict=True)]
 
 
 def packages_of(against: str) -> list[Path]:

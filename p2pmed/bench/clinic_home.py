@@ -67,7 +67,7 @@ class Clinic:
     def __init__(self, patients: int, visits: int) -> None:
         self._people, self._visits, self._today = villagers(patients), visits, date.today()
         groups = (range(at, min(at + A_DAY, patients)) for at in range(0, patients, A_DAY))
-        self.days = [(group, turn) for group in groups for turn in range(visits)]
+        self.days = [(group, round_number) for group in groups for round_number in range(visits)]
         self.patients: dict[int, bytes] = {}
         self.last: dict[int, bytes] = {}
         """Each one's last visit."""
@@ -84,15 +84,20 @@ class Clinic:
 
     async def work(self, node: Node, at: int) -> None:
         """The day with this number."""
-        (group, turn), left = self.days[at], len(self.days) - 1 - at
-        day, comes_again = self._today - timedelta(WEEK * left), turn + 1 < self._visits or not left
+        (group, round_number), left = self.days[at], len(self.days) - 1 - at
+        day, comes_again = (
+            self._today - timedelta(WEEK * left),
+            round_number + 1 < self._visits or not left,
+        )
         await node.service("clock").confirm(
             node.desk.days.this_day()
         )  # the node doubts a leap of days
         await node.visits.today()
         for place, number in zip(count(), group):
-            patient = self.patients[number] if turn else await self._register(node, number, day)
-            if _is_child(number) and not turn:
+            patient = (
+                self.patients[number] if round_number else await self._register(node, number, day)
+            )
+            if _is_child(number) and not round_number:
                 await node.vaccines.give(patient, "penta", lot="V1", happened=True, because="late")
             visit = _visit(number, day, comes_again=comes_again)
             saved = await node.visits.save(patient, visit, happened=True)

@@ -65,7 +65,7 @@ class Author:
             clock=HybridClock(0), entropy=entropy,
         )  # fmt: skip
         self.patients = [secrets.token_bytes(16) for _ in range(patients)]
-        self._turn = 0
+        self._round = 0
 
     def opening(self) -> list[bytes]:
         """The log's beginning, and everybody who is registered here."""
@@ -79,8 +79,8 @@ class Author:
         """So many more records, of one patient after the other."""
         drafts: list[Draft] = []
         for _ in range(size):
-            drafts += records(self.patients[self._turn % len(self.patients)], 1)
-            self._turn += 1
+            drafts += records(self.patients[self._round % len(self.patients)], 1)
+            self._round += 1
         return self._raws(drafts)
 
     def _raws(self, drafts: list[Draft]) -> list[bytes]:

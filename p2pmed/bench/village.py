@@ -39,14 +39,14 @@ class Process:
 
     def __init__(self, process: asyncio.subprocess.Process, started: float) -> None:
         self._process = process
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self.started = started
         self.ready: dict[str, Any] = {}
         """What it said when it was ready."""
 
     async def ask(self, do: str, **arguments: Any) -> dict[str, Any]:
         """The answer to one question. Raises ``P2pmedError`` if the worker failed."""
-        async with self._turn:
+        async with self._lock:
             await self.write({"do": do, **arguments})
             return await self.read()
 

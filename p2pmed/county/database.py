@@ -165,7 +165,7 @@ class Database:
         self._settings = ""
         self._home = home
         self._idle: list[Sql] = []
-        self._turns = asyncio.Semaphore(CONNECTIONS_MAX)
+        self._connection_slots = asyncio.Semaphore(CONNECTIONS_MAX)
         self._troubles: dict[str, P2pmedError] = {}
         self._noted: str | None = None
         self.on_trouble: Callable[[P2pmedError | None], None] = lambda _: None
@@ -199,7 +199,7 @@ class Database:
             has_begun = True
             return await work(sql)
 
-        async with self._turns:
+        async with self._connection_slots:
             while True:
                 sql, was_idle = None, bool(self._idle)
                 try:

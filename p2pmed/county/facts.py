@@ -54,7 +54,7 @@ class Facts:
         """By view: keys that were written since; the state adds to it."""
         self._uncompared: list[tuple[str, bytes]] = []
         """Views that are still to be compared, each with its next key."""
-        self._turn: UUID | None = None
+        self._lease_id: UUID | None = None
         """Of this seat's last write."""
         self._behind: tuple[UUID, float] | None = None
         """Another seat's last write, and since when this seat is ahead of it."""
@@ -67,7 +67,7 @@ class Facts:
         try:
             return await self._database.run(self._write)
         except BaseException:
-            self._turn = None
+            self._lease_id = None
             raise
 
     async def _write(self, sql: Sql) -> bool:
@@ -78,7 +78,7 @@ class Facts:
         if await fetch_rows(sql, query + " FOR UPDATE") != [row] or (now := self._now()) is None:
             return False
         state, height, mark = now
-        if row[0] != self._turn or not self._watches(state):
+        if row[0] != self._lease_id or not self._watches(state):
             self._watch(state)
         # Nothing is awaited here, so all these rows are of one block.
         changed = [
@@ -91,7 +91,7 @@ class Facts:
         is_whole = not self._uncompared
         if not is_whole:
             await self._compare(sql, state)
-        [(self._turn,)] = await fetch_rows(
+        [(self._lease_id,)] = await fetch_rows(
             sql,
             "UPDATE p2pmed.facts SET turn = DEFAULT, seat = %s, height = %s, mark = %s"
             " RETURNING turn",
@@ -108,21 +108,25 @@ class Facts:
         height = chain.height.to_bytes(8, "big")
         return chain.state.stored, chain.height, hash_bytes(chain.state_root + height + names)
 
-    def _is_ours(self, turn: UUID, seat: bytes | None, height: int | None, mark: bytes) -> bool:
+    def _is_ours(
+        self, round_number: UUID, seat: bytes | None, height: int | None, mark: bytes
+    ) -> bool:
         """Whether this seat has something to write, and no other is at it."""
         now = self._now()
         assert now is not None
         if seat in (None, self._node.key):
-            if mark == now[2] and turn != self._turn:  # after a start: nothing need be compared
+            if (
+                mark == now[2] and round_number != self._lease_id
+            ):  # after a start: nothing need be compared
                 self._watch(now[0])
-                self._turn, self._uncompared = turn, []
+                self._lease_id, self._uncompared = round_number, []
             return mark != now[2]
         self._unwatch()
         if height is not None and height >= now[1]:
             return False
         time = asyncio.get_running_loop().time()
-        if self._behind is None or self._behind[0] != turn:
-            self._behind = turn, time
+        if self._behind is None or self._behind[0] != round_number:
+            self._behind = round_number, time
         return time - self._behind[1] >= TAKE_OVER_S
 
     def _watches(self, state: StoredRows) -> bool:

@@ -119,7 +119,7 @@ class _Line:
         self._call = call
         self._stack = AsyncExitStack()
         self._relay: Relay | None = None
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._silences = 0
         self.seat = b""
         """Its key, once it has answered."""
@@ -127,7 +127,7 @@ class _Line:
     async def ask(self, question: bytes) -> bytes:
         """The seat's answer; ``UNKNOWN`` if it gives none."""
         silences = self._silences
-        async with self._turn:
+        async with self._lock:
             if silences != self._silences:  # or every queued request would wait as long
                 return UNKNOWN
             try:

@@ -331,7 +331,7 @@ def checking(
 
 
 def checking_as(
-    method: Callable[..., Any], mark: Callable[[object], act], own_turn: TurnMode | None = None
+    method: Callable[..., Any], mark: Callable[[object], act], own_lock_mode: TurnMode | None = None
 ) -> Callable[..., Any]:
     """Wrap a method so that plugins treat each call of it as a given API operation.
 
@@ -355,12 +355,12 @@ def checking_as(
         if host is None:
             return await method(service, *by_place, **named)
         given = signature.by_name((service, *by_place), named)
-        turn = host.turn(mark(service), method.__name__, given, own_turn)
+        write_lock = host.turn(mark(service), method.__name__, given, own_lock_mode)
         if running_call():
-            async with turn:
+            async with write_lock:
                 return await method(service, *by_place, **named)
         with calling(is_built_in=True) as call:
-            async with host.around_awaited(mark(service), call), turn:
+            async with host.around_awaited(mark(service), call), write_lock:
                 answer = await method(service, *by_place, **named)
         return _finished(answer, call)
 

@@ -169,7 +169,7 @@ class GossipEngine:
         effects = _EVENTS[type(event)](self, event, now)
         due = self._deadline.get()
         if (due is not None and due <= now) or self._repair.wants.ready:
-            effects = effects + self._turn(now)
+            effects = effects + self._run_due(now)
             self._deadline.move()
         return effects
 
@@ -381,7 +381,7 @@ class GossipEngine:
 
     # --- time ------------------------------------------------------------------------------
 
-    def _turn(self, now: Instant) -> Effects:
+    def _run_due(self, now: Instant) -> Effects:
         """What is due: words of growth, then pings that cover them, then questions."""
         effects: Effects = []
         pings, silent = self._members.turn(now)

@@ -97,7 +97,7 @@ class Wants:
         self.ready: dict[LogKey, None] = {}
         """Lanes that are due; these wait for a peer that is free."""
         self._last = 0
-        self._turned_at = Instant(0)
+        self._switched_at = Instant(0)
 
     def __len__(self) -> int:
         return len(self._lacks)
@@ -258,7 +258,7 @@ class Wants:
             source.late.append(request)
             source.disappointed(now)
             self._give_back(request.ranges, now)
-        self._turned_at = now
+        self._switched_at = now
         self._wake(now)
         return self._ask(now) if self.ready else []
 
@@ -276,7 +276,7 @@ class Wants:
         instants = [s.request.due for s in self._sources.values() if s.request]
         if self.ready:
             instants += [
-                s.rest_until for s in self._sources.values() if s.rest_until > self._turned_at
+                s.rest_until for s in self._sources.values() if s.rest_until > self._switched_at
             ]
         if self._timers:
             instants.append(self._timers[0][0])

@@ -85,8 +85,8 @@ class Roots:
         self._kept: dict[bytes, frozenset[bytes]] = {}
         self._pages: set[bytes] = set()
         by_number = {each.says.number: each for each in (*told, *known)}
-        for number, turn in enumerate(sorted(by_number)):
-            statement, voters = by_number[turn], self.voters
+        for number, round_number in enumerate(sorted(by_number)):
+            statement, voters = by_number[round_number], self.voters
             check_retirement(
                 statement, network=network, voters=voters, number=number, verify=verify
             )

@@ -479,7 +479,7 @@ class CountyMachine:
         if self._postpones and self._waits_in_vain(entry, layer, context.ledger):
             return postponed_steps.give_up(layer, entry, by=by)
         if self._postpones and postponed_steps.is_postponed(layer, entry.id):
-            if not postponed_steps.has_turn(layer, entry.id):
+            if not postponed_steps.is_step_due(layer, entry.id):
                 return None
             return postponed_steps.release(self._inner, entry, layer, context, by=by)
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)

@@ -147,7 +147,7 @@ class LateMachine:
             return Verdict(code=APPLIED)
         if entry.kind == _REVOKE:
             return self._revoke(entry, view, context)
-        in_turn = self._apply_in_turn if self._may_wait(entry) else self._apply_in_turn_6
+        in_turn = self._apply_in_order if self._may_wait(entry) else self._apply_in_order_6
         verdict = in_turn(entry, view, context)
         if not verdict.applied:
             self._note_refused(entry, verdict, view, context)
@@ -201,7 +201,7 @@ class LateMachine:
         """At a county any step may. A village's logs name much that never comes, so few do."""
         return self._postpones or (self._awaits_joint and entry.kind in self._registry.joint)
 
-    def _apply_in_turn(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+    def _apply_in_order(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
         """Execute an entry, unless it has to wait for a step that it names."""
         kind = self._foreign_step(entry, context)
         if kind and outcomes.is_spend(kind) and entry.envelope.ledger:
@@ -210,13 +210,15 @@ class LateMachine:
             kind
             and (after := outcomes.awaited_by(view, entry))
             and not is_revoked(view, entry.author)
-            and self._needs_turn(kind, entry, view, context)
+            and self._needs_ordering(kind, entry, view, context)
         ):
             postponed_steps.postpone(view, entry, after, context)
             return Verdict(code=Rejection.CARRIED.value)
         return self._inner.apply(entry, view, context)
 
-    def _needs_turn(self, kind: Kind[Any], entry: Entry, view: View, context: BlockContext) -> bool:
+    def _needs_ordering(
+        self, kind: Kind[Any], entry: Entry, view: View, context: BlockContext
+    ) -> bool:
         """Records of care and urgent entries wait only if they would be refused now."""
         if kind.ordered and not self._registry.is_urgent(entry):
             return True
@@ -229,7 +231,7 @@ class LateMachine:
         kind = self._kind(entry)
         return None if kind is None or kind.local else kind
 
-    def _apply_in_turn_6(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+    def _apply_in_order_6(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
         """Edition 6: only the steps of packs wait, and only until their own block is anchored."""
         is_foreign = self._county and entry.envelope.ledger not in (b"", context.ledger)
         kind = self._kind(entry) if is_foreign else None
@@ -282,7 +284,7 @@ class LateMachine:
         if outcomes.outcome_of(state, entry.id) is not None:
             return False
         if postponed_steps.is_postponed(state, entry.id):
-            return postponed_steps.has_turn(state, entry.id)
+            return postponed_steps.is_step_due(state, entry.id)
         first = self._history.first_verdict(home, entry.id)
         unknown = _lacked_something(state, entry, kind, first)
         was_put_off = kind.in_turn and first == Rejection.CARRIED

@@ -128,7 +128,7 @@ class CredentialAdmit(Wire):
     serial: Bytes16
 
 
-class _TurnedAway(Wire):
+class _RejectedRow(Wire):
     chain: tuple[bytes, ...]
 
 
@@ -176,7 +176,7 @@ _REVOKED: Final = Table("revocation", _Revoked, b"cr")
 """Key: device key (32) + revoking device (32) + serial (16)."""
 _ADMITTED: Final = Table("admitted_credential", _Revoked, b"cA")
 """Key: device key (32) + serial (16) + admitting device (32)."""
-_TURNED_AWAY: Final = Table("turned_away", _TurnedAway, b"cT")
+_REJECTED: Final = Table("turned_away", _RejectedRow, b"cT")
 """Key: device key (32)."""
 _INCARNATIONS: Final = Table("incarnation", Incarnation, b"in")
 """Key: device key (32) + incarnation (16)."""
@@ -368,7 +368,7 @@ def _is_admitted(view: Readable, device: bytes, shown: Member) -> bool:
 
 def is_turned_away(view: Readable, device: bytes) -> bool:
     """Whether a device is refused only because its invitation was revoked before it was known."""
-    row = _TURNED_AWAY.get(view, device)
+    row = _REJECTED.get(view, device)
     known = member(view, device) if row else None
     if row is None or known is None or not known.revoked:
         return False
@@ -407,7 +407,7 @@ def _apply_open(act: Act[LogOpen], view: View) -> None:
     _note_first_laptop(view, device, row)
     may_wait = ended and shown is act.member and act.edition >= ADMITS_SINCE
     if may_wait and _is_invitation(_withdrawn_issuers(view, body.chain), shown):
-        _TURNED_AWAY.put(view, _TurnedAway(body.chain), device)
+        _REJECTED.put(view, _RejectedRow(body.chain), device)
     opened = Incarnation(
         opened_by=act.entry.id,
         previous=body.previous,
@@ -501,7 +501,7 @@ def _admit(act: Act[CredentialAdmit], view: View) -> None:
     target = member(view, device)
     if target is not None and target.serial == serial and is_turned_away(view, device):
         MEMBERS.put(view, msgspec.structs.replace(target, revoked=False), device)
-        _TURNED_AWAY.delete(view, device)
+        _REJECTED.delete(view, device)
 
 
 def forget_revocations(view: View, authors: Collection[bytes]) -> None:

@@ -103,7 +103,7 @@ def all_postponed(state: Readable) -> Iterator[tuple[bytes, Postponed]]:
     return _POSTPONED.scan(state)
 
 
-def has_turn(state: Readable, entry_id: bytes, executed: Container[bytes] = ()) -> bool:
+def is_step_due(state: Readable, entry_id: bytes, executed: Container[bytes] = ()) -> bool:
     """Whether a postponed entry has nothing left to wait for, given that ``executed`` are."""
     row = _POSTPONED.get(state, entry_id)
     return row is not None and all(

@@ -4,7 +4,8 @@ Theory of operation. An offer names a release that an authority signed (``identi
 and the attachment that holds its files; any member may bring it. A device with a seat takes the
 *turn* before it restarts with another program, and gives it back by saying which version it runs.
 The ledger orders both, so two seats are never restarted at once. A turn ends by itself after
-``TURN_MS`` of the ledger's time: a device that broke while it was updated must not stop the others.
+``SLICE_MS`` of the ledger's time: a device that broke while it was updated must not stop the
+others.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from p2pmed.wire.text import is_printable
 
 PROGRAM: Final = b"files.program"
 """Key prefix in ``Space.LOCAL``, before a file of an update: the version, if it is offered here."""
-TURN_MS: Final = 30 * 60_000
+SLICE_MS: Final = 30 * 60_000
 """A restart takes seconds, and on a slow disk with a large home some minutes."""
 LINK_CHARS_MAX: Final = 900
 
@@ -38,7 +39,7 @@ Version = Annotated[str, msgspec.Meta(min_length=1, max_length=VERSION_CHARS_MAX
 Link = Annotated[str, msgspec.Meta(max_length=LINK_CHARS_MAX)]
 
 
-class TurnTaken(RefusalReason):
+class SlotTaken(RefusalReason):
     """Why a device must wait before it restarts."""
 
     TURN_TAKEN = "turn_taken", "Another device with a seat is being updated."
@@ -65,7 +66,7 @@ class ProgramRuns(Wire):
         return "" if is_printable(self.version) else "version: not one line of text"
 
 
-class ProgramTurn(Wire):
+class ProgramUpdateSlot(Wire):
     """``program.turn``: the author, which has a seat, is about to restart."""
 
     epoch: Count
@@ -79,7 +80,7 @@ class Offered(Wire):
     link: Link
 
 
-class _Turn(Wire):
+class _UpdateSlot(Wire):
     device: Bytes32
     until_ms: TimeMs
 
@@ -88,7 +89,7 @@ OFFERS: Final = Table("release", Offered, b"ya")
 """Key: hash of the files (32) + device that offers them (32)."""
 _RUNS: Final = Table("program_runs", ProgramRuns, b"yb")
 """Key: device (32)."""
-_TURNS: Final = Table("program_turn", _Turn, b"yc")
+_UPDATE_SLOTS: Final = Table("program_turn", _UpdateSlot, b"yc")
 """Key: nothing: one row."""
 _transaction: Final = Family(since=5, traits=(Trait.AUTOMATIC,))
 
@@ -106,7 +107,7 @@ def note_version(view: View, device: bytes, version: str) -> None:
 
 def turn_of(state: Readable, at_ms: int) -> bytes:
     """The device that is being updated at that time of the ledger; empty if none is."""
-    row = _TURNS.get(state)
+    row = _UPDATE_SLOTS.get(state)
     return row.device if row and at_ms < row.until_ms else b""
 
 
@@ -142,27 +143,29 @@ def _release(act: Act[ProgramRelease], view: View) -> None:
 def _runs(act: Act[ProgramRuns], view: View) -> None:
     """Never refused to a member. It ends the author's turn to update."""
     note_version(view, act.entry.author, act.body.version)
-    turn = _TURNS.get(view)
-    if turn is not None and turn.device == act.entry.author:
-        _TURNS.delete(view)
+    round_number = _UPDATE_SLOTS.get(view)
+    if round_number is not None and round_number.device == act.entry.author:
+        _UPDATE_SLOTS.delete(view)
 
 
-def _check_turn(act: Act[ProgramTurn], view: View) -> Checked:
+def _check_slot(act: Act[ProgramUpdateSlot], view: View) -> Checked:
     epoch = epoch_for(act, view, act.body.epoch)
     if isinstance(epoch, Rejection):
         return epoch
     if epoch.index_of(act.entry.author) is None:
         return Rejection.SEAT_UNKNOWN
     holder = turn_of(view, act.context.time_ms)
-    return TurnTaken.TURN_TAKEN if holder not in (b"", act.entry.author) else None
+    return SlotTaken.TURN_TAKEN if holder not in (b"", act.entry.author) else None
 
 
-@_transaction("program.turn", ProgramTurn, _check_turn, local=True, refusals=TurnTaken)
-def _turn(act: Act[ProgramTurn], view: View) -> None:
+@_transaction("program.turn", ProgramUpdateSlot, _check_slot, local=True, refusals=SlotTaken)
+def _take_slot(act: Act[ProgramUpdateSlot], view: View) -> None:
     """Refused `turn_taken` while another device is being updated, for half an hour at most;
     `seat_unknown` without a seat; `epoch_stale`, `change_pending`.
     """
-    _TURNS.put(view, _Turn(device=act.entry.author, until_ms=act.context.time_ms + TURN_MS))
+    _UPDATE_SLOTS.put(
+        view, _UpdateSlot(device=act.entry.author, until_ms=act.context.time_ms + SLICE_MS)
+    )
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_release, _runs, _turn)
+KINDS: Final[tuple[Kind[Any], ...]] = (_release, _runs, _take_slot)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.threads import LONG_BYTES, OnLoop, in_thread, in_thread_if_large
-from p2pmed.aio.write_locks import WriteTurns
+from p2pmed.aio.write_locks import WriteLocks
 from p2pmed.engine import Entropy
 from p2pmed.errors import REQUEST_ERRORS, ConfigError, Conflict, Invalid, NotFound, OutOfReach
 from p2pmed.functions.clinic_days import ClinicDays
@@ -506,8 +506,8 @@ class NodeDesk:
         """Write entries of the node's own, on no person's word; durable on return."""
         inner = self._node.inner
 
-        def write(turn: StepEffects) -> None:
-            inner.core.component(Admission).write(turn, tuple(drafts))
+        def write(effects: StepEffects) -> None:
+            inner.core.component(Admission).write(effects, tuple(drafts))
 
         await inner.ask(lambda request: FromDrive(request, write))
 
@@ -778,9 +778,9 @@ class NodeDesk:
     """The packages whose operations take turns."""
 
     @cached_property
-    def turns(self) -> WriteTurns:
+    def turns(self) -> WriteLocks:
         """Internal: keeps other operations from between one's checks and its writes."""
-        return WriteTurns()
+        return WriteLocks()
 
     def turn_of(
         self, act: DeclaredOperation, method: str, given: Mapping[str, Any], *, shared: bool

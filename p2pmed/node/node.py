@@ -25,7 +25,7 @@ from pathlib import Path
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
 
-from p2pmed.aio.loop_yield import import_in_turns
+from p2pmed.aio.loop_yield import import_with_pauses
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError, NotFound
 from p2pmed.exports import loading
@@ -477,10 +477,10 @@ def _node(
 
 async def _import_ahead(*, medicine: bool, network: bool) -> None:
     """Import the large packages that opening needs, without holding the program's event loop."""
-    await import_in_turns(medical_modules() if medicine else ())
+    await import_with_pauses(medical_modules() if medicine else ())
     if network and "aiohttp" not in sys.modules:  # one step, which reads the system's certificates
         await in_thread(import_module, "aiohttp")
-    await import_in_turns(["aiohttp.web"] if network else ())
+    await import_with_pauses(["aiohttp.web"] if network else ())
 
 
 def _declared(

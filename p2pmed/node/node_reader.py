@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, Iterable
 from typing import TYPE_CHECKING, Protocol
 
 from p2pmed.aio.loop_yield import yield_to_loop
-from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.functions.program_arguments import id_in_hex
 from p2pmed.functions.receipts import FinalPlace
 from p2pmed.identity.keys import DeviceKeys
@@ -278,5 +278,5 @@ class Reading(Protocol):
 
         Raises the error that stopped it.
         """
-        async with out_of_turn():
+        async with without_write_lock():
             return await self.inner.news.after(heard)

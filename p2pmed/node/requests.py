@@ -181,7 +181,7 @@ class ServiceHost:
         return id(marked) in self._leaving_rows
 
     @cached_property
-    def _taking_turns(self) -> Mapping[int, DeclaredOperation]:
+    def _locking(self) -> Mapping[int, DeclaredOperation]:
         """An application's operations and the node's administration take one only if declared."""
         function = self._function
         is_among = function.turn or function.service.startswith(self._node.desk.turn_takers)
@@ -191,11 +191,13 @@ class ServiceHost:
     def turn(
         self, marked: act, method: str, given: Mapping[str, Any], instead: TurnMode | None = None
     ) -> AbstractAsyncContextManager[None]:
-        operation = self._taking_turns.get(id(marked))
-        turn = instead or marked.turn or self._function.turn
-        if operation is None or turn is TurnMode.NONE:
+        operation = self._locking.get(id(marked))
+        write_lock = instead or marked.turn or self._function.turn
+        if operation is None or write_lock is TurnMode.NONE:
             return nullcontext()
-        return self._node.desk.turn_of(operation, method, given, shared=turn is TurnMode.SHARED)
+        return self._node.desk.turn_of(
+            operation, method, given, shared=write_lock is TurnMode.SHARED
+        )
 
     def refuse_anothers(self, argument: str, record: bytes, patient: bytes) -> None:
         self._node.desk.refuse_anothers(argument, record, patient)

@@ -47,66 +47,66 @@ class Commands:
         self._backfill, self._state_import = backfill, state_import
         self._pruning, self._scrubbing = pruning, scrubbing
 
-    def carry_out(self, turn: StepEffects, command: events.NodeEvent) -> None:
+    def carry_out(self, effects: StepEffects, command: events.NodeEvent) -> None:
         """Give ``command`` to its part. Raises ``StorageError`` or ``InvariantError`` only."""
         try:
             match command:
                 case events.Submit():
-                    self._admission.submit(turn, command)
+                    self._admission.submit(effects, command)
                 case events.Submits(each):
-                    self._admission.submit_all(turn, each)
+                    self._admission.submit_all(effects, each)
                 case events.FoundMesh(request, propose) if propose.successor and self._restarts():
                     assert self._ledgers.home is not None
-                    self._ledgers.restart.restart(turn, self._ledgers.home)
-                    _reply_when_durable(turn, request)
+                    self._ledgers.restart.restart(effects, self._ledgers.home)
+                    _reply_when_durable(effects, request)
                 case events.FoundMesh(request, propose):
-                    self._bootstrap.decide(turn, request, propose)
+                    self._bootstrap.decide(effects, request, propose)
                 case events.AcceptOffer(request, proposer):
-                    self._bootstrap.decide(turn, request, Accept(proposer))
+                    self._bootstrap.decide(effects, request, Accept(proposer))
                 case events.FollowLedger(request, ledger, with_elders=True):
-                    self._ledgers.follow_line(turn, ledger)
-                    _reply_when_durable(turn, request)
+                    self._ledgers.follow_line(effects, ledger)
+                    _reply_when_durable(effects, request)
                 case events.FollowLedger(request, ledger, rewind):
-                    self._ledgers.follow(turn, request, ledger, rewind=rewind)
+                    self._ledgers.follow(effects, request, ledger, rewind=rewind)
                 case events.MoveToLedger(request, ledger):
-                    self._ledgers.migration.begin(turn, ledger)
-                    _reply_when_durable(turn, request)
+                    self._ledgers.migration.begin(effects, ledger)
+                    _reply_when_durable(effects, request)
                 case events.ConfirmClock(request):
                     self._gossip_driver.confirm(self._ledgers.time.machine_ms)
                     self._ledgers.time.note_confirmed()
-                    self._ledgers.time.save(turn)
-                    self._ledgers.credential_renewal.soon(turn)
-                    _reply_when_durable(turn, request)
+                    self._ledgers.time.save(effects)
+                    self._ledgers.credential_renewal.soon(effects)
+                    _reply_when_durable(effects, request)
                 case events.ImportEntries(request, entries):
-                    self._state_import.touch(turn)
-                    self._backfill.take(turn, entries)
-                    self._admission.offer(turn, None, entries, request)
+                    self._state_import.touch(effects)
+                    self._backfill.take(effects, entries)
+                    self._admission.offer(effects, None, entries, request)
                 case events.ImportChain():
-                    self._state_import.touch(turn)
-                    self._scrubbing.take_blocks(turn, command.ledger, command.blocks)
-                    self._ledgers.import_chain(turn, command)
+                    self._state_import.touch(effects)
+                    self._scrubbing.take_blocks(effects, command.ledger, command.blocks)
+                    self._ledgers.import_chain(effects, command)
                 case events.ImportState():
-                    self._state_import.take(turn, command)
+                    self._state_import.take(effects, command)
                 case events.AskQuestion(request, thing):
-                    self._questions.ask(turn, thing)
-                    _reply_when_durable(turn, request)
+                    self._questions.ask(effects, thing)
+                    _reply_when_durable(effects, request)
                 case events.AskRules(ledger):
-                    self._rule_outlines.ask_validators(turn, ledger)
+                    self._rule_outlines.ask_validators(effects, ledger)
                 case events.FromDrive(request, take):
-                    take(turn)
-                    _reply_when_durable(turn, request)
+                    take(effects)
+                    _reply_when_durable(effects, request)
                 case events.ResumeVoting(request):
-                    self._ledgers.resume_voting(turn, request)
+                    self._ledgers.resume_voting(effects, request)
                 case events.Prune():
-                    self._pruning.begin(turn, command)
+                    self._pruning.begin(effects, command)
                 case events.ReadBarrier() | events.Leave():
-                    self._ledgers.ask_home(turn, command)
+                    self._ledgers.ask_home(effects, command)
                 case events.AboutFiles(event):
-                    self._attachment_driver.run(turn, event)
+                    self._attachment_driver.run(effects, event)
         except StorageError, InvariantError:
             raise
         except P2pmedError as error:
-            turn.effects.append(events.Reply(getattr(command, "request", 0), error=error))
+            effects.effects.append(events.Reply(getattr(command, "request", 0), error=error))
 
     def _restarts(self) -> bool:
         """Whether a restored only validator has lost its rules, and so cannot restart by itself."""
@@ -115,5 +115,5 @@ class Commands:
         return is_restored and self._rule_outlines.may_leave
 
 
-def _reply_when_durable(turn: StepEffects, request: int) -> None:
-    turn.when_durable(lambda later: later.effects.append(events.Reply(request)))
+def _reply_when_durable(effects: StepEffects, request: int) -> None:
+    effects.when_durable(lambda later: later.effects.append(events.Reply(request)))

@@ -59,16 +59,16 @@ class Component:
     else:
         deadline = None
 
-    def on_deadline(self, turn: StepEffects) -> None:
-        """Do what is due. Called at every component's deadline, so ask ``turn.due`` first."""
+    def on_deadline(self, effects: StepEffects) -> None:
+        """Do what is due. Called at every component's deadline, so ask ``effects.due`` first."""
 
-    def on_final(self, turn: StepEffects, final: Final) -> None:
+    def on_final(self, effects: StepEffects, final: Final) -> None:
         """Hook called after a block of this node's ledger is committed and written to disk."""
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A channel to a peer has opened."""
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The channel to a peer has closed."""
 
 

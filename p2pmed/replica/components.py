@@ -204,14 +204,14 @@ def make_filter_server(node: Replica, disk: Disk) -> FilterServer:
         shared_logs=node.shared_logs,
         urgent=node.urgent,
         copy_server=lambda: node.copy_server,
-        spread=lambda turn, event: node.gossip_driver.spread(turn, event),
+        spread=lambda effects, event: node.gossip_driver.spread(effects, event),
     )
 
 
 def make_by_need(node: Replica, disk: Disk) -> ByNeed:
-    def on_begun(turn: StepEffects) -> None:
-        node.stranger_keys.soon(turn)
-        node.copy_client.ask_neighbours(turn)
+    def on_begun(effects: StepEffects) -> None:
+        node.stranger_keys.soon(effects)
+        node.copy_client.ask_neighbours(effects)
 
     return ByNeed(
         node.basics,
@@ -333,7 +333,7 @@ def make_copy_server(node: Replica, world: World) -> CopyServer:
         shared_logs=node.shared_logs,
         now=lambda: node.turn.now,
         is_placing=lambda: node.is_placing,
-        serve_waiting=lambda turn, peer: node.sync_times.serve_waiting(turn, peer),
+        serve_waiting=lambda effects, peer: node.sync_times.serve_waiting(effects, peer),
     )
 
 

@@ -99,22 +99,22 @@ class Flushes:
     def __len__(self) -> int:
         return len(self._after)
 
-    def ask(self, turn: StepEffects) -> None:
-        """Ask for one flush of all that ``turn`` staged, if it did."""
-        urgent = turn.staged or (self.deadline is not None and self.deadline <= turn.now)
-        if not urgent and not turn.after:
+    def ask(self, effects: StepEffects) -> None:
+        """Ask for one flush of all that ``effects`` staged, if it did."""
+        urgent = effects.staged or (self.deadline is not None and self.deadline <= effects.now)
+        if not urgent and not effects.after:
             return
         self.last += 1
-        self._after[self.last] = turn.cause, turn.after
+        self._after[self.last] = effects.cause, effects.after
         if urgent:
             self.deadline = None
-            turn.effects.append(Persist(self.last))
+            effects.effects.append(Persist(self.last))
         elif self.deadline is None:
-            self.deadline = Instant(turn.now + COMMIT_WAIT_MS)
+            self.deadline = Instant(effects.now + COMMIT_WAIT_MS)
 
-    def done(self, turn: StepEffects, token: int) -> None:
+    def done(self, effects: StepEffects, token: int) -> None:
         """Do what waited for this flush and for any before it."""
         while self._after and (first := next(iter(self._after))) <= token:
-            turn.cause, after = self._after.pop(first)
+            effects.cause, after = self._after.pop(first)
             for then in after:
-                then(turn)
+                then(effects)

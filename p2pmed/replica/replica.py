@@ -311,7 +311,7 @@ class Replica:
             home=lambda: self.home,
             holds=self.gossip.peer_next_seq,
             write=self._write_anchors,
-            fetch_back=lambda turn, wanted: self.snapshots.backfill.fetch_back(turn, wanted),
+            fetch_back=lambda effects, wanted: self.snapshots.backfill.fetch_back(effects, wanted),
             ask_blocks=lambda *asked: self.ledgers.ask_blocks(*asked),
             own_part=self._has_own_part(),
         )
@@ -333,9 +333,11 @@ class Replica:
             write=self._write,
             lacks_rules=lambda device: self.rule_outlines.lacks_rules(device),
             kept=kept,
-            heads_seen=lambda turn: self.snapshots.look(turn),
-            carried=lambda turn, ledger, blocks: self.filter_server.verified(turn, ledger, blocks),
-            decided=lambda turn, decided: self.anchor_proof_server.decided(turn, decided),
+            heads_seen=lambda effects: self.snapshots.look(effects),
+            carried=lambda effects, ledger, blocks: self.filter_server.verified(
+                effects, ledger, blocks
+            ),
+            decided=lambda effects, decided: self.anchor_proof_server.decided(effects, decided),
             contradicted=self.note_contradicted,
             finalized=self._on_final,
         )
@@ -407,7 +409,7 @@ class Replica:
             alarms=self.registry.alarms,
             spread=self._spread,
             note=self._note_stored,
-            await_lost=lambda turn, entry: self.snapshots.backfill.await_lost(turn, entry),
+            await_lost=lambda effects, entry: self.snapshots.backfill.await_lost(effects, entry),
         )
         if self._has_own_part():
             self.urgent.introduce_authors()
@@ -522,39 +524,39 @@ class Replica:
 
     # --- what one part tells others, and calls of parts that are built later -----------------
 
-    def _note_stored(self, turn: StepEffects, entries: Sequence[Entry]) -> None:
-        self.attachment_driver.note(turn, entries)
+    def _note_stored(self, effects: StepEffects, entries: Sequence[Entry]) -> None:
+        self.attachment_driver.note(effects, entries)
         self.witnessing.note_arrival(entries)
-        self.stranger_keys.note_stored(turn, entries)
-        self.copy_server.note_stored(turn)
+        self.stranger_keys.note_stored(effects, entries)
+        self.copy_server.note_stored(effects)
 
-    def _on_final(self, turn: StepEffects, final: events.Final) -> None:
+    def _on_final(self, effects: StepEffects, final: events.Final) -> None:
         for component in self._following:
-            component.on_final(turn, final)
+            component.on_final(effects, final)
 
-    def _on_moved(self, turn: StepEffects) -> None:
+    def _on_moved(self, effects: StepEffects) -> None:
         """A device has moved: the parts of sync that remember places look again."""
         self.scope.locate()
         self.device_news.forget_places()
-        self.shared_logs.forget_places(turn)
-        self.filter_server.forget_places(turn)
-        self.filter_client.renew(turn)
+        self.shared_logs.forget_places(effects)
+        self.filter_server.forget_places(effects)
+        self.filter_client.renew(effects)
 
     def _provisional(self) -> Readable:
         return self.overlay.state()
 
-    def _write(self, turn: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
-        return self.admission.write(turn, drafts)
+    def _write(self, effects: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
+        return self.admission.write(effects, drafts)
 
-    def _write_anchors(self, turn: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
-        return self.admission.write_anchors(turn, drafts)
+    def _write_anchors(self, effects: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
+        return self.admission.write_anchors(effects, drafts)
 
     def _gets_facts_of(self, peer: bytes, author: bytes) -> bool:
         return self.by_need.is_on or self.copy_server.sends_facts(peer, author)
 
-    def note_contradicted(self, turn: StepEffects, pairs: Sequence[tuple[bytes, ...]]) -> None:
+    def note_contradicted(self, effects: StepEffects, pairs: Sequence[tuple[bytes, ...]]) -> None:
         """A ledger has found these entries in contradiction: each side is sent the other."""
-        self.shared_logs.contradicted(turn, pairs)
+        self.shared_logs.contradicted(effects, pairs)
         self.copy_server.contradicted(pairs)
 
     def _kept(self, entry: Entry) -> Entry:
@@ -571,8 +573,8 @@ class Replica:
     def _settled(self) -> int | None:
         return self.bootstrap.settled()
 
-    def _spread(self, turn: StepEffects, event: GossipEvent) -> None:
-        self.gossip_driver.spread(turn, event)
+    def _spread(self, effects: StepEffects, event: GossipEvent) -> None:
+        self.gossip_driver.spread(effects, event)
 
     # --- what is asked ----------------------------------------------------------------------
 
@@ -622,24 +624,24 @@ class Replica:
 
     def start(self) -> list[NodeEffect]:
         """Open the own log if this incarnation has none; the driver's first call."""
-        turn = StepEffects(self._world.clock.now(), self.dispatcher.can_send)
+        effects = StepEffects(self._world.clock.now(), self.dispatcher.can_send)
         opening = self.local_log.opening()
         if opening is not None:
-            self.admission.write(turn, (opening,))
-        self.erasures.resume(turn)
-        self.attachment_driver.start(turn)
+            self.admission.write(effects, (opening,))
+        self.erasures.resume(effects)
+        self.attachment_driver.start(effects)
         if self.home.proven.is_over if self.home else self.identity.muted:
-            self.ledgers.succeed(turn)
+            self.ledgers.succeed(effects)
         if self.home is not None:
-            self.ledgers.validators.speak(turn)
-            self.ledgers.deferred_entries.soon(turn)
-            self.ledgers.migration.soon(turn)
-            self.ledgers.restart.soon(turn)
-            self.home.work(turn)
-        self.ledgers.credential_renewal.soon(turn)
-        self.snapshots.start(turn)
-        self.ledgers.warn_of_limit(turn)
-        return self._finish(turn)
+            self.ledgers.validators.speak(effects)
+            self.ledgers.deferred_entries.soon(effects)
+            self.ledgers.migration.soon(effects)
+            self.ledgers.restart.soon(effects)
+            self.home.work(effects)
+        self.ledgers.credential_renewal.soon(effects)
+        self.snapshots.start(effects)
+        self.ledgers.warn_of_limit(effects)
+        return self._finish(effects)
 
     @property
     def deadline(self) -> Instant | None:
@@ -665,8 +667,12 @@ class Replica:
 
     def _has_only_calls(self) -> bool:
         """Whether the last block had only calls, and neither a follower nor other work waits."""
-        home, turn = self.ledgers.home, self.turn
-        if home is None or not home.decided_only_calls or (turn.staged and not turn.is_frequent):
+        home, effects = self.ledgers.home, self.turn
+        if (
+            home is None
+            or not home.decided_only_calls
+            or (effects.staged and not effects.is_frequent)
+        ):
             return False
         return self.links.keys() <= self.ledgers.validators.seats.keys()
 
@@ -676,89 +682,91 @@ class Replica:
 
     def step(self, event: NodeEvent, now: Instant) -> list[NodeEffect]:
         """Take one event; return effects, to be carried out in this order."""
-        turn = self.turn = StepEffects(now, self.dispatcher.can_send)
+        effects = self.turn = StepEffects(now, self.dispatcher.can_send)
         match event:
             case events.Frame():
-                turn.cause = event.peer
-                self.dispatcher.receive(turn, event.peer, event.message)
+                effects.cause = event.peer
+                self.dispatcher.receive(effects, event.peer, event.message)
             case Persisted(token):
-                turn.is_frequent = self._others_stale  # as those are that it comes between
-                self.flushes.done(turn, token)
+                effects.is_frequent = self._others_stale  # as those are that it comes between
+                self.flushes.done(effects, token)
             case events.SignaturesChecked(token, good):
-                turn.is_frequent = True
-                self.admission.on_checked(turn, token, good)
+                effects.is_frequent = True
+                self.admission.on_checked(effects, token, good)
             case DeadlineReached():
-                self.dispatcher.on_deadline(turn)
+                self.dispatcher.on_deadline(effects)
                 for component in self._timed:
-                    component.on_deadline(turn)
+                    component.on_deadline(effects)
             case events.LinkUp():
-                self._on_link_up(turn, event)
+                self._on_link_up(effects, event)
             case events.LinkDown(peer):
-                self._on_link_down(turn, peer)
+                self._on_link_down(effects, peer)
             case events.RevocationShown(revocation):
-                self.urgent.take_revocation(turn, revocation, self.me)
+                self.urgent.take_revocation(effects, revocation, self.me)
             case _:
-                turn.is_frequent = isinstance(event, events.Submit | events.Submits)
-                self._commands.carry_out(turn, event)
-        return self._finish(turn)
+                effects.is_frequent = isinstance(event, events.Submit | events.Submits)
+                self._commands.carry_out(effects, event)
+        return self._finish(effects)
 
-    def _finish(self, turn: StepEffects) -> list[NodeEffect]:
+    def _finish(self, effects: StepEffects) -> list[NodeEffect]:
         """Let consensus act on what changed, then ask for one flush of all that was staged."""
-        if turn.grown:
-            self.gossip_driver.tell_grown(turn)
-            self.copy_server.soon(Instant(turn.now + UNORDERED_MS))
-            if any(is_copy_log(log_key) for grew in turn.grown for log_key, _ in grew.author_logs):
-                self.copy_keeper.advance(turn)
-            self.sync_times.note_arrived(turn)
-        if turn.work or self._work:
-            self._look_for_work(turn)
-        self.admission.seek_branches(turn)
-        self.erasures.review(turn)
-        self.ledgers.time.save_along(turn)
-        self.flushes.ask(turn)
-        if turn.is_frequent and self._others and turn.now < self._others[1] + self._others_ms:
+        if effects.grown:
+            self.gossip_driver.tell_grown(effects)
+            self.copy_server.soon(Instant(effects.now + UNORDERED_MS))
+            if any(
+                is_copy_log(log_key) for grew in effects.grown for log_key, _ in grew.author_logs
+            ):
+                self.copy_keeper.advance(effects)
+            self.sync_times.note_arrived(effects)
+        if effects.work or self._work:
+            self._look_for_work(effects)
+        self.admission.seek_branches(effects)
+        self.erasures.review(effects)
+        self.ledgers.time.save_along(effects)
+        self.flushes.ask(effects)
+        if effects.is_frequent and self._others and effects.now < self._others[1] + self._others_ms:
             self._others_stale = True
         else:
             self._others = None
-        return turn.effects
+        return effects.effects
 
-    def _look_for_work(self, turn: StepEffects) -> None:
+    def _look_for_work(self, effects: StepEffects) -> None:
         """Let consensus act, once for all the events that waited together."""
-        due, cause = self._work or (Instant(turn.now + WORK_MS), None)
-        if turn.work:
-            cause = turn.cause
-        if turn.now < due and self.has_more():
+        due, cause = self._work or (Instant(effects.now + WORK_MS), None)
+        if effects.work:
+            cause = effects.cause
+        if effects.now < due and self.has_more():
             self._work = due, cause
             return
-        self._work, turn.work = None, False
+        self._work, effects.work = None, False
         if (home := self.ledgers.home) is not None:
-            own, turn.cause = turn.cause, cause or turn.cause  # who is blamed if it fails
-            home.work(turn)
-            self.anchoring.fetch_wanted(turn)
-            turn.cause = own
+            own, effects.cause = effects.cause, cause or effects.cause  # who is blamed if it fails
+            home.work(effects)
+            self.anchoring.fetch_wanted(effects)
+            effects.cause = own
 
     def send_refused(self, peer: bytes, now: Instant) -> list[NodeEffect]:
         """The queue to ``peer`` was full: gossip repairs it later."""
-        turn = StepEffects(now, self.dispatcher.can_send)
-        self.gossip_driver.spread(turn, SendRefused(peer))
-        return self._finish(turn)
+        effects = StepEffects(now, self.dispatcher.can_send)
+        self.gossip_driver.spread(effects, SendRefused(peer))
+        return self._finish(effects)
 
     # --- links ------------------------------------------------------------------------------
 
-    def _on_link_up(self, turn: StepEffects, up: events.LinkUp) -> None:
-        peer = turn.cause = up.peer
+    def _on_link_up(self, effects: StepEffects, up: events.LinkUp) -> None:
+        peer = effects.cause = up.peer
         if peer == self.me or len(self.links) >= PEERS_MAX:
-            turn.drop(peer, "no room for another peer")
+            effects.drop(peer, "no room for another peer")
             return
         self.links[peer] = up.chain
         self.ledgers.versions[peer] = up.version
         for component in self._components.values():
-            component.peer_up(turn, up)
+            component.peer_up(effects, up)
 
-    def _on_link_down(self, turn: StepEffects, peer: bytes) -> None:
+    def _on_link_down(self, effects: StepEffects, peer: bytes) -> None:
         if self.links.pop(peer, None) is None:
             return
         del self.ledgers.versions[peer]
         self.dispatcher.peer_down(peer)
         for component in self._components.values():
-            component.peer_down(turn, peer)
+            component.peer_down(effects, peer)

@@ -143,7 +143,7 @@ class SqliteDisk:
         """Commits on a slow disk since the last checkpoint in a rest."""
         self._rest_timer: asyncio.TimerHandle | None = None
         self._closing = False
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._writing: set[asyncio.Task[Any]] = set()
         self._broken: StorageError | None = None
         self._scrubbing = False
@@ -235,7 +235,7 @@ class SqliteDisk:
     @property
     def commits_at_once(self) -> bool:
         """Whether a commit would now run on the event loop's thread."""
-        is_busy = self._writing or self._turn.locked() or self._journal.is_full(2)
+        is_busy = self._writing or self._lock.locked() or self._journal.is_full(2)
         is_brief = self._pace.is_brief(self.staged_bytes, self._staged.open_rows)
         return is_brief and not is_busy and not self._scrubbing
 
@@ -264,7 +264,7 @@ class SqliteDisk:
 
         Half a millisecond a megabyte from memory, fifty from a slow card; commits wait meanwhile.
         """
-        async with self._turn:
+        async with self._lock:
             try:
                 rows = await self._writer.execute_fetchall("PRAGMA quick_check(1)")
             except sqlite3.Error as error:
@@ -276,14 +276,14 @@ class SqliteDisk:
         await asyncio.shield(self._begin(self._settle()))
 
     async def _settle(self) -> None:
-        async with self._turn:
+        async with self._lock:
             self._refuse_if_broken()
             if self._journal.has_rows:
                 with self._breaking("sorting rows"):
                     await self._write(self._journal.settle())
 
     async def _commit_staged(self) -> int:
-        async with self._turn:
+        async with self._lock:
             self._refuse_if_broken()
             if not self._staged.dirty:
                 return 0
@@ -362,12 +362,12 @@ class SqliteDisk:
 
     async def _fold_at_rest(self) -> None:
         """As SQLite's own checkpoints: if it fails, the WAL still has everything."""
-        if self._turn.locked() or self._closing or self.low or self._broken is not None:
+        if self._lock.locked() or self._closing or self.low or self._broken is not None:
             return
         if self.is_awaited():
             self._await_rest()
             return
-        async with self._turn:
+        async with self._lock:
             self._unfolded = 0
             with suppress(sqlite3.Error):
                 await self._writer.execute_fetchall("PRAGMA wal_checkpoint(PASSIVE)")
@@ -398,7 +398,7 @@ class SqliteDisk:
     async def _sort(self) -> None:
         """One slice; commits that wait come before the next."""
         try:
-            async with self._turn:
+            async with self._lock:
                 if self._broken is None and not self._closing:
                     with self._breaking("sorting rows"):
                         await self._sort_slice()
@@ -440,7 +440,7 @@ class SqliteDisk:
         self._fold_timer = loop.call_later(FOLD_AGAIN_S, lambda: self._begin(self._fold_again()))
 
     async def _fold_again(self) -> None:
-        async with self._turn:
+        async with self._lock:
             if self._broken is not None:
                 return  # the next opening does it
             try:

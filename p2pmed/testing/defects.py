@@ -156,8 +156,8 @@ def _from_the_disk(real: Any, self: Any, *, logs: Any, **given: Any) -> None:
     "final means durable",
 )
 @around("p2pmed.replica.effects:Flushes", "done")
-def _covers_all(real: Any, self: Any, turn: Any, token: Any) -> Any:
-    return real(self, turn, max(self._after, default=token))
+def _covers_all(real: Any, self: Any, effects: Any, token: Any) -> Any:
+    return real(self, effects, max(self._after, default=token))
 
 
 @PATCHED.add(
@@ -190,9 +190,9 @@ def _half_the_rows(real: Any, disk: Any, epoch: Any) -> Any:
     "progress",
 )
 @around(_RUNNER, "run")
-def _deaf_engine(real: Any, self: Any, turn: Any, event: Any) -> None:
+def _deaf_engine(real: Any, self: Any, effects: Any, event: Any) -> None:
     if not isinstance(event, Certified):
-        real(self, turn, event)
+        real(self, effects, event)
 
 
 @PATCHED.add(
@@ -219,10 +219,10 @@ def _newer_rows_too(real: Any, self: Any, batch: Any) -> None:
     "progress",
 )
 @around(_RUNNER, "_hand_over")
-def _keeps_the_engine(real: Any, self: Any, turn: Any) -> None:
+def _keeps_the_engine(real: Any, self: Any, effects: Any) -> None:
     """The engine of an epoch goes on in the next one."""
     engine = self.engine
-    real(self, turn)
+    real(self, effects)
     self.engine = engine
 
 
@@ -258,8 +258,8 @@ def _offers_believed(self: Any, message: Any, seat: Any) -> Any:
     "a copy is durable",
 )
 @instead(_STEP + ":StepEffects", "with_next_commit")
-def _told_at_once(turn: Any, then: Any) -> Any:
-    return then(turn)
+def _told_at_once(effects: Any, then: Any) -> Any:
+    return then(effects)
 
 
 PATCHED.add(

@@ -95,12 +95,12 @@ def _content_as_told(block: Any) -> Any:
     "never halted",
 )
 @around(_LEDGERS, "_carry_out")
-def _a_lie_halts(real: Any, self: Any, turn: Any, effects: Any) -> None:
+def _a_lie_halts(real: Any, self: Any, step_effects: Any, effects: Any) -> None:
     """A peer's false block stops the ledger, as if it had been final."""
     effects = list(effects)
-    real(self, turn, effects)
+    real(self, step_effects, effects)
     if self.home is not None and any(isinstance(effect, Faulty) for effect in effects):
-        self.home.halt(turn, "a block that does not hold")
+        self.home.halt(step_effects, "a block that does not hold")
 
 
 @instead(_PROVEN, "next_run")
@@ -133,9 +133,9 @@ def _loose_too(real: Any, self: Any, ledger: bytes, known: Any, raws: Any) -> An
     "no crash of its own",
 )
 @around(_RUNNER, "_perform")
-def _asserts_honesty(real: Any, self: Any, turn: Any, effect: Any) -> None:
+def _asserts_honesty(real: Any, self: Any, effects: Any, effect: Any) -> None:
     assert not isinstance(effect, Evidence), "a validator that signs twice"
-    real(self, turn, effect)
+    real(self, effects, effect)
 
 
 FOR_LIARS.add(

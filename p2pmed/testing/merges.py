@@ -647,8 +647,8 @@ def _twice(real: Any, *given: Any) -> Any:
     "one ledger for each vote key",
 )
 @instead("p2pmed.replica.membership.migration:Migration", "_renew_keys")
-def _keeps_keys(self: Any, turn: Any, home: Any, move: Any) -> Any:
-    return self._keep(turn, replace(move, keyed=True))
+def _keeps_keys(self: Any, effects: Any, home: Any, move: Any) -> Any:
+    return self._keep(effects, replace(move, keyed=True))
 
 
 def _not_for(name: str) -> Callable[[Any], Any]:

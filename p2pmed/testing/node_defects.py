@@ -156,11 +156,11 @@ def _amnesia(**given: Any) -> ConsensusEngine:
 class _FinalTooSoon(Ledgers):
     """Says *final* in the step that decides."""
 
-    def _on_decided(self, turn: StepEffects, decided: Decided) -> None:
-        super()._on_decided(turn, decided)
+    def _on_decided(self, effects: StepEffects, decided: Decided) -> None:
+        super()._on_decided(effects, decided)
         entries, verdicts = tuple(decided.entries), tuple(decided.verdicts)
         header = decided.header
-        turn.notify(events.Final(header.ledger, header.height, entries, verdicts))
+        effects.notify(events.Final(header.ledger, header.height, entries, verdicts))
 
 
 class _StoredTooSoon(Admission):
@@ -168,15 +168,15 @@ class _StoredTooSoon(Admission):
 
     def _when_stored(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         entries: list[Entry],
         source: bytes | None,
         request: int | None,
         error: DecodeError | None = None,
     ) -> None:
         if request is not None:
-            turn.effects.append(events.Reply(request, entries=tuple(entries)))
-        super()._when_stored(turn, entries, source, None, error)
+            effects.effects.append(events.Reply(request, entries=tuple(entries)))
+        super()._when_stored(effects, entries, source, None, error)
 
 
 class _SharedTooSoon(Admission):
@@ -184,18 +184,18 @@ class _SharedTooSoon(Admission):
 
     def _when_stored(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         entries: list[Entry],
         source: bytes | None,
         request: int | None,
         error: DecodeError | None = None,
     ) -> None:
-        super()._when_stored(turn, entries, source, None, error)
+        super()._when_stored(effects, entries, source, None, error)
         if source is None:
-            turn.after.pop()(turn)
+            effects.after.pop()(effects)
         if request is not None:
             reply = events.Reply(request, entries=tuple(entries), error=error)
-            turn.when_durable(lambda later: later.effects.append(reply))
+            effects.when_durable(lambda later: later.effects.append(reply))
 
 
 class _OwnTime:

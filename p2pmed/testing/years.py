@@ -320,8 +320,8 @@ DEFECTS: Final = Defects(found_within=5)
     "no height is signed twice",
 )
 @instead(_RESTORING, "restart")
-def _signs_on(self: Any, turn: Any, home: Any) -> None:
-    self._ledgers.recovered(turn)
+def _signs_on(self: Any, effects: Any, home: Any) -> None:
+    self._ledgers.recovered(effects)
     self._ledgers.live_in(home.founding, resumed=True)
 
 

@@ -287,7 +287,7 @@ class HandshakeState:
 
         In between ``hash`` is what an identity proof inside the payload signs.
         """
-        self._require_turn(ours=True)
+        self._require_step(ours=True)
         out = bytearray()
         for word in _PATTERN[self._step]:
             if word == "e":
@@ -317,7 +317,7 @@ class HandshakeState:
         Raises ``RemoteProtocolError`` if the message is not what the pattern asks for;
         ``LocalProtocolError`` out of turn.
         """
-        self._require_turn(ours=False)
+        self._require_step(ours=False)
         if len(message) > NOISE_FRAME_BYTES_MAX:
             raise RemoteProtocolError("longer than a Noise message")
         step, self._step = self._step, -1  # a failed read leaves an object that is over
@@ -344,7 +344,7 @@ class HandshakeState:
         first, second = self._symmetric.split()
         return (first, second) if self._initiator else (second, first)
 
-    def _require_turn(self, *, ours: bool) -> None:
+    def _require_step(self, *, ours: bool) -> None:
         if not 0 <= self._step < len(_PATTERN):
             raise LocalProtocolError("the handshake is over")
         if (self._step % 2 == 0) != (self._initiator == ours):

@@ -24,7 +24,7 @@ async def test_other_tasks_run_after_each_module_that_had_to_be_imported(monkeyp
     steps = []
     monkeypatch.setattr(loop_yield, "imported", steps.append)
     monkeypatch.setattr(loop_yield, "yield_to_loop", AsyncMock(side_effect=lambda: steps.append(0)))
-    await loop_yield.import_in_turns(["first", "asyncio", "second"])
+    await loop_yield.import_with_pauses(["first", "asyncio", "second"])
     assert steps == ["first", 0, "second", 0]
 
 

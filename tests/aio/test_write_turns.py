@@ -8,10 +8,10 @@ from p2pmed.aio.changes import Changes
 from p2pmed.aio.loop_yield import yield_to_loop
 from p2pmed.aio.write_locks import (
     WorkLock,
-    WriteTurns,
+    WriteLocks,
     hold_resource,
-    out_of_turn,
     resource_release,
+    without_write_lock,
 )
 
 
@@ -26,7 +26,7 @@ class Crowd:
     """Random operations, which note with whom they overlap."""
 
     def __init__(self, dice):
-        self.dice, self.turns, self.lock = dice, WriteTurns(), WorkLock()
+        self.dice, self.turns, self.lock = dice, WriteLocks(), WorkLock()
         self.inside, self.most = [], 0
 
     async def pause(self):
@@ -57,7 +57,7 @@ class Crowd:
             await self.operation(("wait", "shelf"))
 
     async def _wait(self):
-        async with out_of_turn():
+        async with without_write_lock():
             await self.pause()
 
     async def _timeout(self):
@@ -102,7 +102,7 @@ async def test_random_operations_never_clash_and_all_end():
 
 
 async def test_a_task_shares_a_turn_only_while_that_lasts():
-    turns, later = WriteTurns(), asyncio.Event()
+    turns, later = WriteLocks(), asyncio.Event()
 
     async def write(when=None):
         await (when.wait() if when else yield_to_loop())
@@ -120,7 +120,7 @@ async def test_a_task_shares_a_turn_only_while_that_lasts():
 
 
 async def test_registrations_that_are_joined_meanwhile_take_turns_as_one():
-    turns, person, order = WriteTurns(), {"a": "a", "b": "b"}, []
+    turns, person, order = WriteLocks(), {"a": "a", "b": "b"}, []
 
     async def visit(patient):
         async with turns.turn(lambda: named(person[patient])(), shared=True):
@@ -137,7 +137,7 @@ async def test_registrations_that_are_joined_meanwhile_take_turns_as_one():
 
 
 async def test_long_work_waits_only_for_earlier_work_of_its_kind():
-    turns, order = WriteTurns(), []
+    turns, order = WriteLocks(), []
 
     async def load(kind, name):
         async with turns.long_work(kind):
@@ -151,7 +151,7 @@ async def test_long_work_waits_only_for_earlier_work_of_its_kind():
 
 
 async def test_waiting_for_a_change_lets_others_take_their_turns():
-    turns, changes, answers = WriteTurns(), Changes(), []
+    turns, changes, answers = WriteLocks(), Changes(), []
 
     async def ask():
         async with turns.turn():

@@ -166,7 +166,7 @@ async def test_erasures_are_looked_for_only_after_a_change(home, monkeypatch):
 
     async with p2pmed.open_node(home, passphrase=PASSPHRASE, network=False) as node:
         monkeypatch.setattr("p2pmed.medical.runtime.views.service.next_tick", tick)
-        monkeypatch.setattr("p2pmed.medical.runtime.views.service.FIRST_TURN", 0)
+        monkeypatch.setattr("p2pmed.medical.runtime.views.service.FIRST_ROUND", 0)
         monkeypatch.setattr(node.views, "finish_erasures", look)
         keeping = asyncio.create_task(node.views.keep())
         await until(lambda: looks, "a look")

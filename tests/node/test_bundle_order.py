@@ -20,7 +20,7 @@ from p2pmed.medical.supply.drugs.queries import holders_of_lot
 from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
 from p2pmed.mesh.county import anchored_height
 from p2pmed.mesh.discrepancies import open_discrepancies
-from p2pmed.mesh.postponed_steps import all_postponed, has_turn
+from p2pmed.mesh.postponed_steps import all_postponed, is_step_due
 from p2pmed.replica.transfer.bundle import AuthorLogFrame, BlockFrame
 from p2pmed.testing.homes import local_network, until
 from tests.medical.patient.erasure.test_erasure import answered, condition, two
@@ -68,7 +68,7 @@ async def _pass_a_pack_along(villages, folder):
 
 def _is_settled(county):
     state = county.final_state()
-    return not any(has_turn(state, name) for name, _ in all_postponed(state))
+    return not any(is_step_due(state, name) for name, _ in all_postponed(state))
 
 
 async def _bundles(villages, folder, forge, *, own_logs_only=False):

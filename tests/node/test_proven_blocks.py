@@ -15,7 +15,7 @@ from p2pmed.testing.simulation import Simulation
 
 def test_a_long_past_is_executed_a_part_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """No commit holds more than its share of the blocks that were carried, and all are applied."""
-    monkeypatch.setattr(home_ledger, "ENTRIES_A_TURN", 8)
+    monkeypatch.setattr(home_ledger, "ENTRIES_A_STEP", 8)
     simulation = Simulation(1)
     clinic = simulation.add_node("clinic", policy=MeshPolicy(follow=False))
     late = simulation.add_node("late", policy=MeshPolicy(follow=False))

@@ -143,7 +143,7 @@ async def test_a_stick_for_the_own_ledger_is_taken_in_whole(
     village: Path, facts: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """However few blocks are executed at a time, none is left for the next import."""
-    monkeypatch.setattr(home_ledger, "ENTRIES_A_TURN", 1)
+    monkeypatch.setattr(home_ledger, "ENTRIES_A_STEP", 1)
     monkeypatch.setattr(stick_import, "PASSES_MAX", 1)
     async with newcomer(village, "insurer") as [node]:
         await import_bundle(node, village / "half.bundle")

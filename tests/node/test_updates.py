@@ -13,7 +13,7 @@ import p2pmed
 from p2pmed.app.updates import release_archive, service, update_slots
 from p2pmed.app.updates.release_archive import pack, packed_release, read_packed, unpack
 from p2pmed.app.updates.service import PACKAGES, RELEASE
-from p2pmed.app.updates.update_slots import keep_telling, take_turn
+from p2pmed.app.updates.update_slots import keep_telling, take_update_slot
 from p2pmed.errors import Conflict, CredentialError, DecodeError, NotFound
 from p2pmed.identity.release import Release, ReleaseSigned, sign_release
 from p2pmed.mesh.programs import ProgramRelease, turn_of, version_of
@@ -177,7 +177,7 @@ async def test_a_seat_that_went_back_behind_its_ledgers_rules_needs_no_turn(
     async with local_network("clinic") as network:
         await network.found_mesh()
         monkeypatch.setattr(update_slots, "registry_under", lambda registry, rules: None)
-        assert not await take_turn(network.nodes[0], 20)
+        assert not await take_update_slot(network.nodes[0], 20)
 
 
 async def test_seats_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -192,10 +192,10 @@ async def test_seats_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> Non
         first, second, _ = network.nodes
         await network.found_mesh()
         started(second)
-        assert await take_turn(first, 20)
+        assert await take_update_slot(first, 20)
         with pytest.raises(Conflict, match="clinic 1 is being updated"):
-            await take_turn(second, 0.5)
-        waiting = asyncio.ensure_future(take_turn(second, 20))
+            await take_update_slot(second, 0.5)
+        waiting = asyncio.ensure_future(take_update_slot(second, 20))
         await asyncio.sleep(0.2)
         assert not waiting.done()
         started(first)

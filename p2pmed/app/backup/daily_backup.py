@@ -181,7 +181,7 @@ class Drives:
 
     def __init__(self, node: FilesOperatorPort) -> None:
         self._node = node
-        self._turn, self._exchanging = asyncio.Lock(), asyncio.Lock()
+        self._lock, self._exchanging = asyncio.Lock(), asyncio.Lock()
         self._seen: dict[Path, tuple[list[Backup], list[tuple[Space, bytes]]]] = {}
         """By drive: its backups and this node's damaged entries, when it was last attended to."""
         self._retry_at: dict[Path, float] = {}
@@ -195,7 +195,7 @@ class Drives:
     ) -> DailyBackupMade:
         """Back up to a USB drive, now and each day that it is plugged in."""
         home = self._node.sessions.folder
-        async with self._turn:
+        async with self._lock:
             mount = await in_thread(choose_drive, home, drive)
             await in_thread(refuse_as_drive, home, mount)
             with self._reporting(mount):
@@ -221,7 +221,7 @@ class Drives:
 
     async def look(self) -> None:
         """Internal: attend to each drive that is plugged in; one that fails holds up no other."""
-        async with self._turn:
+        async with self._lock:
             mounts = await in_thread(sticks)
             for gone in {*self._seen, *self._retry_at}.difference(mounts):
                 self._seen.pop(gone, None)

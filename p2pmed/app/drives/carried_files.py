@@ -127,8 +127,8 @@ async def list_files(
     named = {**{each.record: each.files for each in asked}, **named}
     server, listed = node.inner.core.component(CopyServer), list[bytes]()
 
-    def note(record: bytes, turn: StepEffects) -> None:
-        listed.extend(server.list_files(turn, place, record, named[record]))
+    def note(record: bytes, effects: StepEffects) -> None:
+        listed.extend(server.list_files(effects, place, record, named[record]))
 
     if named:
         await update_lists(node)

@@ -80,10 +80,10 @@ async def take_listed(node: OperatorPort, extracts: Sequence[Extract], *, is_cou
     """Take a place's listings; whether all has come that the county had. Raises ``DecodeError``."""
     core, taken = node.inner.core, list[bool]()
 
-    def take(brought: _Brought, turn: StepEffects) -> None:
+    def take(brought: _Brought, effects: StepEffects) -> None:
         entries = [open_entry(raw, network=node.network) for raw in brought.entries]
         client = core.component(CopyClient)
-        taken.append(client.take_brought(turn, brought.listing, entries, is_county=is_county))
+        taken.append(client.take_brought(effects, brought.listing, entries, is_county=is_county))
 
     if is_county:
         await node.inner.ask(partial(events.FromDrive, take=core.by_need.begin))

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 FRAME_BYTES: Final = 100
 """What a frame adds to its contents, at most."""
-TURNS_MIN: Final = 16
+ROUNDS_MIN: Final = 16
 """A reader's share is taken in at least so many pieces."""
 ABSENT_PARTS: Final = 4
 """Absent readers together get one in so many parts of the room."""
@@ -55,10 +55,10 @@ class Difference(Mutable):
 async def difference(node: OperatorPort, wants: Sequence[Want], room: int, most: int) -> Difference:
     """What the readers lack, in about ``room`` bytes; their first pieces may fill ``most``."""
     found = Difference()
-    await _take_turns(node, [each for each in wants if not each.is_absent], found, room, most)
+    await _interleave(node, [each for each in wants if not each.is_absent], found, room, most)
     left = min(room, found.size + room // ABSENT_PARTS)
     first = min(most, found.size + most // 2)
-    await _take_turns(node, [each for each in wants if each.is_absent], found, left, first)
+    await _interleave(node, [each for each in wants if each.is_absent], found, left, first)
     return found
 
 
@@ -67,14 +67,14 @@ def founding_size(node: OperatorPort, ledger: bytes) -> int:
     return len(codec.encode(node.inner.core.chains.founding(ledger))) + FRAME_BYTES
 
 
-async def _take_turns(
+async def _interleave(
     node: OperatorPort, wants: Sequence[Want], found: Difference, room: int, most: int
 ) -> None:
-    page = max(1, min(BATCH_BYTES_MAX, (room - found.size) // (TURNS_MIN * max(1, len(wants)))))
+    page = max(1, min(BATCH_BYTES_MAX, (room - found.size) // (ROUNDS_MIN * max(1, len(wants)))))
     pieces = [_lacking(node, want, found.spans, page) for want in wants]
-    turns, served = [(0, reader) for reader in range(len(wants))], set[int]()
-    while turns:
-        taken, reader = heappop(turns)
+    rounds, served = [(0, reader) for reader in range(len(wants))], set[int]()
+    while rounds:
+        taken, reader = heappop(rounds)
         if (piece := next(pieces[reader], None)) is None:
             continue
         series, start, end, size = piece
@@ -85,7 +85,7 @@ async def _take_turns(
         found.size += size
         if end > max(start, wants[reader].held.get(series, 0)):
             served.add(reader)
-        heappush(turns, (taken + size, reader))
+        heappush(rounds, (taken + size, reader))
         await node.desk.give_way()
 
 

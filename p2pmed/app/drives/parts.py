@@ -279,10 +279,10 @@ class OwnPart:
                 self._node, extracts, is_county=self.is_countys
             )
 
-    def _take(self, turn: StepEffects) -> None:
+    def _take(self, effects: StepEffects) -> None:
         core, is_county = self._node.inner.core, self.is_countys
         for each in self._listed.urgent:
-            core.component(Urgent).take(turn, each)
+            core.component(Urgent).take(effects, each)
         proofs = core.component(AnchorProofClient)
         lacking = list(proofs.lacking())
         for part in self._parts:
@@ -290,11 +290,11 @@ class OwnPart:
                 begin = _ask_in(self._anchors_from, answer.county, answer.village)
                 here = _ask_in(lacking, answer.county, answer.village)
                 if begin.after <= here.after and begin.epoch <= here.epoch:  # else some are missing
-                    proofs.take(turn, answer, is_county=is_county)
+                    proofs.take(effects, answer, is_county=is_county)
             if is_county and not self._listings:
-                core.component(ExtractClient).take_all(turn, part.place, part.extracts)
+                core.component(ExtractClient).take_all(effects, part.place, part.extracts)
         if not self._listings:
-            core.scope.settle(turn, self._by, self._marks)
+            core.scope.settle(effects, self._by, self._marks)
 
 
 async def own_part(node: OperatorPort, bundle: Path, note: Note | None) -> OwnPart | None:

@@ -112,12 +112,12 @@ async def questions_file(
     return codec.encode(asked)
 
 
-def _ask_routine_questions(node: OperatorPort, turn: StepEffects) -> None:
+def _ask_routine_questions(node: OperatorPort, effects: StepEffects) -> None:
     """The drive that brings a new neighbour's keys must also say what a parcel for it may omit."""
     core = node.inner.core
-    core.component(Questions).ask(turn, core.county_verdicts.thing())
+    core.component(Questions).ask(effects, core.county_verdicts.thing())
     if core.by_need.is_possible:
-        core.component(Questions).ask(turn, listings_thing())
+        core.component(Questions).ask(effects, listings_thing())
 
 
 def _readers(node: OperatorPort, counties: Iterable[bytes]) -> list[bytes]:
@@ -149,13 +149,13 @@ async def read_questions(node: OperatorPort, bundle: Path) -> DriveQuestions | N
     if head.questions != _digest(asked.questions):
         raise DecodeError("other questions than were signed")
 
-    def note(turn: StepEffects) -> None:
+    def note(effects: StepEffects) -> None:
         if all(core.logs.next_seq(each.log_key) >= each.next_seq for each in head.ends):
-            core.component(DeviceNews).note_stated(turn, device, head.time)
+            core.component(DeviceNews).note_stated(effects, device, head.time)
         relay = core.component(Questions).log_ends
         for stated in (each for each in asked.questions if each.topic == LOG_ENDS):
             relay.take(stated)
-        relay.note_arrived(turn)
+        relay.note_arrived(effects)
 
     await node.inner.ask(partial(FromDrive, take=note))
     clear = [each for each in asked.questions if each.topic not in (SEALED, LOG_ENDS)]
@@ -185,8 +185,8 @@ async def take_answers(node: OperatorPort, bundle: Path) -> bool:
     found = await in_thread(open_answers, raw, node.keys.signing_seed, node.network)
     taken = list[Kept | None]()
 
-    def take(answer: Answer, turn: StepEffects) -> None:
-        taken.append(node.inner.core.component(Questions).take(turn, answer))
+    def take(answer: Answer, effects: StepEffects) -> None:
+        taken.append(node.inner.core.component(Questions).take(effects, answer))
 
     for answer in found:
         await node.inner.ask(partial(FromDrive, take=partial(take, answer)))

@@ -46,7 +46,7 @@ class Endings:
         self._node = node
         self._unwritten: list[bytes] = []
         self._applied: set[bytes] = set()
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     def note(self, *rights: bytes) -> None:
         """Mark tokens' digests or persons' keys as ended; in the log at the next ``settle``."""
@@ -82,7 +82,7 @@ class Endings:
         """Write the new marks and apply those that came back; the next call retries a failure."""
         for step in (self._write, self._apply):
             with contextlib.suppress(P2pmedError), self._node.sessions.unattended():
-                async with self._turn:
+                async with self._lock:
                     await step()
 
     async def _write(self) -> None:

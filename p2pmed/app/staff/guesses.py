@@ -33,7 +33,7 @@ class Guesses:
         self._now = now
         self._wrong: dict[Hashable, tuple[int, float]] = {}
         """For each passphrase: how many tries failed, and when the last began."""
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     @asynccontextmanager
     async def passphrase(self, of: Hashable) -> AsyncIterator[None]:
@@ -41,7 +41,7 @@ class Guesses:
 
         Raises ``Locked``, without running the block, until the wait is over.
         """
-        async with self._turn:
+        async with self._lock:
             count, last = self._wrong.get(of, (0, 0.0))
             if count >= FREE_TRIES and (left := last + WAIT_S - self._now()) > 0:
                 raise Locked(
@@ -69,7 +69,7 @@ class Guesses:
 
     @asynccontextmanager
     async def _pin(self, home: Path, person: bytes) -> AsyncIterator[None]:
-        async with self._turn:
+        async with self._lock:
             left = staff_files.next_try(home, person)
             try:
                 yield

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol
 from p2pmed.aio.threads import in_thread
 from p2pmed.app.updates.release_archive import FILES_MAX
 from p2pmed.app.updates.trial import begin_trial
-from p2pmed.app.updates.update_slots import take_turn
+from p2pmed.app.updates.update_slots import take_update_slot
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ANYBODY
@@ -53,7 +53,7 @@ class FetchedPackages(Value):
     """Where the index and the packages are."""
 
 
-class Turn(Value):
+class UpdatePermission(Value):
     """Whether this device may be updated now."""
 
     turn: bool
@@ -133,10 +133,10 @@ class Updating:
         *,
         patience_s: Annotated[int, Says(help="the most seconds to wait", limit=86_400)] = 600,
         report: Report = silent,
-    ) -> Turn:
+    ) -> UpdatePermission:
         """Wait until no other seat is being updated."""
-        return Turn(
-            await take_turn(
+        return UpdatePermission(
+            await take_update_slot(
                 self._node, patience_s, lambda name: report(0, None, what=f"waits for {name}")
             )
         )

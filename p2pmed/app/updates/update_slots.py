@@ -16,7 +16,7 @@ from p2pmed.exports import running_version
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.programs import ProgramRuns, ProgramTurn, TurnTaken, turn_of, version_of
+from p2pmed.mesh.programs import ProgramRuns, ProgramUpdateSlot, SlotTaken, turn_of, version_of
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -31,8 +31,8 @@ REPORT_S: Final = 1.0
 ASK_S: Final = 60
 """The ledger's time moves with its blocks only, so a turn is asked for though one seems taken."""
 FINAL_S: Final = 30
-AGAIN: Final = frozenset({TurnTaken.TURN_TAKEN.value, "epoch_stale", "change_pending", ""})
-WITHOUT_TURN: Final = "give --now to update without a turn"
+AGAIN: Final = frozenset({SlotTaken.TURN_TAKEN.value, "epoch_stale", "change_pending", ""})
+WITHOUT_SLOT: Final = "give --now to update without a turn"
 NOTHING_FINAL: Final = "the mesh decides nothing now: too few seats are here"
 
 
@@ -42,7 +42,7 @@ def name_of(node: Ledger, device: bytes) -> str:
     return known.name if known else short_id(device)
 
 
-async def take_turn(
+async def take_update_slot(
     node: NodePort, patience_s: float, report: Callable[[str], None] = lambda name: None
 ) -> bool:
     """Wait until no other device with a seat is being updated; whether a turn was needed.
@@ -57,7 +57,7 @@ async def take_turn(
         if (home := node.inner.core.home) is None or not _votes(node, home):
             break
         if not _knows(node, home.chain.rules):
-            raise Conflict(node.meaning("unknown_type"), hint=WITHOUT_TURN)
+            raise Conflict(node.meaning("unknown_type"), hint=WITHOUT_SLOT)
         holder = turn_of(node.state(), home.chain.time_ms)
         if holder in (b"", node.key) or changes.is_past(asked + ASK_S):
             asked = clock()
@@ -65,10 +65,10 @@ async def take_turn(
             if code == "applied":
                 return True
             if code not in AGAIN:
-                raise Conflict(node.meaning(code) or code, hint=WITHOUT_TURN)
+                raise Conflict(node.meaning(code) or code, hint=WITHOUT_SLOT)
         if changes.is_past(end):
             says = say("{0} is being updated", name_of(node, holder)) if holder else NOTHING_FINAL
-            raise Conflict(says, hint=say("try again later, or {0}", WITHOUT_TURN))
+            raise Conflict(says, hint=say("try again later, or {0}", WITHOUT_SLOT))
         if holder:
             report(name_of(node, holder))
     return False
@@ -83,7 +83,7 @@ def _votes(node: NodePort, home: LocalLedger) -> bool:
 
 async def _ask(node: Writing, epoch: int, patience_s: float) -> str:
     """The verdict once it is final; empty if it is not in time."""
-    receipt = await node.submit(ProgramTurn(epoch=epoch))
+    receipt = await node.submit(ProgramUpdateSlot(epoch=epoch))
     try:
         place = await receipt.decided(timeout=min(FINAL_S, max(1.0, patience_s)))
     except TimeoutError:
@@ -104,7 +104,7 @@ async def keep_telling(node: NodePort) -> None:
         home = node.inner.core.home
         rules = home.chain.rules if home else b""
         if node.inner.core.links and rules != looked:
-            if _knows(node, rules) and (_is_news(node) or (looked is None and _has_turn(node))):
+            if _knows(node, rules) and (_is_news(node) or (looked is None and _has_slot(node))):
                 with suppress(*REQUEST_ERRORS, StorageError):
                     await node.submit(ProgramRuns(version=running_version()))
             looked = rules
@@ -121,6 +121,6 @@ def _is_news(node: Ledger) -> bool:
     return bool(version_of(node.state(), node.key) != running_version())
 
 
-def _has_turn(node: NodePort) -> bool:
+def _has_slot(node: NodePort) -> bool:
     home = node.inner.core.home
     return home is not None and turn_of(node.state(), home.chain.time_ms) == node.key

@@ -306,8 +306,8 @@ class Year:
         """Spread evenly, so that a village of the usual size has no week without a visit."""
         count = ILLNESSES_A_YEAR * len(self._roles)
         numbers = [n for n, e in enumerate(self._roles) if e.birth is None and e.months_old >= 24]
-        for turn, number in zip(range(count), cycle(numbers)):
-            day = self._today - timedelta(1 + turn * (YEAR_DAYS - 2) // count)
+        for round_number, number in zip(range(count), cycle(numbers)):
+            day = self._today - timedelta(1 + round_number * (YEAR_DAYS - 2) // count)
             years = (day - self._born(number)).days // 366
             fitting = [e for e in self._village.illnesses if e.years[0] <= years < e.years[1]]
             weights = [3 if day.month in each.season else 1 for each in fitting]

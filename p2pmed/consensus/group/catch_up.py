@@ -44,7 +44,7 @@ from p2pmed.limits import VALIDATORS_MAX
 REPLY_MS: Final = 1_000
 REPLY_MS_MAX: Final = 4_000
 """The bounds of a request's timeout. They are short, since the transport may lose messages."""
-TURN_MS: Final = 10_000
+SLICE_MS: Final = 10_000
 CLAIMS_MAX: Final = 4 * VALIDATORS_MAX
 
 
@@ -68,7 +68,7 @@ class LogFetcher:
         )
         self._lagged_at: int | None = None
         """This log's height at the last tick, if a peer was ahead then."""
-        self._turn: tuple[int, int] | None = None
+        self._serving: tuple[int, int] | None = None
         """The peer that was asked last, and when its turn ends."""
         self._download: SnapshotDownload | None = None
         self._slices = SliceFetcher(out)
@@ -94,15 +94,15 @@ class LogFetcher:
         self._ask(now)
 
     def _ask(self, now: Instant) -> None:
-        if self._turn is not None and now >= self._turn[1]:
-            self._blocks.pass_over(self._turn[0])
-            self._turn = None
+        if self._serving is not None and now >= self._serving[1]:
+            self._blocks.pass_over(self._serving[0])
+            self._serving = None
         if request := self._blocks.ask(self._log.position.height, now):
             address, height = request
-            if self._turn is None or address != self._turn[0]:
-                if self._turn is not None:
-                    self._blocks.pass_over(self._turn[0])
-                self._turn = address, now + TURN_MS
+            if self._serving is None or address != self._serving[0]:
+                if self._serving is not None:
+                    self._blocks.pass_over(self._serving[0])
+                self._serving = address, now + SLICE_MS
             self._out.post([address], LogRequest(self._rosters.latest.epoch, height))
 
     def tick(self, now: Instant) -> None:
@@ -145,11 +145,11 @@ class LogFetcher:
         elif reply is not None:
             self.take_piece(sender, reply, now)
 
-    def _keep_turn(self, sender: int, reply: LogReply, now: Instant) -> None:
+    def _keep_serving(self, sender: int, reply: LogReply, now: Instant) -> None:
         """On a thin line one page outlasts a turn, and an unproven one would be dropped with it."""
         is_full = sum(map(ProvenBlock.size, reply.blocks)) >= REPLY_BYTES
         if is_full and self._blocks.asked == sender and not reply.blocks[-1].is_certified():
-            self._turn = sender, now + TURN_MS + PULL_MS_MAX
+            self._serving = sender, now + SLICE_MS + PULL_MS_MAX
 
     def take_reply(self, sender: int, reply: LogReply, now: Instant) -> None:
         """Verify and apply the membership changes and blocks in a peer's catch-up reply.
@@ -168,7 +168,7 @@ class LogFetcher:
                     return before < (rosters.latest.epoch, log.position.height), loose
                 self._driver.append(run, now)
 
-        self._keep_turn(sender, reply, now)
+        self._keep_serving(sender, reply, now)
         try:
             was_asked = self._blocks.receive(sender, reply.blocks, now, take)
         except CredentialError:

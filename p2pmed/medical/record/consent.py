@@ -374,7 +374,7 @@ def _is_patients(act: Act[Any], view: View, purpose: str) -> bool:
     return is_proven(patient_keys(view, patient)[-1].sign_key, act.body.proof, message)
 
 
-def _may_turn(act: Act[Any], view: View, purpose: str) -> Rejection | None:
+def _may_rotate(act: Act[Any], view: View, purpose: str) -> Rejection | None:
     """Why the author may not hand out keys of a new epoch, if so."""
     if act.body.proof:
         return None if _is_patients(act, view, purpose) else Rejection.PROOF_INVALID
@@ -417,7 +417,7 @@ def _check_revoke(act: Act[AccessRevoke], view: View) -> Rejection | None:
     if row is None:
         # Its grant was refused, but records may be sealed under the keys that it hands out.
         has_keys = act.edition >= 8 and act.body.wraps and act.body.grant in act.entry.envelope.refs
-        return _may_turn(act, view, "revoke") if has_keys else Rejection.GRANT_UNKNOWN
+        return _may_rotate(act, view, "revoke") if has_keys else Rejection.GRANT_UNKNOWN
     if row.entry not in act.entry.envelope.refs:
         return Rejection.REFERENCE_MISSING
     if act.body.epoch <= row.epoch:
@@ -431,7 +431,7 @@ def _may_end(act: Act[AccessRevoke], view: View, row: GrantRow) -> Rejection | N
     concerned = acts_as(view, act.entry.author, row.author) or is_grantee(view, act.member, row)
     if concerned and not act.body.wraps and not act.body.proof:
         return None  # one's own word, or one's own leave; it hands out no key
-    return _may_turn(act, view, "revoke")
+    return _may_rotate(act, view, "revoke")
 
 
 def _is_against_own_clinic(act: Act[AccessRevoke], view: Readable, row: GrantRow) -> bool:
@@ -462,7 +462,7 @@ def base_revoke(act: Act[AccessRevoke], view: View) -> None:
 
 def _check_rotate(act: Act[AccessRotate], view: View) -> Rejection | None:
     fault = about_patient(act, view) or wraps_fault(act.body.wraps)
-    return fault or _may_turn(act, view, "rotate")
+    return fault or _may_rotate(act, view, "rotate")
 
 
 @_transaction(

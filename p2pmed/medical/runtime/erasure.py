@@ -239,23 +239,25 @@ class Shredding(Erasures):
                 self._subjects.note(entry)
         super().coming(entries)
 
-    def stored(self, turn: StepEffects, entries: Sequence[Entry], peers: Iterable[bytes]) -> None:
+    def stored(
+        self, effects: StepEffects, entries: Sequence[Entry], peers: Iterable[bytes]
+    ) -> None:
         """They are durable: erase whom it concerns, and ask ``peers`` for loose keys that lack."""
         subjects = dict.fromkeys(entry.envelope.subject for entry in entries)
         for entry in entries if self._sweeps else ():
             if entry.kind == PART and entry.envelope.subject in self._sweeps:
                 self._rewind(entry.envelope.subject)  # it may stand where the sweep has been
-        self._look(turn, [patient for patient in subjects if patient in self._heard])
-        self._follow_points(turn, entries)
-        super().stored(turn, entries, peers)
+        self._look(effects, [patient for patient in subjects if patient in self._heard])
+        self._follow_points(effects, entries)
+        super().stored(effects, entries, peers)
 
-    def review(self, turn: StepEffects) -> None:
+    def review(self, effects: StepEffects) -> None:
         """A block may have put in force what provisionally was not, or refused it for good."""
         if not self._heard:
             return
         finals = [
             effect.notice
-            for effect in turn.effects
+            for effect in effects.effects
             if isinstance(effect, events.Notify) and isinstance(effect.notice, events.Final)
         ]
         if not finals:
@@ -263,74 +265,74 @@ class Shredding(Erasures):
         for final in finals:
             for entry, verdict in final.judged:
                 if entry.kind in SHREDDING and verdict.applied:
-                    self._ask_again(turn, entry)
+                    self._ask_again(effects, entry)
                 elif entry.kind in SHREDDING:
-                    self._forget(turn, entry)
-            self._follow_points(turn, (entry for entry, _ in final.judged))
-        self._look_at_unanswered(turn)
+                    self._forget(effects, entry)
+            self._follow_points(effects, (entry for entry, _ in final.judged))
+        self._look_at_unanswered(effects)
 
-    def _follow_points(self, turn: StepEffects, entries: Iterable[Entry]) -> None:
+    def _follow_points(self, effects: StepEffects, entries: Iterable[Entry]) -> None:
         """A point of leaving may hold back an erasure that was carried out here."""
         if MOVING_POINTS.isdisjoint(each.kind for each in entries):
             return
         for patient in self._by_leavers():
-            self._want_again(turn, patient)
+            self._want_again(effects, patient)
 
     def _by_leavers(self) -> list[bytes]:
         """Whom a laptop has erased beyond its point of leaving. Its clinic has not."""
         rows = (row for _, row in CHANGES.scan(self._state()) if row.kind in SHREDDING)
         return list(dict.fromkeys(row.subject for row in rows))
 
-    def _want_again(self, turn: StepEffects, patient: bytes) -> None:
+    def _want_again(self, effects: StepEffects, patient: bytes) -> None:
         """Ask the peers for a patient's keys that no erasure in force covers."""
-        self._look(turn, [patient])
+        self._look(effects, [patient])
         ids = covered_ids(shreds(self._state(), patient).values(), self._life(patient))
         is_leavers = patient in self._by_leavers()
         for entry in self._subjects.about(patient):
             if entry.is_blank and ids is not None and entry.id not in ids:
                 self.key_backfill.note(entry, others_have_it=is_leavers)
-                turn.staged = True
+                effects.staged = True
         if patient not in self._sweeps:
-            self._sweep(turn, patient, ids, None)
-        turn.when_durable(self._ask_peers)
+            self._sweep(effects, patient, ids, None)
+        effects.when_durable(self._ask_peers)
 
-    def _ask_peers(self, turn: StepEffects) -> None:
+    def _ask_peers(self, effects: StepEffects) -> None:
         for peer in self._peers:
-            self.key_backfill.met(turn, peer)
+            self.key_backfill.met(effects, peer)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Sign the receipts that had to wait for the disk."""
-        if turn.due(self.deadline):
+        if effects.due(self.deadline):
             self.deadline = None
-            self._look(turn, [who for who in self._put_off if who in self._heard])
-            self._look_at_unanswered(turn)
+            self._look(effects, [who for who in self._put_off if who in self._heard])
+            self._look_at_unanswered(effects)
 
-    def _look_at_unanswered(self, turn: StepEffects) -> None:
-        self._look(turn, [who for who, heard in self._heard.items() if not all(heard.values())])
+    def _look_at_unanswered(self, effects: StepEffects) -> None:
+        self._look(effects, [who for who, heard in self._heard.items() if not all(heard.values())])
 
-    def _ask_again(self, turn: StepEffects, shred: Entry) -> None:
+    def _ask_again(self, effects: StepEffects, shred: Entry) -> None:
         """A receipt that a block ordered before the word it speaks of was refused: say it again."""
         heard = self._heard.get(shred.envelope.subject, {})
         if heard.get(shred.id) and self._own.key.author not in receipts(self._state(), shred.id):
             heard[shred.id] = False
             self._disk.stage(Space.LOCAL, HEARD + shred.envelope.subject + shred.id, b"")
-            turn.staged = True
+            effects.staged = True
 
-    def _forget(self, turn: StepEffects, shred: Entry) -> None:
+    def _forget(self, effects: StepEffects, shred: Entry) -> None:
         """It never counts: what was erased on its word is asked for again."""
         patient = shred.envelope.subject
         if self._heard.get(patient, {}).pop(shred.id, None) is None:
             return
-        turn.staged = True
+        effects.staged = True
         if not self._heard[patient]:
             del self._heard[patient]
-        self._want_again(turn, patient)
+        self._want_again(effects, patient)
         if patient in self._sweeps:
             self._sweeps[patient].refused += (shred.id,)
         else:
             self._disk.stage(Space.LOCAL, HEARD + patient + shred.id, None)
 
-    def resume(self, turn: StepEffects) -> None:
+    def resume(self, effects: StepEffects) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
         if any(space is Space.LOCAL for space, _, _ in open_notes(self._disk)):
             # Damage may have taken the row that remembers an erasure.
@@ -339,13 +341,13 @@ class Shredding(Erasures):
                     for shred in self._logs.of_kinds(log.key, 0, log.next_seq, SHREDDING):
                         if shred.id not in self._heard.get(shred.envelope.subject, ()):
                             self.coming([shred])
-            turn.staged = True
-        self._look(turn, list(self._heard), at_start=True)
+            effects.staged = True
+        self._look(effects, list(self._heard), at_start=True)
 
     # --- erasing ------------------------------------------------------------------------------
 
     def _look(
-        self, turn: StepEffects, patients: Iterable[bytes], *, at_start: bool = False
+        self, effects: StepEffects, patients: Iterable[bytes], *, at_start: bool = False
     ) -> None:
         for patient in patients:
             rows = shreds(self._state(), patient)
@@ -353,18 +355,18 @@ class Shredding(Erasures):
             self._put_off.pop(patient, None)
             try:
                 if rows:
-                    self._erase(turn, patient, rows, at_start)
+                    self._erase(effects, patient, rows, at_start)
                 elif at_start or patient in self._sweeps:
-                    self._sweep(turn, patient, set(), None)
+                    self._sweep(effects, patient, set(), None)
                 while at_start and patient in self._sweeps:
-                    self._step(turn, patient)
+                    self._step(effects, patient)
             except OutOfReach:  # the receipt waits too
                 self._sweeps.pop(patient, None)
                 self._put_off[patient] = None
-                self.deadline = Instant(turn.now + AGAIN_MS)
+                self.deadline = Instant(effects.now + AGAIN_MS)
 
     def _erase(
-        self, turn: StepEffects, patient: bytes, rows: dict[bytes, ShredRow], at_start: bool
+        self, effects: StepEffects, patient: bytes, rows: dict[bytes, ShredRow], at_start: bool
     ) -> None:
         """Destroy what ``rows`` cover, and answer for those that were not answered."""
         state = self._state()
@@ -390,19 +392,19 @@ class Shredding(Erasures):
             forgotten = self._forget_copies(told)
         elif at_start and self._remind:
             self._remind(told)
-            turn.staged = True  # a hook may have staged something
-        self._blank(turn, list(gone.values()))
+            effects.staged = True  # a hook may have staged something
+        self._blank(effects, list(gone.values()))
         if self._answers is not None:
             copies = {*gone, *(each.id for each in self._answers.about(patient))}
-            turn.staged |= self._answers.blank(sorted(copies if ids is None else ids))
+            effects.staged |= self._answers.blank(sorted(copies if ids is None else ids))
         erased = sum(bool(entry.mark) for entry in gone.values())
 
         def answer(later: StepEffects, parts_erased: int, parts_left: int) -> None:
             self._answer(later, patient, unanswered, erased + parts_erased, left + parts_left)
 
-        self._sweep(turn, patient, ids, answer if unanswered and forgotten else None)
+        self._sweep(effects, patient, ids, answer if unanswered and forgotten else None)
 
-    def _blank(self, turn: StepEffects, gone: Sequence[Entry]) -> None:
+    def _blank(self, effects: StepEffects, gone: Sequence[Entry]) -> None:
         """Destroy the loose keys of ``gone``, in this commit."""
         keyed = [entry for entry in gone if entry.loose]
         for entry in keyed:
@@ -410,12 +412,12 @@ class Shredding(Erasures):
         if keyed:
             self._disk.scrub()
             self._mark(keyed[0].id)
-            turn.staged = True
+            effects.staged = True
         self.key_backfill.forget(gone)
 
     def _sweep(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         patient: bytes,
         ids: set[bytes] | None,
         answer: Callable[[StepEffects, int, int], None] | None,
@@ -425,7 +427,7 @@ class Shredding(Erasures):
         if sweep is None:
             parts, is_leavers = self._subjects.parts(patient), patient in self._by_leavers()
             self._sweeps[patient] = _Sweep(ids, parts, answer=answer, is_leavers=is_leavers)
-            self._step(turn, patient)
+            self._step(effects, patient)
             return
         if sweep.ids != ids:
             self._rewind(patient)
@@ -435,7 +437,7 @@ class Shredding(Erasures):
         sweep = self._sweeps[patient]
         sweep.parts, sweep.erased, sweep.left = self._subjects.parts(patient), 0, 0
 
-    def _step(self, turn: StepEffects, patient: bytes) -> None:
+    def _step(self, effects: StepEffects, patient: bytes) -> None:
         """Erase the next parts that are covered, and note the others that lack their key."""
         if (sweep := self._sweeps.get(patient)) is None:
             return
@@ -445,19 +447,19 @@ class Shredding(Erasures):
                 gone.append(part)
             elif part.is_blank and not self.key_backfill.lacks(part):
                 self.key_backfill.note(part, others_have_it=sweep.is_leavers)
-                turn.staged = True
-        self._blank(turn, gone)
+                effects.staged = True
+        self._blank(effects, gone)
         sweep.erased += sum(bool(part.mark) for part in gone)
         sweep.left += sum(map(self._has_no_key, gone))
         if len(parts) == AT_ONCE:
-            turn.when_durable(lambda later: self._step(later, patient))
+            effects.when_durable(lambda later: self._step(later, patient))
             return
         del self._sweeps[patient]
         for shred in sweep.refused:
             self._disk.stage(Space.LOCAL, HEARD + patient + shred, None)
-            turn.staged = True
+            effects.staged = True
         if (answer := sweep.answer) is not None:
-            turn.when_durable(lambda later: answer(later, sweep.erased, sweep.left))
+            effects.when_durable(lambda later: answer(later, sweep.erased, sweep.left))
 
     def _mark(self, cause: bytes) -> None:
         mark = hash_bytes(erasure_mark(self._disk).to_bytes(7) + cause)[:7]
@@ -474,11 +476,11 @@ class Shredding(Erasures):
         return not entry.mark and kind is not None and has_erasable(entry.envelope.body, kind.body)
 
     def _answer(
-        self, turn: StepEffects, patient: bytes, shreds: Iterable[bytes], erased: int, left: int
+        self, effects: StepEffects, patient: bytes, shreds: Iterable[bytes], erased: int, left: int
     ) -> None:
         """Say that it is done: nothing of it is on this disk any more."""
         if getattr(self._disk, "holds_erased", False):  # only a disk with files can
-            self.deadline = Instant(turn.now + AGAIN_MS)
+            self.deadline = Instant(effects.now + AGAIN_MS)
             return
         registration = patient_row(self._state(), patient)
         in_views = not self._erase_views(patient)
@@ -492,7 +494,7 @@ class Shredding(Erasures):
                 *self._names_under(patient, shred),
             )
             try:
-                self._write(turn, drafts)
+                self._write(effects, drafts)
             except REQUEST_ERRORS:
                 return  # the own log forked: others see that this device does not answer
             self._heard[patient][shred] = True

@@ -37,11 +37,11 @@ def turn_of(
         return desk.turns.long_work((name, given.get("kind"), patient))
     if not (patient and isinstance(patient, bytes)):  # a table of goods has an empty one
         return desk.turns.turn()
-    return _patients_turn(node, patient, shared=shared)
+    return _patients_lock(node, patient, shared=shared)
 
 
 @asynccontextmanager
-async def _patients_turn(node: Records, patient: bytes, *, shared: bool) -> AsyncIterator[None]:
+async def _patients_lock(node: Records, patient: bytes, *, shared: bool) -> AsyncIterator[None]:
     desk = node.desk
 
     async def person() -> bytes:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 LOOK_S: Final = 0.5
 """Between two looks, however fast the node changes."""
-TURN_S: Final = 30.0
+ROUND_S: Final = 30.0
 """How long a validator waits for each connected one before it, which may be sending the rows."""
 TRIES: Final = 8
 PAUSE_S: Final = 5.0
@@ -84,7 +84,7 @@ class _Keeper:
             self._name,
         )
         self._show(text if told and told.cause else "")
-        if self._queue and self._is_own_turn(nodes_of(home.epoch)):
+        if self._queue and self._is_own_round(nodes_of(home.epoch)):
             await self._send_rows(self._queue, home.ledger)
 
     def _show(self, text: str) -> None:
@@ -129,7 +129,7 @@ class _Keeper:
         is_stated = restatement.stated_height(state, prefix, ledger) > told.height
         return not is_stated and agreed is not None and can_follow(told.schema, agreed)
 
-    def _is_own_turn(self, seats: tuple[bytes, ...] | list[bytes]) -> bool:
+    def _is_own_round(self, seats: tuple[bytes, ...] | list[bytes]) -> bool:
         node, now = self._node, asyncio.get_running_loop().time()
         if node.key not in seats or not self._is_due():
             self._due_since = None
@@ -137,7 +137,7 @@ class _Keeper:
         if self._due_since is None:
             self._due_since = now
         before = sum(each in node.inner.core.links for each in seats[: seats.index(node.key)])
-        return node.inner.changes.is_past(self._due_since + before * TURN_S)
+        return node.inner.changes.is_past(self._due_since + before * ROUND_S)
 
     async def _send_rows(self, queue: CallQueue, ledger: bytes) -> None:
         """Send all rows, and then what has changed, until a last piece is not overtaken."""

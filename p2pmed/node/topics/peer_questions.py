@@ -152,7 +152,7 @@ class QuestionPost:
         self.numbers = count(1)
         self._node = node
         self._awaited: dict[tuple[bytes, int], asyncio.Future[PeerAnswer]] = {}
-        self._turns: WeakValueDictionary[bytes, asyncio.Semaphore] = WeakValueDictionary()
+        self._peer_slots: WeakValueDictionary[bytes, asyncio.Semaphore] = WeakValueDictionary()
         self._working: dict[asyncio.Task[None], bytes] = {}
         node.inner.shell.stopped.add_done_callback(self._cancel_work)
 
@@ -163,7 +163,7 @@ class QuestionPost:
     async def ask(self, peer: bytes, ask: PeerAsk) -> PeerAnswer:
         """Send a question, and wait for as long as the channel that carried it stands."""
         inner = self._node.inner
-        async with self._turns.setdefault(peer, asyncio.Semaphore(ASKED_AT_ONCE)):
+        async with self._peer_slots.setdefault(peer, asyncio.Semaphore(ASKED_AT_ONCE)):
             answer: asyncio.Future[PeerAnswer] = asyncio.get_running_loop().create_future()
             self._awaited[peer, ask.number] = answer
             try:
@@ -181,11 +181,11 @@ class QuestionPost:
         """Returns what stands for the present channel to ``peer``; ``None`` if there is none."""
         inner, link, is_known = self._node.inner, None, True
 
-        def send(turn: StepEffects) -> None:
+        def send(effects: StepEffects) -> None:
             nonlocal link, is_known
             if (link := inner.core.links.get(peer)) is not None:
-                is_known = turn.can_send(peer, type(message))
-                turn.send(peer, message, control=False)
+                is_known = effects.can_send(peer, type(message))
+                effects.send(peer, message, control=False)
 
         await inner.ask(partial(FromDrive, take=send))
         if not is_known:

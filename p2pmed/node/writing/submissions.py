@@ -51,7 +51,7 @@ class Submissions:
 
     def __init__(self, node: Node) -> None:
         self._node, self._inner = node, node.inner
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._in_line = 0
         """Submissions that have the lock, or wait for it."""
 
@@ -143,7 +143,7 @@ class Submissions:
         if self._in_line or len(drafts) > step:
             self._in_line += 1
             try:
-                async with self._turn:
+                async with self._lock:
                     signed = await self._signed(drafts, step) if len(drafts) > step else ()
             finally:
                 self._in_line -= 1

@@ -460,22 +460,22 @@ class DeviceNews(Component):
 
     # --- renewing the rows ----------------------------------------------------------------------
 
-    def note_stated(self, turn: StepEffects, device: bytes, time_ms: int) -> None:
+    def note_stated(self, effects: StepEffects, device: bytes, time_ms: int) -> None:
         """Record from a device's signed statement that its logs are complete up to ``time_ms``.
 
         The time is by that device's clock.
         """
         now, report = self._clock.wall_ms(), last_report(self._ledgers.overlay.state(), device)
         if time_ms <= now + AHEAD_MS and not is_misdated(report, now):
-            self._note(turn, device, min(time_ms, now))
-        self._soon(turn)
+            self._note(effects, device, min(time_ms, now))
+        self._soon(effects)
 
-    def _note(self, turn: StepEffects, device: bytes, time_ms: int) -> None:
+    def _note(self, effects: StepEffects, device: bytes, time_ms: int) -> None:
         heard = heard_from(self._final, self._disk, device)
         is_new = time_ms > heard or heard > self._clock.wall_ms() + AHEAD_MS  # a clock was ahead
         if is_new and not getattr(self._disk, "low", False):
             self._disk.stage(Space.LOCAL, _SEEN + device, time_ms.to_bytes(8))
-            turn.staged = True
+            effects.staged = True
 
     def _line_time(self, peer: bytes) -> int:
         """When a connection last worked for certain; it may have died during a suspend."""
@@ -492,42 +492,42 @@ class DeviceNews(Component):
         self.deadline = self.deadline or Instant(now + SOON_MS)
         return time - slept_ms
 
-    def _soon(self, turn: StepEffects) -> None:
+    def _soon(self, effects: StepEffects) -> None:
         if self.is_county:
-            self.deadline = self.deadline or Instant(turn.now + SOON_MS)
+            self.deadline = self.deadline or Instant(effects.now + SOON_MS)
 
-    def on_final(self, turn: StepEffects, final: events.Final) -> None:
+    def on_final(self, effects: StepEffects, final: events.Final) -> None:
         """Schedule a connection status update if a decided block adds a device or validator."""
         if (home := self._ledgers.home) and len(home.epoch.validators) > 1:
             before, self._epoch = self._epoch, (home.ledger, home.epoch.number)
             if before != self._epoch or any(each.seq == 0 for each in final.entries):
-                self._soon(turn)
+                self._soon(effects)
 
-    def peer_up(self, turn: StepEffects, up: events.LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: events.LinkUp) -> None:
         """Schedule an update of the device status rows, so other validators see the connection."""
-        self._soon(turn)
+        self._soon(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Record up to what time a disconnecting peer's entries have all arrived."""
         self._caught_up.discard(peer)
         if self.has_all_of(peer) and self.keeps_news_of(peer):
             # This node has just ended a revoked device's line itself, so that line was alive.
             is_cut = self._trust.is_revoked(peer)
-            self._note(turn, peer, self._line_time(peer) + LINE_MS * is_cut)
-        self._soon(turn)
+            self._note(effects, peer, self._line_time(peer) + LINE_MS * is_cut)
+        self._soon(effects)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Update the devices' last-sync times in the county's ledger, where an update is due.
 
         A county without connections has no timers that would call this.
         """
         now = self._clock.wall_ms()
-        if not turn.due(self.deadline) and abs(now - self._looked_ms) < LOOK_MS:
+        if not effects.due(self.deadline) and abs(now - self._looked_ms) < LOOK_MS:
             return
         self.deadline, self._looked_ms = None, now
         if self._may_write():
             with suppress(OutOfReach, CorruptRow):  # the next look tries again
-                self._renew(turn)
+                self._renew(effects)
 
     def _may_write(self) -> bool:
         home = self._ledgers.home
@@ -541,7 +541,7 @@ class DeviceNews(Component):
             self.deadline = Instant(self._clock.now() + SOON_MS)  # it is catching up
         return knows_type and self.is_current()
 
-    def _renew(self, turn: StepEffects) -> None:
+    def _renew(self, effects: StepEffects) -> None:
         state = self._ledgers.overlay.state()
         seen = {key: int.from_bytes(raw) for key, raw in rows_under(self._disk, Space.LOCAL, _SEEN)}
         ours = (key for key, row in DEVICE_NEWS.scan(state) if row.linked_to == self._me)
@@ -553,7 +553,7 @@ class DeviceNews(Component):
         if any(urgency > 1 for _, urgency in found):
             rows = [row for row, urgency in found if urgency][:DEVICES_MAX]
             self._renewed |= {each.device: each.time for each in rows}
-            self._admission.write_anchors(turn, (Draft(body=CountyNews(tuple(rows))),))
+            self._admission.write_anchors(effects, (Draft(body=CountyNews(tuple(rows))),))
 
     def _next_row(self, device: bytes, seen_ms: int) -> tuple[DeviceHeard, int]:
         """A device's next row, and its urgency: 2 is due, and 1 goes along with one that is."""

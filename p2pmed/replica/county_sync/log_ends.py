@@ -98,26 +98,26 @@ class LogEndsRelay:
                 return True
         return False
 
-    def look(self, turn: StepEffects) -> Question | None:
+    def look(self, effects: StepEffects) -> Question | None:
         """Return a new signed statement of the lengths of this device's logs, if one is due.
 
         It also checks the pending statements of other devices.
         Devices whose entries have arrived are recorded as up to date.
         """
         now = self._clock.wall_ms()
-        if not turn.due(self.deadline) and abs(now - self._looked_ms) < LOOK_MS:
+        if not effects.due(self.deadline) and abs(now - self._looked_ms) < LOOK_MS:
             return None
         self.deadline, self._looked_ms = None, now
-        self.note_arrived(turn)
+        self.note_arrived(effects)
         return self._signed() if self._is_due(now) else None
 
-    def note_arrived(self, turn: StepEffects) -> None:
+    def note_arrived(self, effects: StepEffects) -> None:
         """Mark a device as up to date once all entries that it claims to have written are here."""
         for device, stated in list(self._waiting.items()):
             if all(self._logs.next_seq(each.log_key) >= each.next_seq for each in stated.ends):
                 del self._waiting[device]
                 if self._device_news.keeps_news_of(device):
-                    self._device_news.note_stated(turn, device, stated.time)
+                    self._device_news.note_stated(effects, device, stated.time)
 
     def _is_due(self, now: int) -> bool:
         if not self._watches or self._device_news.is_county or self._is_placing():

@@ -84,25 +84,25 @@ class MovedDevices(Component):
                 self._vacated.pop(row.place, None)
         return self._vacated.get(place, place)
 
-    def stored(self, turn: StepEffects, entry: Entry | None) -> None:
+    def stored(self, effects: StepEffects, entry: Entry | None) -> None:
         """Note that a transaction is durable; some may move a device."""
         kind = entry.kind if entry else ""
         if kind in _MOVING or (self._moves and kind == "credential.revoke"):
-            self._due = turn.now
+            self._due = effects.now
         elif kind == "log.open":  # a new device may have taken a place that was empty
             self._vacated = None
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """Notice moves that came without their transactions, or were refused at first."""
         home = self._home()
-        if home is not None and turn.due(self._look_at):
-            self._look_at = Instant(turn.now + LOOK_MS)
+        if home is not None and effects.due(self._look_at):
+            self._look_at = Instant(effects.now + LOOK_MS)
             if dict(MOVES.scan(home.chain.state)) != self._moves:
-                self._due = turn.now
+                self._due = effects.now
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Copy the moves, and make the parts of sync that remember places look again."""
-        if not turn.due(self._due):
+        if not effects.due(self._due):
             return
         self._due = None
         before, self._moves = self._moves, dict(MOVES.scan(self._state()))
@@ -111,5 +111,5 @@ class MovedDevices(Component):
         for device in before | self._moves:
             move = self._moves.get(device)
             self._disk.stage(Space.LOCAL, MOVED + device, codec.encode(move) if move else None)
-        turn.staged, self._vacated = True, None
-        self._on_moved(turn)
+        effects.staged, self._vacated = True, None
+        self._on_moved(effects)

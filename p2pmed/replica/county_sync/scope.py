@@ -193,7 +193,7 @@ class Scope:
         """Below which seq a county has answered a log's asks, and all that it named is here."""
         return int.from_bytes(self._disk.get(Space.LOCAL, _ANSWERED + log_key.to_bytes()) or b"")
 
-    def settle(self, turn: StepEffects, by: Member | None, marks: Mapping[LogKey, int]) -> bool:
+    def settle(self, effects: StepEffects, by: Member | None, marks: Mapping[LogKey, int]) -> bool:
         """Note what the marks of ``by`` answer, if the logs reach them; whether that is new."""
         if by is None or (COUNTY_ROLES.isdisjoint(by.roles) and by.place != self.own_place):
             return False
@@ -206,7 +206,7 @@ class Scope:
             self._disk.stage(
                 Space.LOCAL, _ANSWERED + log_key.to_bytes(), marks[log_key].to_bytes(8)
             )
-            turn.staged = True
+            effects.staged = True
         is_source = bool(new) or by.box_key == self._named_by or by.place != self.own_place
         if is_source and marks != self.named:
             self.named, self._named_by = dict(marks), by.box_key

@@ -242,7 +242,7 @@ class SyncTimes(Component):
         return all(log and (log.frozen or log.next_seq >= end) for log, end in logs)
 
     def note(
-        self, turn: StepEffects, time_ms: int, *, by_line: bool = False, ahead_ms: int = 0
+        self, effects: StepEffects, time_ms: int, *, by_line: bool = False, ahead_ms: int = 0
     ) -> None:
         """All that the county had for this place at ``time_ms`` has arrived.
 
@@ -255,13 +255,13 @@ class SyncTimes(Component):
             is_live = by_line and now - ahead_ms - time_ms <= FRESH_MS
             self.received = Received(time_ms, time_ms if is_live else before.by_line)
             if not by_line or abs(time_ms - (self._stored or Received()).time) >= STORE_MS:
-                self._store(turn)
+                self._store(effects)
 
-    def _store(self, turn: StepEffects) -> None:
+    def _store(self, effects: StepEffects) -> None:
         if not getattr(self._disk, "low", False):
             self._stored = self.received
             self._disk.stage(Space.LOCAL, _TIMES, codec.encode(self.received))
-            turn.staged = True
+            effects.staged = True
 
     # --- asking ---------------------------------------------------------------------------------
 
@@ -272,10 +272,10 @@ class SyncTimes(Component):
             return None
         return min((each.due for each in self._sources.values()), default=None)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask it soon. A county's device has many villages, and nothing to ask them."""
         if not self._scope.is_county or not COUNTY_ROLES.isdisjoint(self._trust.roles_of(up.chain)):
-            self._sources[up.peer] = _Source(due=Instant(turn.now + ASK_MS_MIN))
+            self._sources[up.peer] = _Source(due=Instant(effects.now + ASK_MS_MIN))
 
     def _is_believed(self, peer: bytes) -> bool:
         """A county's device is, one of this village, and a validator of this node's ledger."""
@@ -285,95 +285,95 @@ class SyncTimes(Component):
         is_seat = peer in self._ledgers.validators.seats
         return is_ours or is_seat or not COUNTY_ROLES.isdisjoint(known.roles)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Forget what it was asked, and what it has promised."""
         self._sources.pop(peer, None)
         self._asks.pop(peer, None)
 
-    def hurry(self, turn: StepEffects, awaited_ms: int = 0) -> None:
+    def hurry(self, effects: StepEffects, awaited_ms: int = 0) -> None:
         """Ask now, and again after short pauses until the node is up to date."""
         self._awaited_ms = max(self._awaited_ms, min(awaited_ms, self._clock.wall_ms()))
         for source in self._sources.values():
-            source.due, source.pause_ms = turn.now, ASK_MS_MIN // 2
+            source.due, source.pause_ms = effects.now, ASK_MS_MIN // 2
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Answer the questions that waited, note what has arrived, and ask again."""
         for peer in list(self._asks):
-            self.serve_waiting(turn, peer)
+            self.serve_waiting(effects, peer)
         if not self._watches:
             return
         if self._stored is None:  # from now on no answer of the county is taken for this time
-            self._store(turn)
-        before, self._offset_ms = self._offset_ms, self._clock.wall_ms() - turn.now
+            self._store(effects)
+        before, self._offset_ms = self._offset_ms, self._clock.wall_ms() - effects.now
         if abs(self._offset_ms - before) > FRESH_MS:  # it has slept, or its clock was set
             self._own_time = 0
-            self.hurry(turn)
-        self.note_arrived(turn)
+            self.hurry(effects)
+        self.note_arrived(effects)
         for peer, source in self._sources.items():
-            if turn.due(source.due):
-                self._ask(turn, peer, source)
+            if effects.due(source.due):
+                self._ask(effects, peer, source)
 
-    def _ask(self, turn: StepEffects, peer: bytes, source: _Source) -> None:
+    def _ask(self, effects: StepEffects, peer: bytes, source: _Source) -> None:
         now = self._clock.wall_ms()
         is_due = not self.is_fresh or not self.has_received(self._awaited_ms)
         source.pause_ms = min(2 * source.pause_ms, ASK_MS) if is_due else ASK_MS
-        source.due = Instant(turn.now + max(source.pause_ms, self._gossip.round_trip_ms(peer)))
+        source.due = Instant(effects.now + max(source.pause_ms, self._gossip.round_trip_ms(peer)))
         if not self._is_believed(peer):
             return
         if self._speaks_for_county():
-            self.note(turn, now, by_line=True)  # what it can say when its quorum is gone
+            self.note(effects, now, by_line=True)  # what it can say when its quorum is gone
         else:
-            turn.send(peer, AskMissing(now, self._gossip.is_far(peer)), control=True)
+            effects.send(peer, AskMissing(now, self._gossip.is_far(peer)), control=True)
 
-    def take(self, turn: StepEffects, peer: bytes, answer: Missing) -> None:
+    def take(self, effects: StepEffects, peer: bytes, answer: Missing) -> None:
         """Note the answer's time, now or when the logs that it names have arrived."""
-        self._gossip.note_heard(peer, turn.now)
+        self._gossip.note_heard(peer, effects.now)
         if (source := self._sources.get(peer)) is None or not self._is_believed(peer):
             return
         source.is_behind = not answer.county or (answer.age_ms or 0) > FRESH_MS
         counties = [each[:LEDGER_BYTES] for each in self.counties()]
         if answer.age_ms is not None and answer.county in counties:
             clocks = answer.asked - answer.age_ms, answer.wall - answer.age_ms
-            self._expect(turn, source, clocks, answer.marks)
+            self._expect(effects, source, clocks, answer.marks)
 
     def _expect(
-        self, turn: StepEffects, source: _Source, clocks: tuple[int, int], marks: Sequence[Mark]
+        self, effects: StepEffects, source: _Source, clocks: tuple[int, int], marks: Sequence[Mark]
     ) -> None:
         """``clocks`` is the time by this node's clock and by the sender's; the earlier is stored.
 
         The first is when the question left, so it holds however long the answer was on its way.
         """
-        self.note_arrived(turn)
+        self.note_arrived(effects)
         # A log that has just come into the scope would wait for up to half a minute.
-        self._gossip.hasten((each.log_key for each in marks), turn.now)
+        self._gossip.hasten((each.log_key for each in marks), effects.now)
         if source.promise is None or self._has_all_wanted(marks):
             own_time = min(clocks[0], clocks[1] + CLOCKS_APART_MS)
-            source.promise = _Promise(min(clocks), own_time, marks, turn.now)
-            self.note_arrived(turn)
+            source.promise = _Promise(min(clocks), own_time, marks, effects.now)
+            self.note_arrived(effects)
 
     def _has_all_wanted(self, marks: Iterable[Mark]) -> bool:
         reaches = self._scope.reaches
         wanted = (each for each in marks if reaches(each.log_key) != ASK_NOTHING)
         return not self._logs.copies.are_coming and self.has_reached(wanted)
 
-    def note_arrived(self, turn: StepEffects) -> None:
+    def note_arrived(self, effects: StepEffects) -> None:
         """Take the time of each answer whose entries are all here now."""
         for source in self._sources.values():
             if (promise := source.promise) and self._has_all_wanted(promise.marks):
                 source.time, source.promise = promise.own_time, None
                 self._own_time = max(self._own_time, source.time)
-                self.note(turn, promise.time, by_line=True, ahead_ms=source.time - promise.time)
+                self.note(effects, promise.time, by_line=True, ahead_ms=source.time - promise.time)
 
     # --- answering ------------------------------------------------------------------------------
 
-    def serve(self, turn: StepEffects, peer: bytes, ask: AskMissing) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, ask: AskMissing) -> None:
         """Tell a peer which logs it has not said to hold, and for which time they are complete."""
-        self._gossip.note_heard(peer, turn.now)
+        self._gossip.note_heard(peer, effects.now)
         if ask.is_far:
             self._gossip.note_far(peer)
-        _, since = self._asks.get(peer, (ask, turn.now))
+        _, since = self._asks.get(peer, (ask, effects.now))
         self._asks[peer] = ask, since
-        if self._shared_logs.owes_word(peer, turn.now):  # its timer brings us back
+        if self._shared_logs.owes_word(peer, effects.now):  # its timer brings us back
             return
         is_by_need = self._filter_server.is_by_need(peer)
         if is_by_need and not self._copy_server.has_told_all(peer, since):
@@ -381,20 +381,20 @@ class SyncTimes(Component):
         del self._asks[peer]
         marks = tuple(islice(self._missing(peer), MISSING_MAX + 1))
         time_ms, now = self.received_ms, self._clock.wall_ms()
-        age_ms = now - time_ms + (turn.now - self._copy_server.complete_at if is_by_need else 0)
+        age_ms = now - time_ms + (effects.now - self._copy_server.complete_at if is_by_need else 0)
         has_time = 0 <= age_ms < now and self._holds_part_of(peer)
         home = self._ledgers.home.ledger if self._ledgers.home else b""
         county = min(self.counties() if has_time else (), key=lambda e: e != home, default=b"")
         county = county[:LEDGER_BYTES]
         if county and len(marks) <= MISSING_MAX:
-            turn.send(peer, Missing(ask.asked, now, age_ms, county, marks), control=True)
+            effects.send(peer, Missing(ask.asked, now, age_ms, county, marks), control=True)
         else:
-            turn.send(peer, Missing(ask.asked, now, None, county, ()), control=True)
+            effects.send(peer, Missing(ask.asked, now, None, county, ()), control=True)
 
-    def serve_waiting(self, turn: StepEffects, peer: bytes) -> None:
+    def serve_waiting(self, effects: StepEffects, peer: bytes) -> None:
         """Answer a peer's question that had to wait, if it no longer has to."""
         if peer in self._asks:
-            self.serve(turn, peer, self._asks[peer][0])
+            self.serve(effects, peer, self._asks[peer][0])
 
     def _missing(self, peer: bytes) -> Iterator[Mark]:
         author_logs = {*self._gossip.scopes.wanted_by(peer), *self._shared_logs.told(peer)}

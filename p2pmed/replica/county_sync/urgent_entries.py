@@ -176,17 +176,17 @@ class Urgent(Component):
         for entry, opening in list(self._ahead.values()):
             self._keep(entry, opening)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Urgent entries go first, whatever else a new peer lacks."""
-        self.announce(turn, up.peer)
+        self.announce(effects, up.peer)
 
-    def announce(self, turn: StepEffects, peer: bytes) -> None:
+    def announce(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` of the newest urgent entries that concern it."""
         told = (name for name in reversed(self._known) if self._concerns(peer, name))
         if names := tuple(islice(told, NAMES_MAX)):
-            turn.send(peer, UrgentNames(names), control=True)
+            effects.send(peer, UrgentNames(names), control=True)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """What it was to give is asked of others who told it."""
         self._given.pop(peer, None)
         for name, wish in list(self._wishes.items()):
@@ -197,14 +197,14 @@ class Urgent(Component):
                 if not wish.peers:
                     del self._wishes[name]
 
-    def grew(self, turn: StepEffects, grown: Iterable[Grew]) -> None:
+    def grew(self, effects: StepEffects, grown: Iterable[Grew]) -> None:
         """Entries are durable in their logs: tell of the urgent ones, and keep none twice."""
         for grew in grown:
             # They were just stored, so they are at hand and decoded.
             entries = (self._logs.entry(log_key, seq) for log_key, seq, _ in grew.entries)
-            self.stored(turn, filter(None, entries), grew.source)
+            self.stored(effects, filter(None, entries), grew.source)
 
-    def stored(self, turn: StepEffects, entries: Iterable[Entry], source: bytes | None) -> None:
+    def stored(self, effects: StepEffects, entries: Iterable[Entry], source: bytes | None) -> None:
         """The same for entries that are durable in their logs or as copies."""
         fresh = []
         for entry in entries:
@@ -214,10 +214,10 @@ class Urgent(Component):
                 fresh.append(entry)
                 if entry.id[:16] in self._ahead:
                     self._forget(entry)
-                    turn.staged = True
-        self._tell(turn, fresh, source)
+                    effects.staged = True
+        self._tell(effects, fresh, source)
 
-    def _tell(self, turn: StepEffects, entries: list[Entry], source: bytes | None) -> None:
+    def _tell(self, effects: StepEffects, entries: list[Entry], source: bytes | None) -> None:
         new = [
             entry
             for entry in entries
@@ -228,28 +228,28 @@ class Urgent(Component):
             self._known[entry.id[:16]] = key
             self._disk.stage(Space.LOCAL, key, b"")
             self._wishes.pop(entry.id[:16], None)
-            turn.staged = True
+            effects.staged = True
         while len(self._known) > KNOWN_MAX:
             self._disk.stage(Space.LOCAL, self._known.pop(next(iter(self._known))), None)
         self.came += len(new)
         for peer in self._links if new else ():
             names = [entry.id[:16] for entry in new if self._concerns(peer, entry.id[:16])]
             if names and peer != source:
-                turn.send(peer, UrgentNames(tuple(names[-NAMES_MAX:])), control=True)
+                effects.send(peer, UrgentNames(tuple(names[-NAMES_MAX:])), control=True)
 
-    def receive(self, turn: StepEffects, peer: bytes, message: UrgentMessage) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, message: UrgentMessage) -> None:
         """A peer says something of urgent entries."""
         match message:
             case UrgentNames(names):
                 for name in names:
-                    self._wish(turn, peer, name)
+                    self._wish(effects, peer, name)
             case UrgentAsk(names):
                 for name in names:
-                    self._answer(turn, peer, name)
+                    self._answer(effects, peer, name)
             case UrgentEntry():
-                self._take(turn, peer, message)
+                self._take(effects, peer, message)
 
-    def _wish(self, turn: StepEffects, peer: bytes, name: bytes) -> None:
+    def _wish(self, effects: StepEffects, peer: bytes, name: bytes) -> None:
         if name in self._known:
             return
         if name in self._wishes:
@@ -259,28 +259,28 @@ class Urgent(Component):
         told = [known for known, wish in self._wishes.items() if wish.peers[0] == peer]
         if len(told) >= NAMES_MAX:
             del self._wishes[told[0]]
-        self._wishes[name] = _Wish([peer], Instant(turn.now + GRACE_MS))
+        self._wishes[name] = _Wish([peer], Instant(effects.now + GRACE_MS))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Ask for what was told a while ago and did not come."""
         asks: dict[bytes, list[bytes]] = {}
         for name, wish in self._wishes.items():
-            if turn.due(wish.due):
+            if effects.due(wish.due):
                 wish.due = None
                 asks.setdefault(wish.peers[0], []).append(name)
         for peer, names in asks.items():
             for at in range(0, len(names), NAMES_MAX):
-                turn.send(peer, UrgentAsk(tuple(names[at : at + NAMES_MAX])), control=True)
+                effects.send(peer, UrgentAsk(tuple(names[at : at + NAMES_MAX])), control=True)
 
     # --- by name ----------------------------------------------------------------------------
 
-    def _answer(self, turn: StepEffects, peer: bytes, name: bytes) -> None:
+    def _answer(self, effects: StepEffects, peer: bytes, name: bytes) -> None:
         given = self._given.setdefault(peer, set())
         if name in given:
             return
         if (entry := self.find(name)) and (message := self._with_opening(entry)):
             given.add(name)
-            turn.send(peer, message, control=True)
+            effects.send(peer, message, control=True)
 
     def _with_opening(self, entry: Entry) -> UrgentEntry | None:
         if entry.id[:16] in self._ahead:
@@ -295,11 +295,11 @@ class Urgent(Component):
             if is_alert(self._registry, entry) and (message := self._with_opening(entry)):
                 yield entry, message
 
-    def take(self, turn: StepEffects, message: UrgentEntry) -> None:
+    def take(self, effects: StepEffects, message: UrgentEntry) -> None:
         """Keep and show an entry that came without a channel, if it is what it says."""
         entry = self._read(message.entry)
         if entry is not None and self.find(entry.id[:16]) is None and self._is_signed(entry):
-            self._show(turn, entry, message.opening, None)
+            self._show(effects, entry, message.opening, None)
 
     def revocation_for(self, device: bytes) -> bytes:
         """A device's revocation as an encoded ``UrgentEntry``; empty if none can be shown."""
@@ -311,7 +311,7 @@ class Urgent(Component):
                     return codec.encode(message)
         return b""
 
-    def take_revocation(self, turn: StepEffects, shown: bytes, me: bytes) -> None:
+    def take_revocation(self, effects: StepEffects, shown: bytes, me: bytes) -> None:
         """``take`` what anybody has shown, if it is a revocation of the device ``me``."""
         try:
             message = codec.decode(shown, UrgentEntry)
@@ -320,22 +320,22 @@ class Urgent(Component):
         entry = self._read(message.entry)
         body = self._registry.body(entry) if entry else None
         if isinstance(body, Revocation) and body.subject == me:
-            self.take(turn, message)
+            self.take(effects, message)
 
-    def _take(self, turn: StepEffects, peer: bytes, message: UrgentEntry) -> None:
+    def _take(self, effects: StepEffects, peer: bytes, message: UrgentEntry) -> None:
         """Keep and show an entry that was asked for, if it is what it says."""
         entry = self._read(message.entry)
         wish = self._wishes.get(entry.id[:16]) if entry else None
         if entry is None or wish is None or peer not in wish.peers or wish.due is not None:
             return  # nobody pays for a signature that was not asked for
         if not self._is_signed(entry):
-            self._trust.shun(turn, peer)  # with its channel gone, others who told it are asked
-            turn.drop(peer, "an urgent entry with a false signature")
+            self._trust.shun(effects, peer)  # with its channel gone, others who told it are asked
+            effects.drop(peer, "an urgent entry with a false signature")
             return
         del self._wishes[entry.id[:16]]
-        self._show(turn, entry, message.opening, peer)
+        self._show(effects, entry, message.opening, peer)
 
-    def _show(self, turn: StepEffects, entry: Entry, opening: bytes, peer: bytes | None) -> None:
+    def _show(self, effects: StepEffects, entry: Entry, opening: bytes, peer: bytes | None) -> None:
         if (
             self._logs.has(entry.id)
             or not self._registry.is_urgent(entry)
@@ -352,7 +352,7 @@ class Urgent(Component):
             self._trust.enforce(later, [entry], self._links)
             self._tell(later, [entry], peer)
 
-        turn.when_durable(then)
+        effects.when_durable(then)
 
     def entries(self) -> Iterator[Entry]:
         """The newest urgent entries, whether or not their logs are here."""

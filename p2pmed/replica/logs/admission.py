@@ -113,56 +113,56 @@ class Admission(Component):
         """When a silent peer is passed over that was asked for a branch."""
         return self.forks.deadline
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Nothing is left to do here: every step ends with ``seek_branches``."""
 
     # --- others' entries --------------------------------------------------------------------
 
     def offer(
-        self, turn: StepEffects, source: bytes | None, raws: Iterable[bytes], request: int | None
+        self, effects: StepEffects, source: bytes | None, raws: Iterable[bytes], request: int | None
     ) -> None:
         """Entries from a peer, or from a file whose ``request`` is answered."""
         if self._is_full:  # asked for again when there is room; votes and blocks still find some
             if request is not None:
-                turn.effects.append(events.Reply(request, error=_full()))
+                effects.effects.append(events.Reply(request, error=_full()))
             return
         offered = self._intake.offer(source, tuple(raws))
         if source is not None:
             for gap in offered.gaps:
-                self._spread(turn, gossip.Gap(gap.log_key, gap.next_seq, gap.got_seq, source))
+                self._spread(effects, gossip.Gap(gap.log_key, gap.next_seq, gap.got_seq, source))
         if offered.token:
             self._checking[offered.token] = (source, request, offered.fault)
-            turn.effects.append(events.CheckSignatures(offered.token, tuple(offered.checks)))
+            effects.effects.append(events.CheckSignatures(offered.token, tuple(offered.checks)))
         if offered.fault and source is not None:
-            self._trust.shun(turn, source)
-            self._spread(turn, gossip.Bad(source, offered.fault))
+            self._trust.shun(effects, source)
+            self._spread(effects, gossip.Bad(source, offered.fault))
         if request is not None and not offered.token:
             reply = events.Reply(
                 request, error=DecodeError(offered.fault) if offered.fault else None
             )
-            if turn.staged:  # some were awaited, and were put in their places
-                turn.when_durable(lambda later: later.effects.append(reply))
+            if effects.staged:  # some were awaited, and were put in their places
+                effects.when_durable(lambda later: later.effects.append(reply))
             else:
-                turn.effects.append(reply)
+                effects.effects.append(reply)
 
-    def on_checked(self, turn: StepEffects, token: int, good: tuple[bool, ...]) -> None:
+    def on_checked(self, effects: StepEffects, token: int, good: tuple[bool, ...]) -> None:
         """The signatures of an offer were checked: take in what is good."""
         source, request, fault = self._checking.pop(token)
-        turn.cause = source
+        effects.cause = source
         admitted = self._intake.checked(token, good)
         fault = fault or admitted.fault
         error = DecodeError(fault) if fault else None
         for fork in admitted.forks:
-            self._on_fork(turn, fork)
+            self._on_fork(effects, fork)
         if admitted.entries:
-            self._observe(turn, admitted.entries)
-            self._when_stored(turn, admitted.entries, source, request, error)
+            self._observe(effects, admitted.entries)
+            self._when_stored(effects, admitted.entries, source, request, error)
         elif request is not None:
             reply = events.Reply(request, error=error)
-            turn.when_durable(lambda later: later.effects.append(reply))
+            effects.when_durable(lambda later: later.effects.append(reply))
         if admitted.fault and source is not None:
-            self._trust.shun(turn, source)
-            self._spread(turn, gossip.Bad(source, admitted.fault))
+            self._trust.shun(effects, source)
+            self._spread(effects, gossip.Bad(source, admitted.fault))
 
     def observe(self, entries: Iterable[Entry]) -> None:
         """Move the hybrid clock past others' entries, so that what is written next follows them."""
@@ -170,24 +170,24 @@ class Admission(Component):
         for entry in entries:
             self._clock.observe(entry.envelope.hlc, wall)
 
-    def _observe(self, turn: StepEffects, entries: list[Entry]) -> None:
+    def _observe(self, effects: StepEffects, entries: list[Entry]) -> None:
         self.observe(entries)
         alarming = [entry for entry in entries if entry.kind in self._alarms]
         if alarming:
-            turn.when_durable(lambda later: self._alarm(later, alarming))
+            effects.when_durable(lambda later: self._alarm(later, alarming))
 
-    def _alarm(self, turn: StepEffects, entries: list[Entry]) -> None:
+    def _alarm(self, effects: StepEffects, entries: list[Entry]) -> None:
         """Raise the alarm of each that counts: anybody could write one."""
         for entry in entries:
             if self._ledgers.overlay.verdict_of(entry).applied:
-                turn.notify(events.Alarm(self._alarms[entry.kind], (entry.id,)))
+                effects.notify(events.Alarm(self._alarms[entry.kind], (entry.id,)))
 
     # --- forks ------------------------------------------------------------------------------
 
-    def _on_fork(self, turn: StepEffects, fork: Entry) -> None:
+    def _on_fork(self, effects: StepEffects, fork: Entry) -> None:
         """A log was just frozen: alarm, and show everybody, or they go on ordering branches."""
-        turn.staged = True
-        turn.notify(events.Alarm("fork", (fork.id, fork.author)))
+        effects.staged = True
+        effects.notify(events.Alarm("fork", (fork.id, fork.author)))
         author_log = self._logs.author_log(fork.log_key)
         mine = (
             self._logs.entry(fork.log_key, min(fork.seq, author_log.next_seq - 1))
@@ -196,25 +196,25 @@ class Admission(Component):
         )
         both = tuple(entry.raw for entry in (mine, fork) if entry is not None)
         if mine is not None:
-            self._ledgers.evidence_pool.log_fork(turn, mine, fork)
+            self._ledgers.evidence_pool.log_fork(effects, mine, fork)
 
         def then(later: StepEffects) -> None:
             for peer in self._links:
                 later.send(peer, Push(both), control=False)
 
-        turn.when_durable(then)
+        effects.when_durable(then)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Forget how often the peer asked for branches."""
         self.forks.gone(peer)
 
-    def answer_branch(self, turn: StepEffects, peer: bytes, ask: BranchAsk) -> None:
+    def answer_branch(self, effects: StepEffects, peer: bytes, ask: BranchAsk) -> None:
         """Give a peer what is here of a branch that it lacks."""
-        answer = self.forks.answer(peer, ask, turn.now)
+        answer = self.forks.answer(peer, ask, effects.now)
         if answer is not None:
-            turn.send(peer, answer, control=False)
+            effects.send(peer, answer, control=False)
 
-    def take_branch(self, turn: StepEffects, peer: bytes, message: BranchEntries) -> None:
+    def take_branch(self, effects: StepEffects, peer: bytes, message: BranchEntries) -> None:
         """Keep what a block orders beside the log that reads another branch."""
         entries = self.forks.take(peer, message)
         for entry in entries:
@@ -223,57 +223,57 @@ class Admission(Component):
                 self._logs.keep_branch(entry)
             else:
                 self._logs.freeze(entry)
-                self._on_fork(turn, entry)
+                self._on_fork(effects, entry)
         if entries:
-            turn.staged = turn.work = True
-            turn.when_durable(self._anchoring.advance)
+            effects.staged = effects.work = True
+            effects.when_durable(self._anchoring.advance)
 
-    def seek_branches(self, turn: StepEffects) -> None:
+    def seek_branches(self, effects: StepEffects) -> None:
         """Ask for what a block orders of a forked log; validators first, they voted for it."""
         if not self._logs.wanted and self.forks.deadline is None:
             return
         seats = self._ledgers.validators.seats
         peers = sorted(self._links, key=lambda peer: peer not in seats)
-        asked = self.forks.turn(peers, turn.now)
+        asked = self.forks.turn(peers, effects.now)
         if asked is not None:
-            turn.send(asked[0], asked[1], control=False)
+            effects.send(asked[0], asked[1], control=False)
 
     # --- the own log ------------------------------------------------------------------------
 
-    def write(self, turn: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
+    def write(self, effects: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
         """Sign drafts of the node's own into its log. Raises what ``OwnLog.sign`` raises."""
-        self._open_for(turn, drafts)
+        self._open_for(effects, drafts)
         entries, _ = self._sign(drafts, None)
-        self._append(turn, entries, (), None)
+        self._append(effects, entries, (), None)
         return entries
 
-    def write_anchors(self, turn: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
+    def write_anchors(self, effects: StepEffects, drafts: tuple[Draft, ...]) -> list[Entry]:
         """Sign drafts into this device's anchor log, which is opened if need be."""
         log = self._own.for_anchors()
         opening = log.opening()
         entries = self._sign_in(log, (opening, *drafts) if opening else drafts)
-        self._append(turn, entries, (), None)
+        self._append(effects, entries, (), None)
         return entries[-len(drafts) :]
 
-    def submit(self, turn: StepEffects, submit: events.Submit) -> None:
+    def submit(self, effects: StepEffects, submit: events.Submit) -> None:
         """Sign a caller's drafts into the own log, all or none.
 
         The caller's functions run in here: what they raise is the caller's, and nothing of the
         submission was staged by then.
         """
-        if (signed := self._signed(turn, submit)) is not None:
-            self._append(turn, *signed, submit.request)
+        if (signed := self._signed(effects, submit)) is not None:
+            self._append(effects, *signed, submit.request)
 
-    def submit_all(self, turn: StepEffects, submits: Sequence[events.Submit]) -> None:
+    def submit_all(self, effects: StepEffects, submits: Sequence[events.Submit]) -> None:
         """``submit`` each; what follows from their storing is done once for all."""
         if any(isinstance(d.body, Revocation) for each in submits for d in each.drafts):
             for submit in submits:  # the node writes entries of its own between them
-                self.submit(turn, submit)
+                self.submit(effects, submit)
             return
         written: list[Entry] = []
         replies: list[events.Reply] = []
         for submit in submits:
-            if (signed := self._signed(turn, submit)) is None:
+            if (signed := self._signed(effects, submit)) is None:
                 continue
             entries, rows = signed
             for entry in entries:
@@ -284,42 +284,44 @@ class Admission(Component):
             replies.append(events.Reply(submit.request, tuple(entries), len(entries)))
         if written:
             self._logs.stage_rows(dict.fromkeys(entry.log_key for entry in written))
-            self._when_stored(turn, written, None, None)
-        turn.when_durable(lambda later: later.effects.extend(replies))
+            self._when_stored(effects, written, None, None)
+        effects.when_durable(lambda later: later.effects.extend(replies))
 
     def _signed(
-        self, turn: StepEffects, submit: events.Submit
+        self, effects: StepEffects, submit: events.Submit
     ) -> tuple[list[Entry], Sequence[tuple[bytes, bytes | None]]] | None:
         """A submission's entries and rows; ``None`` if it was answered with an error."""
         if self._is_full and not all(
             isinstance(d.body, Revocation | RootsRetire) for d in submit.drafts
         ):
-            turn.effects.append(events.Reply(submit.request, error=_full()))
+            effects.effects.append(events.Reply(submit.request, error=_full()))
             return None
         try:
             for draft in submit.drafts:
                 if isinstance(draft.body, Revocation) and not draft.is_repeated:
-                    self._tell_held(turn, draft.body.subject)
-            self._open_for(turn, submit.drafts)
+                    self._tell_held(effects, draft.body.subject)
+            self._open_for(effects, submit.drafts)
             return self._sign(submit.drafts, submit.local, submit.signed)
         except StorageError, InvariantError:
             raise
         except Exception as error:
-            turn.effects.append(events.Reply(submit.request, error=error))
+            effects.effects.append(events.Reply(submit.request, error=error))
             return None
 
-    def _open_for(self, turn: StepEffects, drafts: Sequence[Draft]) -> None:
+    def _open_for(self, effects: StepEffects, drafts: Sequence[Draft]) -> None:
         """Open a side log, if ``drafts`` are the first that go there."""
         log = self._own.for_drafts(drafts)
         if log is not self._own and not self._own.frozen and (opening := log.opening()):
-            self._append(turn, self._sign_in(log, (opening,)), (), None)
+            self._append(effects, self._sign_in(log, (opening,)), (), None)
 
-    def _tell_held(self, turn: StepEffects, device: bytes, revocation: Entry | None = None) -> None:
+    def _tell_held(
+        self, effects: StepEffects, device: bytes, revocation: Entry | None = None
+    ) -> None:
         """Say how much of a device's logs is here, before or after it is revoked."""
         said = self._revocation_cutoffs.statement(device, revocation)
         if said is not None and device != self._own.key.author and not self._own.frozen:
             refs = self._revocation_cutoffs.last_held(device, revocation)
-            self.write(turn, (Draft(body=said, refs=refs),))
+            self.write(effects, (Draft(body=said, refs=refs),))
 
     @property
     def _is_full(self) -> bool:
@@ -364,7 +366,7 @@ class Admission(Component):
 
     def _append(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         entries: list[Entry],
         rows: Sequence[tuple[bytes, bytes | None]],
         request: int | None,
@@ -373,16 +375,16 @@ class Admission(Component):
         self._logs.extend(entries)
         for key, value in rows:
             self._world.disk.stage(Space.LOCAL, key, value)
-        self._when_stored(turn, entries, None, request)
+        self._when_stored(effects, entries, None, request)
 
     # --- stored -----------------------------------------------------------------------------
 
-    def copied(self, turn: StepEffects, entries: list[Entry]) -> None:
+    def copied(self, effects: StepEffects, entries: list[Entry]) -> None:
         """Copies were staged: do all that follows from an entry, but for gossip."""
         copies = self._logs.copies.log_key
         end = copies.next_seq
-        self._observe(turn, entries)
-        self._note_coming(turn, entries)
+        self._observe(effects, entries)
+        self._note_coming(effects, entries)
         self._ledgers.overlay.copied(entries)
 
         def then(later: StepEffects) -> None:
@@ -391,26 +393,26 @@ class Admission(Component):
             self.urgent.stored(later, entries, None)
             self._act_on(later, entries, None)
 
-        turn.when_durable(then)
+        effects.when_durable(then)
 
-    def _note_coming(self, turn: StepEffects, entries: list[Entry]) -> None:
+    def _note_coming(self, effects: StepEffects, entries: list[Entry]) -> None:
         """Stage what belongs into the same commit as ``entries``."""
         self._erasures.coming(entries)
         if self._revocation_cutoffs.note(entries):
             self._ledgers.overlay.reconsider()
-        self._note(turn, entries)
+        self._note(effects, entries)
 
-    def _act_on(self, turn: StepEffects, entries: list[Entry], source: bytes | None) -> None:
+    def _act_on(self, effects: StepEffects, entries: list[Entry], source: bytes | None) -> None:
         """Carry out the revocations, reports and erasures among durable entries."""
-        self._trust.enforce(turn, entries, self._links)
+        self._trust.enforce(effects, entries, self._links)
         for entry, device in self._revocation_cutoffs.revoked_by(entries):
-            self._tell_held(turn, device, entry)
-        self._ledgers.evidence_pool.told(turn, entries)
-        self._erasures.stored(turn, entries, [p for p in self._links if p != source])
+            self._tell_held(effects, device, entry)
+        self._ledgers.evidence_pool.told(effects, entries)
+        self._erasures.stored(effects, entries, [p for p in self._links if p != source])
 
     def _when_stored(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         entries: list[Entry],
         source: bytes | None,
         request: int | None,
@@ -420,14 +422,14 @@ class Admission(Component):
 
         ``error`` says why others of the same request are not among them.
         """
-        self._note_coming(turn, entries)
+        self._note_coming(effects, entries)
         tips: dict[LogKey, int] = {}
         for entry in entries:
             if entry.log_key not in tips:
                 self._revocation_cutoffs.given.came(entry.log_key, entry.seq, source)
             tips[entry.log_key] = entry.seq + 1
             if entry.is_tombstone:
-                self._await_lost(turn, entry)
+                self._await_lost(effects, entry)
 
         def then(later: StepEffects) -> None:
             for log_key, next_seq in tips.items():
@@ -447,11 +449,11 @@ class Admission(Component):
 
         home = self._ledgers.home
         pushed = source is not None and all(log_key.author == source for log_key in tips)
-        turn.work |= pushed  # a leader proposes them now, and a proposal may wait for them
+        effects.work |= pushed  # a leader proposes them now, and a proposal may wait for them
         if pushed and home is not None and home.is_voting_soon(entries):
-            turn.with_next_commit(then)
+            effects.with_next_commit(then)
         else:
-            turn.when_durable(then)
+            effects.when_durable(then)
 
 
 def _full() -> DiskFull:

@@ -67,29 +67,29 @@ class Backfill(Component):
         """Whether peers are being asked for what is missing."""
         return self._filling.is_busy(now)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A channel to a peer opened."""
-        self._filling.up(up.peer, turn.now)
+        self._filling.up(up.peer, effects.now)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It is gone."""
-        self._filling.down(peer, turn.now)
+        self._filling.down(peer, effects.now)
 
-    def wake(self, turn: StepEffects) -> None:
+    def wake(self, effects: StepEffects) -> None:
         """There are new holes in the logs."""
-        self._filling.wake(turn.now)
+        self._filling.wake(effects.now)
 
-    def fill(self, turn: StepEffects) -> None:
+    def fill(self, effects: StepEffects) -> None:
         """There are new holes in the logs: ask for what is missing."""
-        self._filling.wake(turn.now)
-        self.ask(turn)
+        self._filling.wake(effects.now)
+        self.ask(effects)
 
-    def await_lost(self, turn: StepEffects, tombstone: Entry) -> None:
+    def await_lost(self, effects: StepEffects, tombstone: Entry) -> None:
         """Ask for the entry behind a tombstone."""
         self.gaps.open_hole(tombstone.log_key, tombstone.seq, tombstone.seq + 1)
-        turn.when_durable(self.fill)
+        effects.when_durable(self.fill)
 
-    def fetch_back(self, turn: StepEffects, wanted: Sequence[LogRange]) -> None:
+    def fetch_back(self, effects: StepEffects, wanted: Sequence[LogRange]) -> None:
         """Fetch what a peer or a village's block needs and was deleted here.
 
         A peer may meet nobody else, and would have nothing of these logs any more. They go again
@@ -99,58 +99,58 @@ class Backfill(Component):
             return
         reopened = [self.gaps.reopen(each.log_key, each.start, each.end) for each in wanted]
         if any(reopened):
-            turn.when_durable(self.fill)
+            effects.when_durable(self.fill)
 
-    def ask(self, turn: StepEffects) -> None:
+    def ask(self, effects: StepEffects) -> None:
         """Ask for the next entries, if it is time to."""
-        ask = self._filling.turn(turn.now)
+        ask = self._filling.turn(effects.now)
         if ask is not None:
-            turn.send(ask[0], ask[1], control=False)
-        self._note_closed(turn)
+            effects.send(ask[0], ask[1], control=False)
+        self._note_closed(effects)
 
-    def _note_closed(self, turn: StepEffects) -> None:
+    def _note_closed(self, effects: StepEffects) -> None:
         """Logs are whole again: who searches reads them from their beginning."""
         for log_key in self._filling.closed:
             for cursor in self._cursors:
                 self._disk.stage(Space.LOCAL, cursor + log_key.to_bytes(), None)
-            turn.staged = True
+            effects.staged = True
         self._filling.closed.clear()
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Ask the next peer."""
-        if turn.due(self.deadline):
-            self.ask(turn)
+        if effects.due(self.deadline):
+            self.ask(effects)
 
-    def receive(self, turn: StepEffects, peer: bytes, answer: Bodies) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, answer: Bodies) -> None:
         """Store the entries that came; drop the peer if they are not what belongs there."""
         try:
-            entries = self._filling.hear(peer, answer, turn.now, self._erasures.kept)
+            entries = self._filling.hear(peer, answer, effects.now, self._erasures.kept)
         except DecodeError as error:
-            self._trust.shun(turn, peer)
-            turn.drop(peer, str(error))
+            self._trust.shun(effects, peer)
+            effects.drop(peer, str(error))
             return
-        turn.staged |= self._expiry.days is not None
-        self._filled(turn, entries, peer)
-        self.ask(turn)
+        effects.staged |= self._expiry.days is not None
+        self._filled(effects, entries, peer)
+        self.ask(effects)
 
-    def take(self, turn: StepEffects, raws: Sequence[bytes]) -> None:
+    def take(self, effects: StepEffects, raws: Sequence[bytes]) -> None:
         """Take from a stick what is awaited; the rest of it is others' business."""
         if self.gaps.holes:
             filled = self._filling.take(raws, self._erasures.kept)
             self.from_files += len(filled)
-            self._filled(turn, filled, None)
-            self._note_closed(turn)
+            self._filled(effects, filled, None)
+            self._note_closed(effects)
 
-    def _filled(self, turn: StepEffects, entries: list[Entry], peer: bytes | None) -> None:
+    def _filled(self, effects: StepEffects, entries: list[Entry], peer: bytes | None) -> None:
         """Entries were put in their places: all that follows from it."""
         if not entries:
             return
         self._erasures.coming(entries)
-        self._deferred_entries.found(turn)
-        turn.work = True
-        self._anchoring.soon(turn.now)
+        self._deferred_entries.found(effects)
+        effects.work = True
+        self._anchoring.soon(effects.now)
         told = events.EntriesStored(tuple(entries), peer)
         asked = [peer] if peer is not None else list(self._links)
-        turn.when_durable(lambda later: later.notify(told))
-        turn.when_durable(lambda later: self._erasures.stored(later, entries, asked))
-        turn.when_durable(self._anchoring.advance)
+        effects.when_durable(lambda later: later.notify(told))
+        effects.when_durable(lambda later: self._erasures.stored(later, entries, asked))
+        effects.when_durable(self._anchoring.advance)

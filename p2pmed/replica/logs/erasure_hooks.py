@@ -81,16 +81,18 @@ class Erasures(Component):
             if entry.is_blank and not self.covers(entry):
                 self.key_backfill.note(entry)
 
-    def stored(self, turn: StepEffects, entries: Sequence[Entry], peers: Iterable[bytes]) -> None:
+    def stored(
+        self, effects: StepEffects, entries: Sequence[Entry], peers: Iterable[bytes]
+    ) -> None:
         """They are durable: ask ``peers`` for the missing keys."""
         if any(entry.is_blank for entry in entries):
             for peer in peers:
-                self.key_backfill.met(turn, peer)
+                self.key_backfill.met(effects, peer)
 
-    def review(self, turn: StepEffects) -> None:
+    def review(self, effects: StepEffects) -> None:
         """Called after each step, in which blocks may have become final."""
 
-    def resume(self, turn: StepEffects) -> None:
+    def resume(self, effects: StepEffects) -> None:
         """Called before anything is served."""
 
 

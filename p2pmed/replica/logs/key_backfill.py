@@ -159,44 +159,44 @@ class KeyBackfill(Component):
         for row in _rows_of(entry):
             self._disk.stage(Space.LOCAL, row, None)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer for the missing keys."""
-        self.met(turn, up.peer)
+        self.met(effects, up.peer)
 
-    def met(self, turn: StepEffects, peer: bytes) -> None:
+    def met(self, effects: StepEffects, peer: bytes) -> None:
         """``peer`` may have what lacks: ask for it, from the first id on."""
         self._asked.pop(peer, None)
-        self._ask(turn, peer)
+        self._ask(effects, peer)
 
-    def _ask(self, turn: StepEffects, peer: bytes) -> None:
+    def _ask(self, effects: StepEffects, peer: bytes) -> None:
         start = LACKING + self._asked.get(peer, b"") + b"\x00" * (peer in self._asked)
         rows = self._disk.scan(Space.LOCAL, start, LACKING + b"\xff" * 33, limit=ASKED_MAX)
         if rows:
             ids = tuple(key[len(LACKING) :] for key, _ in rows)
             self._asked[peer] = ids[-1]
-            turn.send(peer, LooseAsk(ids=ids), control=False)
+            effects.send(peer, LooseAsk(ids=ids), control=False)
         else:
             self._asked.pop(peer, None)  # more from it would be unasked
 
-    def answer(self, turn: StepEffects, peer: bytes, ask: LooseAsk) -> None:
+    def answer(self, effects: StepEffects, peer: bytes, ask: LooseAsk) -> None:
         """Give what is here; nothing to a peer that asks all the time."""
-        since, count = self._answered.get(peer, (turn.now, 0))
-        if turn.now >= since + ANSWERS_MS:
-            since, count = turn.now, 0
+        since, count = self._answered.get(peer, (effects.now, 0))
+        if effects.now >= since + ANSWERS_MS:
+            since, count = effects.now, 0
         if count >= ANSWERS_MAX:
             return
         self._answered[peer] = (since, count + 1)
         found = [self._logs.find(name) for name in ask.ids]
         keys = tuple((entry.id, entry.loose) for entry in found if entry and entry.loose)
-        turn.send(peer, LooseKeys(keys=keys), control=False)
+        effects.send(peer, LooseKeys(keys=keys), control=False)
 
-    def take(self, turn: StepEffects, peer: bytes, message: LooseKeys) -> None:
+    def take(self, effects: StepEffects, peer: bytes, message: LooseKeys) -> None:
         """Put keys back where they lack, and ask on; one that does not fit is passed over."""
         if peer not in self._asked:
             return
         for name, key in message.keys:
-            turn.staged |= self.put_back(name, key)
-        self._ask(turn, peer)
+            effects.staged |= self.put_back(name, key)
+        self._ask(effects, peer)
 
     def forget(self, entries: Iterable[Entry]) -> None:
         """These were erased: nobody is asked for them."""
@@ -204,7 +204,7 @@ class KeyBackfill(Component):
             if self.lacks(entry):
                 self._unnote(entry)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """No channel to this peer any more."""
         self._answered.pop(peer, None)
         self._asked.pop(peer, None)

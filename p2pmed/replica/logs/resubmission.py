@@ -70,7 +70,7 @@ class Resubmission:
         self._heard = 0
         self._early: dict[bytes, Entry] = {}
 
-    def hear(self, turn: StepEffects, home: LocalLedger, final: SaidFinal) -> None:
+    def hear(self, effects: StepEffects, home: LocalLedger, final: SaidFinal) -> None:
         """A block is durable: something may have come too early, or what it lacks may be here."""
         if self._ledger != home.ledger:
             self._ledger, self._early = home.ledger, {}
@@ -85,7 +85,7 @@ class Resubmission:
         for entry in whole[:WRITTEN_MAX]:
             del self._early[entry.id]
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-                self._write_again(turn, entry)
+                self._write_again(effects, entry)
 
     def _recall(self, home: LocalLedger) -> None:
         """After a start or a snapshot: what was refused before."""
@@ -127,7 +127,7 @@ class Resubmission:
     def _copy(self, name: bytes) -> bytes | None:
         return self._disk.get(Space.LOCAL, _ROW + name)
 
-    def _write_again(self, turn: StepEffects, entry: Entry) -> None:
+    def _write_again(self, effects: StepEffects, entry: Entry) -> None:
         body, envelope = self._registry.body(entry), entry.envelope
         if body is None or entry.is_blank:
             return  # erased meanwhile
@@ -138,10 +138,10 @@ class Resubmission:
             refs=(entry.id, *refs)[:REFS_MAX] if len(refs) < REFS_MAX else refs,
             actor=envelope.actor,
         )
-        copy = self._write(turn, (draft,))[-1]
+        copy = self._write(effects, (draft,))[-1]
         self._disk.stage(Space.LOCAL, _ROW + entry.id, copy.id)
         self._disk.stage(Space.LOCAL, _ROW + copy.id, b"")
-        turn.staged = True
+        effects.staged = True
 
     def _renamed(self, value: Any) -> Any:
         """``value`` with the names of copies in the place of those that were written again."""

@@ -51,29 +51,29 @@ class Reviving(Component):
         self._admission, self._device_news, self._shared_logs = admission, device_news, shared_logs
         self.deadline: Instant | None = None
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """Look soon if a log is witnessed beyond its end, after the validators that come first."""
         home = self._ledgers.home
         if home is None or home.seat is None or not any(logs_to_revive(home.chain.state)):
             self.deadline = None
         elif self.deadline is None:
-            self.deadline = Instant(turn.now + self._ledgers.deferred_entries.pause_ms(home))
+            self.deadline = Instant(effects.now + self._ledgers.deferred_entries.pause_ms(home))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Name the entries."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self.deadline, home = None, self._ledgers.home
         if home is None or home.halted:
             return
-        self.deadline = Instant(turn.now + AGAIN_MS)
+        self.deadline = Instant(effects.now + AGAIN_MS)
         with suppress(*REQUEST_ERRORS, OutOfReach, CorruptRow):
             logs = logs_to_revive(home.chain.state)
             found = {e.id: e.envelope.hlc for each in logs for e in self._candidates(home, *each)}
             ids = sorted(found, key=lambda name: (found[name], name))
             for at in range(0, len(ids), REFS_MAX):
                 draft = Draft(body=EntryResume(), refs=tuple(ids[at : at + REFS_MAX]))
-                self._admission.write(turn, (draft,))
+                self._admission.write(effects, (draft,))
             self.deadline = self.deadline if ids else None
 
     def _candidates(self, home: LocalLedger, log_key: LogKey, start: int, end: int) -> list[Entry]:

@@ -77,17 +77,17 @@ class Witnessing(Component):
                 key = _CAME + log_key.to_bytes() + seq.to_bytes(8)
                 self._disk.stage(Space.LOCAL, key, max(0, now_ms).to_bytes(8))
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """Look after a revocation, a start, or a change of the rules."""
         home = self._ledgers.home
         is_news = any(entry.kind == "credential.revoke" for entry, _ in final.judged)
         if home and (is_news or home.chain.rules != self._looked_under):
             self._looked_under = home.chain.rules
-            self.deadline = earliest(self.deadline, turn.now)
+            self.deadline = earliest(self.deadline, effects.now)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """State each end that the revoker may not have."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self.deadline = None
         home = self._ledgers.home
@@ -96,7 +96,7 @@ class Witnessing(Component):
         if has_copies(registry_under(self._registry, home.chain.rules)):
             with suppress(*REQUEST_ERRORS, OutOfReach, CorruptRow):  # the next start tries again
                 for log_key, end in list(self._unstated()):
-                    self._state_end(turn, log_key, end)
+                    self._state_end(effects, log_key, end)
 
     def _unstated(self) -> Iterator[tuple[LogKey, int]]:
         assert self._ledgers.home is not None
@@ -110,14 +110,14 @@ class Witnessing(Component):
                 if end > int.from_bytes(self._disk.get(Space.LOCAL, _said(log.key)) or b""):
                     yield log.key, end
 
-    def _state_end(self, turn: StepEffects, log_key: LogKey, end: int) -> None:
+    def _state_end(self, effects: StepEffects, log_key: LogKey, end: int) -> None:
         start = max(self._anchoring.revocation_cutoffs.held_by_revoker(log_key), end - READ_MAX)
         steps = self._steps(log_key, self._logs.entries(log_key, start, end))
         if steps and (last := self._logs.id_at(log_key, steps[-1].end - 1)):
             body = LogWitness(log_key.author, log_key.incarnation, steps)
-            self._admission.write(turn, (Draft(body=body, refs=(last,)),))
+            self._admission.write(effects, (Draft(body=body, refs=(last,)),))
         self._disk.stage(Space.LOCAL, _said(log_key), end.to_bytes(8))
-        turn.staged = True
+        effects.staged = True
 
     def _steps(self, log_key: LogKey, entries: Iterable[Entry]) -> tuple[Received, ...]:
         """By when each entry had come; of too many, some count as late as the next."""

@@ -142,9 +142,9 @@ class Pruning(Component):
 
     # --- what is asked of this node -------------------------------------------------------------
 
-    def serve(self, turn: StepEffects, peer: bytes, ask: KeepAsk) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, ask: KeepAsk) -> None:
         """Tell a peer that is about to prune which of those entries are here."""
-        turn.send(peer, self.answer(ask), control=False)
+        effects.send(peer, self.answer(ask), control=False)
 
     def answer(self, ask: KeepAsk) -> Kept:
         """Which entries of a stretch are here: flushed, and with the loose key unless erased."""
@@ -163,7 +163,7 @@ class Pruning(Component):
             author=ask.author, incarnation=ask.incarnation, start=ask.start, held=bytes(held)
         )
 
-    def begin(self, turn: StepEffects, command: events.Prune) -> None:
+    def begin(self, effects: StepEffects, command: events.Prune) -> None:
         """Start a pass; answered at its end. Raises ``Conflict``."""
         home = self._ledgers.home
         if home is None or home.halted or home.chain.height == 0:
@@ -181,26 +181,26 @@ class Pruning(Component):
         disputed = frozenset(name for row in rows for name in (row.first, row.second))
         now_ms = max(home.chain.time_ms, 0 if command.copies else self._ledgers.time.wall_ms())
         self._pass = _Pass(command, now_ms, disputed, iter(self._logs))
-        self._begin_purge(turn, self._pass, home)
-        self.deadline = turn.now
+        self._begin_purge(effects, self._pass, home)
+        self.deadline = effects.now
 
-    def _begin_purge(self, turn: StepEffects, work: _Pass, home: LocalLedger) -> None:
+    def _begin_purge(self, effects: StepEffects, work: _Pass, home: LocalLedger) -> None:
         """Count ages from the purge, and empty Raft's log, whose blocks have what calls wrote."""
         if work.command.purged_ms:
             work.now_ms = work.command.purged_ms
-            home.run(turn, Compact(home.chain.height))
+            home.run(effects, Compact(home.chain.height))
 
     # --- a pass -----------------------------------------------------------------------------------
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Go on: with the next stretch, or without those who did not answer."""
-        if self._pass is not None and turn.due(self.deadline):
+        if self._pass is not None and effects.due(self.deadline):
             try:
-                self._go(turn, self._pass)
+                self._go(effects, self._pass)
             except OutOfReach:  # the next pass goes on
-                self._end(turn, self._pass)
+                self._end(effects, self._pass)
 
-    def receive(self, turn: StepEffects, peer: bytes, answer: Kept) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, answer: Kept) -> None:
         """A keeper says what it has; what was not asked for is forgotten."""
         work = self._pass
         if work is None or work.log_key is None or not work.chosen or peer not in work.asked:
@@ -209,23 +209,23 @@ class Pruning(Component):
         if (log_key, answer.start) == (work.log_key.key, work.next_seq):
             work.asked[peer] = answer.held
             if all(held is not None for held in work.asked.values()):
-                self._go(turn, work)
+                self._go(effects, work)
 
-    def _go(self, turn: StepEffects, work: _Pass) -> None:
+    def _go(self, effects: StepEffects, work: _Pass) -> None:
         home = self._ledgers.home
         if home is None or home.halted:
-            self._end(turn, work)
+            self._end(effects, work)
             return
         if work.chosen:
-            self._let_go(turn, work, home)
+            self._let_go(effects, work, home)
             work.next_seq += BATCH_ENTRIES_MAX
             work.chosen, work.asked = [], {}
         end = 0 if work.log_key is None else home.chain.ordered_next(work.log_key.key) - 1
         if work.next_seq >= end:
             work.log_key, work.next_seq = next(work.author_logs, None), 1
-            self.deadline = turn.now
+            self.deadline = effects.now
             if work.log_key is None:
-                self._spare(turn, work, home)
+                self._spare(effects, work, home)
             return
         assert work.log_key is not None
         stop = min(end, work.next_seq + BATCH_ENTRIES_MAX)
@@ -242,11 +242,11 @@ class Pruning(Component):
                 work.chosen.append(entry)
         if not work.chosen:
             work.next_seq = stop
-            self.deadline = turn.now
+            self.deadline = effects.now
             return
-        self._ask(turn, work, home)
+        self._ask(effects, work, home)
 
-    def _ask(self, turn: StepEffects, work: _Pass, home: LocalLedger) -> None:
+    def _ask(self, effects: StepEffects, work: _Pass, home: LocalLedger) -> None:
         """Ask the keepers of what was chosen; without them, only count."""
         assert work.log_key is not None
         copies = work.command.copies
@@ -257,8 +257,8 @@ class Pruning(Component):
         key = work.log_key.key
         ask = KeepAsk(author=key.author, incarnation=key.incarnation, start=work.next_seq)
         for peer in work.asked:
-            turn.send(peer, ask, control=False)
-        self.deadline = Instant(turn.now + ASK_MS) if work.asked else turn.now
+            effects.send(peer, ask, control=False)
+        self.deadline = Instant(effects.now + ASK_MS) if work.asked else effects.now
 
     def _age_ms(self, entry: Entry, work: _Pass, home: LocalLedger) -> int:
         """Since it became final; negative if it has not, or in a block from the future."""
@@ -289,7 +289,7 @@ class Pruning(Component):
         ledger, height = self._ledgers.migration.first_block(home, entry, height)
         return (ledger, height) if height else None
 
-    def _let_go(self, turn: StepEffects, work: _Pass, home: LocalLedger) -> None:
+    def _let_go(self, effects: StepEffects, work: _Pass, home: LocalLedger) -> None:
         """Leave stubs for the chosen entries whose keepers all have them."""
         for entry in work.chosen:
             place = entry.seq - work.next_seq
@@ -301,7 +301,7 @@ class Pruning(Component):
                 work.size += len(entry.raw)
             elif safe and self._note_order(home, entry):
                 work.size += self._gaps.prune(entry)
-                turn.staged = True
+                effects.staged = True
             else:
                 continue
             work.count += 1
@@ -322,7 +322,7 @@ class Pruning(Component):
             self._disk.stage(Space.ORDER, key, codec.encode(ordering))
         return True
 
-    def _spare(self, turn: StepEffects, work: _Pass, home: LocalLedger) -> None:
+    def _spare(self, effects: StepEffects, work: _Pass, home: LocalLedger) -> None:
         """Logs are done: drop what proves old blocks twice, a stretch at a time."""
         freed = None
         if not work.command.dry:
@@ -331,12 +331,12 @@ class Pruning(Component):
             each = (spare_proofs(self._disk, ledger, height) for ledger, height in line)
             freed = next((size for size in each if size is not None), None)
         if freed is None:
-            self._end(turn, work)
+            self._end(effects, work)
         else:
             work.size += freed
-            turn.staged = True
+            effects.staged = True
 
-    def _end(self, turn: StepEffects, work: _Pass) -> None:
+    def _end(self, effects: StepEffects, work: _Pass) -> None:
         self._pass = self.deadline = None
         reply = events.Reply(work.command.request, count=work.count, size=work.size)
-        turn.when_durable(lambda later: later.effects.append(reply))
+        effects.when_durable(lambda later: later.effects.append(reply))

@@ -113,26 +113,26 @@ class Scrubbing(Component):
         self.found = 0
         """Rotten entries since the start."""
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Read some entries, or rows of a ledger."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         if not self._author_logs and not self._parts:
             self._author_logs, self._seq = list(self._logs), 0
             self._parts, self._key = list(SWEPT), b""
-            turn.staged |= forget_repaired(self._disk, self._ledgers.time.wall_ms())
+            effects.staged |= forget_repaired(self._disk, self._ledgers.time.wall_ms())
             self._awaited = self._wanted_blocks()
             for key in list(self._awaited)[-BLOCKS:]:
-                self._set_aside(turn, CorruptRow(Space.BLOCK.name, key))
+                self._set_aside(effects, CorruptRow(Space.BLOCK.name, key))
         while not self._author_logs and self._parts:
-            self._sweep(turn)
+            self._sweep(effects)
             if self._key:  # a whole page; the ends of spaces are short
                 break
         left = ENTRIES
         while self._author_logs and left > 0:
             author_log = self._author_logs[0]
             if self._seq < author_log.durable_next:
-                left -= 1 + self._look(turn, author_log, self._seq) // ENTRY_BYTES
+                left -= 1 + self._look(effects, author_log, self._seq) // ENTRY_BYTES
                 self._seq += 1
             if self._seq >= author_log.durable_next:
                 self._author_logs.pop(0)
@@ -142,12 +142,12 @@ class Scrubbing(Component):
             pause_ms = SOON_MS if self._left else ROUND_MS
             self._pace_ms = FIRST_MS if self._left else LATER_MS
             self._left = False
-        self.deadline = Instant(turn.now + pause_ms)
+        self.deadline = Instant(effects.now + pause_ms)
 
     def _wanted_blocks(self) -> dict[bytes, None]:
         return {key: None for space, key in wanted_rows(self._disk) if space is Space.BLOCK}
 
-    def _sweep(self, turn: StepEffects) -> None:
+    def _sweep(self, effects: StepEffects) -> None:
         """Read a page of a space."""
         space, start, end = self._parts[0], self._key, b"\xff" * 512
         is_long = space is Space.BLOCK or (space is Space.STATE and is_bulky(space, start))
@@ -155,14 +155,14 @@ class Scrubbing(Component):
         try:
             rows = self._near.scan(space, start, end, limit=limit)
         except CorruptRow as rotten:
-            self.quarantine(turn, rotten)
+            self.quarantine(effects, rotten)
             self._key = rotten.key + b"\x00"
             return
         self._key = rows[-1][0] + b"\x00" if len(rows) == limit else b""
         if not self._key:
             self._parts.pop(0)
 
-    def _look(self, turn: StepEffects, author_log: AuthorLog, seq: int) -> int:
+    def _look(self, effects: StepEffects, author_log: AuthorLog, seq: int) -> int:
         """Check one entry, and return how many bytes were read."""
         place = place_of(author_log.number, seq)
         try:
@@ -174,7 +174,7 @@ class Scrubbing(Component):
                 return 0
             raw = None
         if raw is None:
-            self.quarantine(turn, CorruptRow(Space.ENTRY.name, place))
+            self.quarantine(effects, CorruptRow(Space.ENTRY.name, place))
             return 0
         snapshots = self._snapshots
         start, end = snapshots.gaps.holes.get(author_log.key, (0, 0))
@@ -182,35 +182,35 @@ class Scrubbing(Component):
             snapshots.gaps.open_hole(
                 author_log.key, seq, seq + 1
             )  # it lacks, and nobody asks for it
-            turn.when_durable(snapshots.backfill.fill)
+            effects.when_durable(snapshots.backfill.fill)
         return len(raw)
 
-    def quarantine(self, turn: StepEffects, rotten: CorruptRow) -> bool:
+    def quarantine(self, effects: StepEffects, rotten: CorruptRow) -> bool:
         """Ask for a rotten entry again; ``False`` if it is a row that nothing goes on without."""
         if rotten.space != Space.ENTRY.name:
-            return self._set_aside(turn, rotten)
+            return self._set_aside(effects, rotten)
         number, seq = int.from_bytes(rotten.key[:4], "big"), int.from_bytes(rotten.key[4:], "big")
         author_log = next((each for each in self._logs if each.number == number), None)
         if (
             author_log is None or seq >= author_log.next_seq
         ):  # its key is rotten; its place is found empty
             self._disk.stage(Space.ENTRY, rotten.key, None)
-            turn.staged = True
+            effects.staged = True
             return True
-        turn.staged |= note_damage(self._disk, Space.ENTRY, rotten.key)
+        effects.staged |= note_damage(self._disk, Space.ENTRY, rotten.key)
         name = self._name(author_log, seq)
         if name is None:
             self._left = True
             return True
         self.found += 1
-        turn.notify(events.Alarm("rotten_entry", (name,), "it is fetched from a peer"))
+        effects.notify(events.Alarm("rotten_entry", (name,), "it is fetched from a peer"))
         self._disk.stage(Space.ENTRY, rotten.key, make_stub(name, Why.AWAITED))
         self._snapshots.gaps.open_hole(author_log.key, seq, seq + 1)
-        turn.staged = True
-        turn.when_durable(self._snapshots.backfill.fill)
+        effects.staged = True
+        effects.when_durable(self._snapshots.backfill.fill)
         return True
 
-    def _set_aside(self, turn: StepEffects, rotten: CorruptRow) -> bool:
+    def _set_aside(self, effects: StepEffects, rotten: CorruptRow) -> bool:
         """A row that is no entry: tell of it, and ask for it if it is a block."""
         then = "it is made again when the node starts next"
         is_block = rotten.space == Space.BLOCK.name
@@ -220,21 +220,21 @@ class Scrubbing(Component):
             then = "it is fetched from a peer"
             self._awaited[rotten.key] = None
             for peer in self._links:
-                self._ask(turn, peer, rotten.key)
-        turn.staged |= note_damage(self._disk, Space[rotten.space], rotten.key)
-        turn.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
+                self._ask(effects, peer, rotten.key)
+        effects.staged |= note_damage(self._disk, Space[rotten.space], rotten.key)
+        effects.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
         return is_block  # whoever needs an old block has other peers
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer for rotten blocks: after a start they are found before any link is up."""
         for key in list(self._awaited)[-BLOCKS:]:
-            self._ask(turn, up.peer, key)
+            self._ask(effects, up.peer, key)
 
-    def _ask(self, turn: StepEffects, peer: bytes, key: bytes) -> None:
+    def _ask(self, effects: StepEffects, peer: bytes, key: bytes) -> None:
         ledger, height = key[:32], int.from_bytes(key[32:], "big")
-        turn.send(peer, ChainAsk(ledger=ledger, height=height - 1), control=False)
+        effects.send(peer, ChainAsk(ledger=ledger, height=height - 1), control=False)
 
-    def take_blocks(self, turn: StepEffects, ledger: bytes, blocks: Sequence[bytes]) -> None:
+    def take_blocks(self, effects: StepEffects, ledger: bytes, blocks: Sequence[bytes]) -> None:
         """Put blocks back that rotted; what does not hold is for ``Chains`` to blame.
 
         The highest first, which vouches for the one below it; also those that nobody has read yet.
@@ -249,8 +249,8 @@ class Scrubbing(Component):
                 if is_lost and self._chains.put_back(ledger, stored):
                     self._awaited.pop(key, None)
                     self._village_blocks.index(ledger, stored.block.header.height)
-                    self._anchoring.moved(ledger, turn.now)
-                    turn.staged = turn.work = True
+                    self._anchoring.moved(ledger, effects.now)
+                    effects.staged = effects.work = True
             except CorruptRow:
                 continue
             except DecodeError, CredentialError:

@@ -166,15 +166,15 @@ class Snapshots(Component):
             return self._again_at
         return self._look_at
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Let each core act that is due."""
-        if turn.due(self.giving.deadline):
-            self.giving.on_deadline(turn.now)
-        if turn.due(self._look_due):
+        if effects.due(self.giving.deadline):
+            self.giving.on_deadline(effects.now)
+        if effects.due(self._look_due):
             self._look_at = None
-            self.look(turn)
-        if self.joining is not None and turn.due(self.joining.deadline):
-            self._join(turn)
+            self.look(effects)
+        if self.joining is not None and effects.due(self.joining.deadline):
+            self._join(effects)
 
     @property
     def is_placing(self) -> bool:
@@ -185,64 +185,66 @@ class Snapshots(Component):
         """Whether a snapshot is being placed, or peers are asked for what it left out."""
         return self.is_placing or self.backfill.is_busy(now)
 
-    def start(self, turn: StepEffects) -> None:
+    def start(self, effects: StepEffects) -> None:
         """Go on with a state that was being put in place when the node was switched off."""
         home = self._ledgers.home
         if home is not None and home.halted == PLACING:
-            self._place(turn)
+            self._place(effects)
 
     # --- peers ------------------------------------------------------------------------------
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A channel to a peer opened."""
         if self.joining is not None:
             self.joining.up(up.peer)
-            self._join(turn)
+            self._join(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It is gone."""
         if self.joining is not None:
             self.joining.down(peer)
-            self._join(turn)
+            self._join(effects)
 
     def serve(
-        self, turn: StepEffects, peer: bytes, ask: OutlineAsk | PartAsk | OrderAsk | BodyAsk
+        self, effects: StepEffects, peer: bytes, ask: OutlineAsk | PartAsk | OrderAsk | BodyAsk
     ) -> None:
         """Send the piece of a snapshot that a peer asks for."""
-        turn.send(peer, self.giving.answer(ask, turn.now, peer), control=False)
+        effects.send(peer, self.giving.answer(ask, effects.now, peer), control=False)
 
-    def receive(self, turn: StepEffects, peer: bytes, message: Outline | PartRows | Orders) -> None:
+    def receive(
+        self, effects: StepEffects, peer: bytes, message: Outline | PartRows | Orders
+    ) -> None:
         """Take a piece of the snapshot that this node is fetching."""
         if self.joining is not None:
             try:
-                self.joining.hear(peer, message, turn.now)
+                self.joining.hear(peer, message, effects.now)
             except Blame as blame:
-                self._drop(turn, blame.peer, str(blame))
+                self._drop(effects, blame.peer, str(blame))
             except Forked:
-                self._give_up(turn)
-                self._again_at = Instant(turn.now + STUCK_MS)
-            turn.staged = True
-            self._join(turn)
+                self._give_up(effects)
+                self._again_at = Instant(effects.now + STUCK_MS)
+            effects.staged = True
+            self._join(effects)
 
-    def _drop(self, turn: StepEffects, peer: bytes, reason: str) -> None:
+    def _drop(self, effects: StepEffects, peer: bytes, reason: str) -> None:
         if peer in self._links:
-            self._trust.shun(turn, peer)
-            turn.drop(peer, reason)
+            self._trust.shun(effects, peer)
+            effects.drop(peer, reason)
 
     # --- joining ----------------------------------------------------------------------------
 
-    def _lacks_deleted(self, turn: StepEffects, home: LocalLedger) -> bool:
+    def _lacks_deleted(self, effects: StepEffects, home: LocalLedger) -> bool:
         """Whether the next block's entries may be on no node any more."""
         progress, (before, since) = (home.chain.height, self._logs.grown), self._fed
-        if progress != before or turn.now - self._fed_looked > STARVED_MS // 2:
-            self._fed = progress, (since := turn.now)  # also if it has only now fallen behind
-        self._fed_looked = turn.now
+        if progress != before or effects.now - self._fed_looked > STARVED_MS // 2:
+            self._fed = progress, (since := effects.now)  # also if it has only now fallen behind
+        self._fed_looked = effects.now
         is_new_county = home.chain.height < NEWCOMER_BLOCKS and is_following_county(self._roles())
         patience_ms = NEW_COUNTY_STARVED_MS if is_new_county else STARVED_MS
-        is_starved = self._has_machines and turn.now - since >= patience_ms
+        is_starved = self._has_machines and effects.now - since >= patience_ms
         return is_starved or self.expiry.has_block_passed(home.proven.following())
 
-    def look(self, turn: StepEffects) -> None:
+    def look(self, effects: StepEffects) -> None:
         """Peers told their heights: begin with a snapshot if this node is far behind."""
         home = self._ledgers.home
         if (
@@ -253,37 +255,37 @@ class Snapshots(Component):
         ):
             return  # while it rests, it executes what it has
         if self.joining is not None:
-            self._look_further(turn, home)
+            self._look_further(effects, home)
             return
         again_at = self._again_at if home.is_astray else max(self._again_at, self._vain_until)
-        if turn.now < again_at:
+        if effects.now < again_at:
             if self.expiry.days is not None:
                 self._look_at = again_at
             return
-        self._again_at = Instant(turn.now + LOOK_MS)
+        self._again_at = Instant(effects.now + LOOK_MS)
         if getattr(self._disk, "low", False):
             return  # a full disk has no room for a second state
         height = home.chain.height
         if self._moved is None or self._moved[0] != height:
-            self._moved = height, turn.now
+            self._moved = height, effects.now
         line = self._ledgers.succession.line(home)
         behind = sum(self._chains.claimed(ledger) for ledger, _ in line) - height
-        stuck = behind > 0 and turn.now - self._moved[1] >= STUCK_MS
+        stuck = behind > 0 and effects.now - self._moved[1] >= STUCK_MS
         if behind > 0 and self.expiry.days is not None:
-            stuck = stuck or self._lacks_deleted(turn, home)
+            stuck = stuck or self._lacks_deleted(effects, home)
             self._look_at = self._again_at
         if home.halted:  # only the successor's state leads on, once it has a block
             if self._chains.claimed(line[-1][0]):
-                self._begin(turn, home, line)
+                self._begin(effects, home, line)
             return
         carried = home.proven.carried - height if self._links else 0
         is_new = self._has_machines and height < NEWCOMER_BLOCKS <= max(behind, carried)
         if behind >= self.blocks_behind or stuck or is_new or home.is_astray:
             if is_new:
                 home.proven.carried = height  # ``resume`` takes them up if no snapshot comes
-            self._begin(turn, home, line)
+            self._begin(effects, home, line)
         elif behind <= 0 and self._litter:
-            self._sweep(turn)
+            self._sweep(effects)
 
     def _is_halted(self, home: LocalLedger) -> bool:
         """Unknown rules do not count if the ledger has a successor; newer ones keep a state."""
@@ -294,20 +296,20 @@ class Snapshots(Component):
             return True
         return bool(home.chain.height) and self._ledgers.machine.under(last.genesis.rules) is None
 
-    def _begin(self, turn: StepEffects, home: LocalLedger, line: Line) -> None:
+    def _begin(self, effects: StepEffects, home: LocalLedger, line: Line) -> None:
         """Ask for the state of the last ledger of ``line``."""
-        gathered = self.gather(turn, home, line)
+        gathered = self.gather(effects, home, line)
         executed = home.chain.height if len(line) == 1 else 0
         self.joining = Joining(gathered, executed, is_astray=home.is_astray)
         for peer in self._links:
             self.joining.up(peer)
-        self._join(turn)
+        self._join(effects)
 
-    def gather(self, turn: StepEffects, home: LocalLedger, line: Line) -> Gathering:
+    def gather(self, effects: StepEffects, home: LocalLedger, line: Line) -> Gathering:
         """What the state of the last ledger of ``line`` is gathered in, by whoever calls."""
         self.joining = None  # what it gathered is on the disk
         self._chains.home = None  # blocks are carried now: kept, and not executed one by one
-        turn.staged = True
+        effects.staged = True
         return Gathering(
             disk=self._disk,
             logs=self._logs,
@@ -317,14 +319,14 @@ class Snapshots(Component):
             executed=home.chain.height,
         )
 
-    def _look_further(self, turn: StepEffects, home: LocalLedger) -> None:
+    def _look_further(self, effects: StepEffects, home: LocalLedger) -> None:
         """The home's last blocks came meanwhile, and tell that it has a successor."""
         assert self.joining is not None
         known, line = self.joining.gathered.line, self._ledgers.succession.line(home)
         if line[0][0] == known[0][0] and line[-1][0] != known[-1][0]:
-            self._begin(turn, home, line)
+            self._begin(effects, home, line)
 
-    def _join(self, turn: StepEffects) -> None:
+    def _join(self, effects: StepEffects) -> None:
         """Ask on; put the state in place when it is proven."""
         joining, home = self.joining, self._ledgers.home
         if joining is None or home is None:
@@ -333,26 +335,26 @@ class Snapshots(Component):
         moved = home.ledger != state.line[0][0]  # into a successor, meanwhile
         overtaken = home.ledger == state.ledger and 0 < state.height <= home.chain.height
         if moved or self._is_halted(home) or overtaken:
-            self._give_up(turn)
+            self._give_up(effects)
             return
         more = self._chains.claimed(home.ledger) > self._chains.height(home.ledger)
         if joining.is_vain and not (more and self._ledgers.succession.is_open(home)):
-            self._give_up(turn)
-            self._again_at = Instant(turn.now + 4 * LOOK_MS)
-            self._vain_until = Instant(0 if home.is_astray else turn.now + HOLD_MS)
+            self._give_up(effects)
+            self._again_at = Instant(effects.now + 4 * LOOK_MS)
+            self._vain_until = Instant(0 if home.is_astray else effects.now + HOLD_MS)
             return
         try:
             total = joining.proven()
         except Blame as blame:
-            self._drop(turn, blame.peer, str(blame))
+            self._drop(effects, blame.peer, str(blame))
             total = None
         if total is None:
-            for peer, ask in joining.turn(turn.now):
-                turn.send(peer, ask, control=False)
+            for peer, ask in joining.turn(effects.now):
+                effects.send(peer, ask, control=False)
             return
-        self.put(turn, state, total)
+        self.put(effects, state, total)
 
-    def put(self, turn: StepEffects, state: Gathering, total: lthash.StateHash) -> None:
+    def put(self, effects: StepEffects, state: Gathering, total: lthash.StateHash) -> None:
         """Put a proven state in the place of the old one."""
         home = self._ledgers.home
         assert home is not None  # its own state was compared with what came
@@ -360,16 +362,16 @@ class Snapshots(Component):
         self.joining = None
         home.retire(PLACING)
         self._ledgers.overlay = self._ledgers.make_overlay()
-        self._place(turn)
+        self._place(effects)
 
-    def _give_up(self, turn: StepEffects) -> None:
+    def _give_up(self, effects: StepEffects) -> None:
         """Go on the ordinary way."""
         if self.joining is not None:
             self.joining.gathered.forget()
             self.joining = None
-            self.resume(turn)
+            self.resume(effects)
 
-    def resume(self, turn: StepEffects) -> None:
+    def resume(self, effects: StepEffects) -> None:
         """Execute blocks again, also those that were carried meanwhile."""
         home = self._ledgers.home
         if home is None:
@@ -378,29 +380,29 @@ class Snapshots(Component):
         self._moved = None
         self._chains.home = None if home.halted == OTHER_RULES else home.ledger
         home.proven.carried = carried_height(self._disk, home.ledger)
-        turn.staged = turn.work = True
+        effects.staged = effects.work = True
 
-    def _sweep(self, turn: StepEffects) -> None:
+    def _sweep(self, effects: StepEffects) -> None:
         """Delete parts that nobody needs any more, some at a time."""
         rows = self._disk.scan(Space.PART, b"", b"\xff" * 33, limit=16)
         for key, _ in rows:
             self._disk.stage(Space.PART, key, None)
         self._litter = bool(rows)
-        turn.staged = turn.staged or self._litter
+        effects.staged = effects.staged or self._litter
 
     # --- placing ----------------------------------------------------------------------------
 
-    def _place(self, turn: StepEffects) -> None:
+    def _place(self, effects: StepEffects) -> None:
         self._chains.home = None
         self._placing = Placing(self._disk, self._logs, self.gaps)
-        turn.when_durable(self._place_on)
+        effects.when_durable(self._place_on)
 
-    def _place_on(self, turn: StepEffects) -> None:
+    def _place_on(self, effects: StepEffects) -> None:
         """Stage the next parts, or the end, when the last ones are on the disk."""
         placing = self._placing
         assert placing is not None
         if placing.slice():
-            turn.when_durable(self._place_on)
+            effects.when_durable(self._place_on)
             return
         grown = placing.finish()
         self._litter = True
@@ -409,10 +411,10 @@ class Snapshots(Component):
         assert founding is not None  # its blocks vouched for the state
         if old.ledger != placing.ledger:
             self._disk.stage(Space.META, HOME, placing.ledger)
-            turn.when_durable(self._tell_moved)
+            effects.when_durable(self._tell_moved)
         self._ledgers.live_in(founding)
         self._forget_epochs()
-        turn.when_durable(lambda later: self._live(later, placing, grown))
+        effects.when_durable(lambda later: self._live(later, placing, grown))
 
     def _forget_epochs(self) -> None:
         """Rows and vote keys of epochs that are over go; of this one every vote stays."""
@@ -422,13 +424,15 @@ class Snapshots(Component):
             if (epoch := home.chain.epochs.numbered(number)) is not None:
                 home.forget(epoch)
 
-    def _tell_moved(self, turn: StepEffects) -> None:
+    def _tell_moved(self, effects: StepEffects) -> None:
         home = self._ledgers.home
         assert home is not None
-        turn.notify(events.LedgerFounded(home.ledger, home.seat))
-        self._ledgers.validators.arrive(turn)
+        effects.notify(events.LedgerFounded(home.ledger, home.seat))
+        self._ledgers.validators.arrive(effects)
 
-    def _live(self, turn: StepEffects, placing: Placing, grown: list[tuple[LogKey, int]]) -> None:
+    def _live(
+        self, effects: StepEffects, placing: Placing, grown: list[tuple[LogKey, int]]
+    ) -> None:
         """The new state is durable: tell where the logs go on, and execute the tail."""
         self._placing = None
         home = self._ledgers.home
@@ -436,10 +440,10 @@ class Snapshots(Component):
         for log_key, next_seq in grown:
             self._logs.settle(log_key, next_seq)
         if grown:
-            turn.grown.append(Grew(tuple(grown), (), None))
-        turn.notify(events.SnapshotPlaced(home.ledger, placing.height))
-        turn.work = True
-        self.backfill.wake(turn)
-        self._ledgers.restart.soon(turn)  # in a successor, calls wait until it has looked
-        self._ledgers.migration.soon(turn)  # the state may be the last of a merged ledger
-        self._trust.review(turn, self._links)  # revocations came with the state
+            effects.grown.append(Grew(tuple(grown), (), None))
+        effects.notify(events.SnapshotPlaced(home.ledger, placing.height))
+        effects.work = True
+        self.backfill.wake(effects)
+        self._ledgers.restart.soon(effects)  # in a successor, calls wait until it has looked
+        self._ledgers.migration.soon(effects)  # the state may be the last of a merged ledger
+        self._trust.review(effects, self._links)  # revocations came with the state

@@ -69,17 +69,17 @@ class StateImport(Component):
             return False
         return home.ledger != ledger or home.chain.height < height
 
-    def touch(self, turn: StepEffects) -> None:
+    def touch(self, effects: StepEffects) -> None:
         """Something else of the file came."""
         if self.gathered is not None:
-            self.deadline = Instant(turn.now + SILENT_MS)
+            self.deadline = Instant(effects.now + SILENT_MS)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Whoever read the file is gone."""
-        if turn.due(self.deadline):
-            self._leave(turn)
+        if effects.due(self.deadline):
+            self._leave(effects)
 
-    def take(self, turn: StepEffects, command: events.ImportState) -> None:
+    def take(self, effects: StepEffects, command: events.ImportState) -> None:
         """Parts and orderings, or the word that no more come.
 
         Answered with how many of them have to come again, after others of the same file.
@@ -89,28 +89,28 @@ class StateImport(Component):
         try:
             for frame in command.frames:
                 if isinstance(frame, StateFrame):
-                    waiting += not self._take_part(turn, frame, needed=command.needed)
+                    waiting += not self._take_part(effects, frame, needed=command.needed)
                 elif self.gathered is not None:
                     waiting += not self.gathered.lay(frame.ledger, frame.orders)
-            self._prove(turn)
+            self._prove(effects)
         except Forked:
             error = LocalProtocolError("a log that is here is not the one that the ledger ordered")
         except (*REQUEST_ERRORS, DecodeError, CredentialError) as fault:
             error = fault
         if error is not None or not command.frames:
-            self._leave(turn)
-        self.touch(turn)
-        self._reply(turn, command.request, waiting, error)
+            self._leave(effects)
+        self.touch(effects)
+        self._reply(effects, command.request, waiting, error)
 
     @staticmethod
-    def _reply(turn: StepEffects, request: int, count: int, error: P2pmedError | None) -> None:
+    def _reply(effects: StepEffects, request: int, count: int, error: P2pmedError | None) -> None:
         reply = events.Reply(request, count=count, error=error)
-        turn.when_durable(lambda later: later.effects.append(reply))
+        effects.when_durable(lambda later: later.effects.append(reply))
 
-    def _take_part(self, turn: StepEffects, frame: StateFrame, *, needed: bool) -> bool:
+    def _take_part(self, effects: StepEffects, frame: StateFrame, *, needed: bool) -> bool:
         """Whether the part goes on where the last one ended, or is not wanted at all."""
         if not frame.start:
-            self._begin(turn, frame, needed=needed)
+            self._begin(effects, frame, needed=needed)
         state = self.gathered
         if state is None or state.ledger != frame.ledger or state.following is None:
             return True
@@ -121,13 +121,13 @@ class StateImport(Component):
         state.keep(part.hash, frame.part)
         return True
 
-    def _begin(self, turn: StepEffects, frame: StateFrame, *, needed: bool) -> None:
+    def _begin(self, effects: StepEffects, frame: StateFrame, *, needed: bool) -> None:
         """Gather the state whose first part this is, if it is of use."""
         home = self._ledgers.home
         if self.gathered is None and home is not None and not home.halted:
             line = self._line(home, frame)
             if line and (needed or self._is_far(home, line, frame.height)):
-                self.gathered = self._snapshots.gather(turn, home, line)
+                self.gathered = self._snapshots.gather(effects, home, line)
                 self._left_out = b"", 0
             elif line:
                 self._left_out = frame.ledger, frame.height
@@ -151,7 +151,7 @@ class StateImport(Component):
         behind = height + sum(end for _, end in line) - home.chain.height
         return home.chain.height == 0 or behind >= self._snapshots.blocks_behind
 
-    def _prove(self, turn: StepEffects) -> None:
+    def _prove(self, effects: StepEffects) -> None:
         """Put the state in place if all of it is here. Raises ``CredentialError``."""
         state, home = self.gathered, self._ledgers.home
         total = state.proven() if state is not None else None
@@ -164,12 +164,12 @@ class StateImport(Component):
             )
         self.gathered = self.deadline = None
         self.height = state.height
-        self._snapshots.put(turn, state, total)
+        self._snapshots.put(effects, state, total)
 
-    def _leave(self, turn: StepEffects) -> None:
+    def _leave(self, effects: StepEffects) -> None:
         """Go on with blocks, as far as what they order is here."""
         if self.gathered is not None:
             self.gathered.forget()
             self.gathered = None
-            self._snapshots.resume(turn)
+            self._snapshots.resume(effects)
         self.deadline = None

@@ -161,13 +161,13 @@ class Bootstrap(Component):
             return None
         return earliest(self._sight_at, self.formation.deadline)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Look who is in sight, and let the founding core act on time."""
-        if turn.due(self._sight_at):
+        if effects.due(self._sight_at):
             self._sight_at = None
-            self.look(turn)
-        if turn.due(self.formation.deadline):
-            self._form(turn, DeadlineReached())
+            self.look(effects)
+        if effects.due(self.formation.deadline):
+            self._form(effects, DeadlineReached())
 
     def settled(self) -> int | None:
         """There is a home, and nothing to found any more; returns the request that awaits it."""
@@ -179,17 +179,17 @@ class Bootstrap(Component):
 
     # --- who is in sight --------------------------------------------------------------------
 
-    def look(self, turn: StepEffects) -> None:
+    def look(self, effects: StepEffects) -> None:
         """Tell the founding core who is in sight, if it may still found."""
         if self._ledgers.home is not None:
             if self.formation.proposes:  # a successor of it
-                self._look(turn)
+                self._look(effects)
         else:
-            self._look(turn)
+            self._look(effects)
             if self._links or self.formation.offers() != self._kept:
-                self._sight_at = Instant(turn.now + SIGHT_MS)
+                self._sight_at = Instant(effects.now + SIGHT_MS)
 
-    def _look(self, turn: StepEffects) -> None:
+    def _look(self, effects: StepEffects) -> None:
         home = self._ledgers.home
         self.formation.survives = None
         if home is not None:  # a successor may follow it
@@ -217,7 +217,7 @@ class Bootstrap(Component):
                     free=home is not None or node not in seated,
                 )
             )
-        self._form(turn, formation.Neighbours(tuple(nodes)))
+        self._form(effects, formation.Neighbours(tuple(nodes)))
 
     def _vote_key_of(self, node: bytes, opening: LogOpen) -> bytes:
         """A key that no epoch of the home ledger has used."""
@@ -227,22 +227,22 @@ class Bootstrap(Component):
 
     # --- founding ---------------------------------------------------------------------------
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A candidate may have come into sight."""
-        self.look(turn)
+        self.look(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """A candidate may have gone."""
-        self.look(turn)
+        self.look(effects)
 
-    def receive(self, turn: StepEffects, peer: bytes, message: FormationMessage) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, message: FormationMessage) -> None:
         """A peer's word on a founding."""
         if self._ledgers.home is not None:
-            self._look(turn)
-        self._form(turn, formation.FromFounder(peer, message))
+            self._look(effects)
+        self._form(effects, formation.FromFounder(peer, message))
 
     def decide(
-        self, turn: StepEffects, request: int, word: formation.Propose | formation.Accept
+        self, effects: StepEffects, request: int, word: formation.Propose | formation.Accept
     ) -> None:
         """The operator's word: to found, or to accept an offer; answered when the ledger exists.
 
@@ -251,19 +251,19 @@ class Bootstrap(Component):
         home, restart = self._ledgers.home, self._ledgers.restart
         if home and isinstance(word, formation.Propose) and self._leaves_stranger(word):
             self._request = request
-            restart.leave_alone(turn, home, word, self._newest_rules)
+            restart.leave_alone(effects, home, word, self._newest_rules)
         else:
-            self._decide(turn, request, word)
+            self._decide(effects, request, word)
 
     def _leaves_stranger(self, word: formation.Propose) -> bool:
         """Whether a device in another place's ledger is told to found its own."""
         return not (word.successor or word.members) and self._ledgers.restart.is_in_strangers()
 
     def _decide(
-        self, turn: StepEffects, request: int, word: formation.Propose | formation.Accept
+        self, effects: StepEffects, request: int, word: formation.Propose | formation.Accept
     ) -> None:
         if self._ledgers.identity.muted and self._continues_orphan(word):
-            self._ledgers.recovered(turn)
+            self._ledgers.recovered(effects)
         if self._ledgers.identity.muted:
             raise Conflict(
                 "this home was restored from a backup and may not found or vote",
@@ -271,8 +271,8 @@ class Bootstrap(Component):
             )
         if isinstance(word, formation.Propose) and word.successor and not word.members:
             word = replace(word, rules=self._ledgers.rule_upgrades.successor_rules())
-        self._look(turn)
-        self._form(turn, word)  # raises if one is under way, which stays awaited
+        self._look(effects)
+        self._form(effects, word)  # raises if one is under way, which stays awaited
         self._request = request
 
     def _continues_orphan(self, word: formation.Propose | formation.Accept) -> bool:
@@ -284,44 +284,44 @@ class Bootstrap(Component):
         is_alone = isinstance(word, formation.Propose) and word.successor and not word.members
         return is_alone and home is not None and self._ledgers.succession.is_orphaned(home.ledger)
 
-    def _form(self, turn: StepEffects, event: formation.FormationEvent) -> None:
+    def _form(self, effects: StepEffects, event: formation.FormationEvent) -> None:
         if self._ledgers.identity.muted:  # it may have signed a genesis that it does not remember
             return
         self.formation.tell_time(self._common_wall())
-        for effect in self.formation.step(event, turn.now):
+        for effect in self.formation.step(event, effects.now):
             match effect:
                 case formation.SendFormation(peer, message):
-                    turn.send(peer, message, control=True)
+                    effects.send(peer, message, control=True)
                 case formation.Sign(genesis, patience_ms):
-                    self._sign_genesis(turn, genesis, patience_ms)
+                    self._sign_genesis(effects, genesis, patience_ms)
                 case formation.Release():
                     self._world.disk.stage(Space.LOCAL, GENESIS, None)
-                    turn.staged = True
-                    self._refuse(turn)
+                    effects.staged = True
+                    self._refuse(effects)
                 case formation.Complete(founding):
                     teller = event.peer if isinstance(event, formation.FromFounder) else None
-                    self._complete(turn, founding, teller)
-        self._keep_offers(turn)
+                    self._complete(effects, founding, teller)
+        self._keep_offers(effects)
 
-    def _keep_offers(self, turn: StepEffects) -> None:
+    def _keep_offers(self, effects: StepEffects) -> None:
         """What waits for a word is on the disk; whoever changes his mind often wears out none."""
         offers = self.formation.offers()
-        if offers != self._kept and turn.now >= self._keep_at:
-            self._kept, self._keep_at = offers, Instant(turn.now + KEEP_MS)
+        if offers != self._kept and effects.now >= self._keep_at:
+            self._kept, self._keep_at = offers, Instant(effects.now + KEEP_MS)
             row = codec.encode(_Offers(offers=tuple(offers))) if offers else None
             self._world.disk.stage(Space.LOCAL, OFFERS, row)
-            turn.staged = True
+            effects.staged = True
 
-    def _refuse(self, turn: StepEffects) -> None:
+    def _refuse(self, effects: StepEffects) -> None:
         request, self._request = self._request, None
         if request is not None:
             error = Unavailable(
                 "not every named node signed the founding in time",
                 hint="check with `p2pmed peers` that all are in sight and accept",
             )
-            turn.effects.append(events.Reply(request, error=error))
+            effects.effects.append(events.Reply(request, error=error))
 
-    def _sign_genesis(self, turn: StepEffects, genesis: Genesis, patience_ms: int) -> None:
+    def _sign_genesis(self, effects: StepEffects, genesis: Genesis, patience_ms: int) -> None:
         own = codec.encode(_Proposed(ledger_id(genesis), patience_ms)) if patience_ms else None
         self._world.disk.stage(Space.LOCAL, GENESIS, codec.encode(genesis))
         self._world.disk.stage(Space.LOCAL, PROPOSED, own)
@@ -329,12 +329,12 @@ class Bootstrap(Component):
         signed = formation.Signed(
             ledger_id(genesis), sign_genesis(genesis, seed=seed, node=self._me)
         )
-        turn.when_durable(lambda later: self._form(later, signed))
+        effects.when_durable(lambda later: self._form(later, signed))
 
-    def _complete(self, turn: StepEffects, founding: Founding, peer: bytes | None) -> None:
+    def _complete(self, effects: StepEffects, founding: Founding, peer: bytes | None) -> None:
         """Take in a founding that ``peer`` says is complete."""
         try:
-            self._ledgers.found(turn, founding)
+            self._ledgers.found(effects, founding)
         except CredentialError as error:
             if peer is not None:
-                turn.drop(peer, str(error))  # to check it costs signatures: not again and again
+                effects.drop(peer, str(error))  # to check it costs signatures: not again and again

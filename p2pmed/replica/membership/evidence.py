@@ -80,7 +80,7 @@ class EvidencePool(Component):
         verify: VerifySignature,
         state: Callable[[], Readable],
         write: Callable[[StepEffects, tuple[Draft, ...]], Any],
-        on_fork: Callable[[StepEffects, bytes], None] = lambda turn, ledger: None,
+        on_fork: Callable[[StepEffects, bytes], None] = lambda effects, ledger: None,
     ) -> None:
         self._disk = disk
         self._network = network
@@ -92,7 +92,7 @@ class EvidencePool(Component):
 
     # --- what was found ---------------------------------------------------------------------
 
-    def hear(self, turn: StepEffects, epoch: Epoch, found: Accusation | Decide) -> None:
+    def hear(self, effects: StepEffects, epoch: Epoch, found: Accusation | Decide) -> None:
         """From the home ledger's engine: two votes of one seat, or why views were passed over.
 
         How a view ended is kept for a while: if another block of it turns out to have been
@@ -102,12 +102,14 @@ class EvidencePool(Component):
             for certificate in found.way:
                 key = _passed(epoch.ledger, certificate.view)
                 self._disk.stage(Space.LOCAL, key, codec.encode(certificate))
-                turn.staged = True
+                effects.staged = True
             return
-        turn.notify(events.Alarm("equivocation", (epoch.validators[found.seat].node,), found.kind))
-        self._of_ledger(turn, epoch, found.kind, found.first, found.second)
+        effects.notify(
+            events.Alarm("equivocation", (epoch.validators[found.seat].node,), found.kind)
+        )
+        self._of_ledger(effects, epoch, found.kind, found.first, found.second)
 
-    def ledger_fork(self, turn: StepEffects, first: StoredBlock, second: StoredBlock) -> None:
+    def ledger_fork(self, effects: StepEffects, first: StoredBlock, second: StoredBlock) -> None:
         """Two certified chains of one ledger: the one that is kept here, and another."""
         header = second.block.header
         epoch = self._epochs(header.ledger).numbered(header.epoch)
@@ -117,7 +119,7 @@ class EvidencePool(Component):
         raws = [codec.encode(branch) for branch in branches]
         views = [each.view for branch in branches if branch for each in branch.headers]
         links = self._passed(epoch, views)
-        self._of_ledger(turn, epoch, LEDGER_FORK, raws[0], raws[1], links)
+        self._of_ledger(effects, epoch, LEDGER_FORK, raws[0], raws[1], links)
 
     def _passed(self, epoch: Epoch, views: Sequence[int]) -> tuple[Certificate, ...]:
         """What is kept of ``views``: how they ended."""
@@ -129,13 +131,13 @@ class EvidencePool(Component):
                 found.append(certificate)
         return tuple(found[-LINKS_MAX:])
 
-    def log_fork(self, turn: StepEffects, mine: Entry, other: Entry) -> None:
+    def log_fork(self, effects: StepEffects, mine: Entry, other: Entry) -> None:
         """Two entries of one author log."""
-        self.keep(turn, log_fork(self._network, mine.blanked().raw, other.blanked().raw))
+        self.keep(effects, log_fork(self._network, mine.blanked().raw, other.blanked().raw))
 
     def _of_ledger(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         epoch: Epoch,
         kind: str,
         first: bytes,
@@ -161,7 +163,7 @@ class EvidencePool(Component):
             second=second,
             links=links,
         )
-        self.keep(turn, evidence)
+        self.keep(effects, evidence)
 
     def _epochs(self, ledger: bytes) -> Epochs:
         founding = self._chains.founding(ledger)
@@ -185,7 +187,7 @@ class EvidencePool(Component):
 
     # --- what others found ------------------------------------------------------------------
 
-    def told(self, turn: StepEffects, entries: Sequence[Entry]) -> None:
+    def told(self, effects: StepEffects, entries: Sequence[Entry]) -> None:
         """Reports were stored: join what they and this node know of a ledger's fork."""
         for entry in entries:
             if entry.kind != REPORT:
@@ -193,14 +195,14 @@ class EvidencePool(Component):
             try:
                 evidence = decode_evidence(codec.convert(entry.envelope.body, EvidenceReport).proof)
                 if evidence.kind == LEDGER_FORK and evidence.network == self._network:
-                    self._join(turn, evidence)
+                    self._join(effects, evidence)
             except CredentialError, DecodeError:
                 continue  # whoever applies the entry refuses it
 
-    def _join(self, turn: StepEffects, evidence: Evidence) -> None:
+    def _join(self, effects: StepEffects, evidence: Evidence) -> None:
         case = check_evidence(evidence, verify=self._verify)
         assert case.epoch is not None  # a ledger's fork has one
-        self._on_fork(turn, case.ledger)
+        self._on_fork(effects, case.ledger)
         branches = [codec.decode(raw, Branch) for raw in (evidence.first, evidence.second)]
         views = [header.view for branch in branches for header in branch.headers]
         known = [*evidence.links, *self._passed(case.epoch, views)]
@@ -209,13 +211,13 @@ class EvidencePool(Component):
         links = {(link.kind, link.view, link.digest): link for link in reversed(known)}
         joined = msgspec.structs.replace(evidence, links=tuple(links.values())[-LINKS_MAX:])
         if len(check_evidence(joined, verify=self._verify).guilty) > len(case.guilty):
-            self.keep(turn, joined)
+            self.keep(effects, joined)
         else:
-            self.keep(turn, evidence, tell=False)  # the other side's report may come yet
+            self.keep(effects, evidence, tell=False)  # the other side's report may come yet
 
     # --- kept and told ----------------------------------------------------------------------
 
-    def keep(self, turn: StepEffects, evidence: Evidence, *, tell: bool = True) -> Case | None:
+    def keep(self, effects: StepEffects, evidence: Evidence, *, tell: bool = True) -> Case | None:
         """Keep and report evidence that holds and is news; what it proves, or ``None``.
 
         Without ``tell`` it is only kept: somebody else has reported it.
@@ -229,11 +231,11 @@ class EvidencePool(Component):
         if self._disk.get(Space.LOCAL, key) is not None or len(raw) > EVIDENCE_BYTES_MAX:
             return None
         self._disk.stage(Space.LOCAL, key, raw)
-        turn.staged = True
+        effects.staged = True
         fits = len(raw) <= REPORT_BYTES_MAX
         if tell and fits and not is_known(self._state(), case):
             with suppress(*REQUEST_ERRORS):  # the own log forked: others will report
-                self._write(turn, (Draft(body=EvidenceReport(proof=raw)),))
+                self._write(effects, (Draft(body=EvidenceReport(proof=raw)),))
         return case
 
     def kept(self, place: bytes = b"") -> Iterator[tuple[bytes, Evidence]]:

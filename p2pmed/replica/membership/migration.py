@@ -104,13 +104,13 @@ class Migration(Component):
         self._repeated = -1
         """How far the target had imported when imports were last written again."""
 
-    def begin(self, turn: StepEffects, target: bytes) -> None:
+    def begin(self, effects: StepEffects, target: bytes) -> None:
         """Move this device alone. Raises ``Conflict`` while it has a seat."""
         home = self._ledgers.home
         if home is None or home.seat is not None or self._has_arrived(home):
             raise Conflict("this node has a seat, no ledger, or is moving already")
-        self._keep(turn, Move(source=home.ledger, target=target, height=home.chain.height))
-        self.soon(turn)
+        self._keep(effects, Move(source=home.ledger, target=target, height=home.chain.height))
+        self.soon(effects)
 
     def final_place(self, entry: Entry, height: int | None) -> tuple[bytes, int, Verdict] | None:
         """Ledger, height and verdict for a receipt; ``height`` is where the home ordered it."""
@@ -175,7 +175,7 @@ class Migration(Component):
         closed = is_spend(kind) and closed_into(self._ledgers.chains.epoch(ledger))
         return bool(closed) and self._disk.get(Space.META, STATE_SUM + ledger) is not None
 
-    def soon(self, turn: StepEffects) -> None:
+    def soon(self, effects: StepEffects) -> None:
         """A block has come, or this node has started: look before long, if a move is under way."""
         home = self._ledgers.home
         if home is None:
@@ -183,7 +183,7 @@ class Migration(Component):
         for ledger in admissions(home.chain.state):
             self.fetch_logs(ledger)
         if self.move is not None or closed_into(home.epoch):
-            self.deadline = earliest(self.deadline, Instant(turn.now + LOOK_MS))
+            self.deadline = earliest(self.deadline, Instant(effects.now + LOOK_MS))
 
     def fetch_logs(self, ledger: bytes) -> None:
         """Hold the logs of another mesh's seats, also on a device that holds only its own place."""
@@ -192,20 +192,20 @@ class Migration(Component):
         seats = nodes_of(epochs.at(max(1, height))) if epochs else []
         self._logs.ordered |= {log.key: NO_END for log in self._logs if log.key.author in seats}
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Take the next step."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self.deadline, home = None, self._ledgers.home
         if home is None or home.halted:
             return
         if (due := self._due_move(home)) != self.move:
-            self._keep(turn, due)
+            self._keep(effects, due)
         with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
             if self.move is not None and home.ledger == self.move.source:
-                self._leave(turn, home, self.move)
+                self._leave(effects, home, self.move)
             elif self.move is not None and home.ledger == self.move.target:
-                self._arrive(turn, home, self.move)
+                self._arrive(effects, home, self.move)
 
     def _due_move(self, home: LocalLedger) -> Move | None:
         """The move as it stands, or a new one if the home or the target has ended meanwhile."""
@@ -224,27 +224,27 @@ class Migration(Component):
     def _has_arrived(self, home: LocalLedger) -> bool:
         return self.move is not None and self.move.source != home.ledger
 
-    def _keep(self, turn: StepEffects, move: Move | None) -> None:
-        self.move, turn.staged = move, True
+    def _keep(self, effects: StepEffects, move: Move | None) -> None:
+        self.move, effects.staged = move, True
         self._disk.stage(Space.LOCAL, _ROW, codec.encode(move) if move else None)
 
     # --- in the old ledger ------------------------------------------------------------------
 
-    def _leave(self, turn: StepEffects, home: LocalLedger, move: Move) -> None:
+    def _leave(self, effects: StepEffects, home: LocalLedger, move: Move) -> None:
         if not closed_into(home.epoch):
             height = self._last_spend(home, move.height)
             if height is None or home.seat is not None:
                 return
             move = replace(move, height=height)
-        if self._import(turn, move, self._first_host(move)):
+        if self._import(effects, move, self._first_host(move)):
             return
         founding = self._ledgers.chains.founding(move.target)
         last = self._logs.find(move.last)
         is_ordered = last is None or self._anchoring.village_blocks.height_of(move.target, last)
         # A ledger that was recovered orders nothing more; its successor is followed from there.
         if founding and (is_ordered or self._ledgers.chains.successors(move.target)):
-            self._keep(turn, move)
-            self._ledgers.change_home(turn, founding)
+            self._keep(effects, move)
+            self._ledgers.change_home(effects, founding)
 
     def _last_spend(self, home: LocalLedger, height: int) -> int | None:
         """The height of this device's last spend, at least ``height``; ``None`` until final."""
@@ -270,7 +270,7 @@ class Migration(Component):
         host = closed_into(chains.epoch(move.source))
         return host if host and open_ledger(chains, host) == move.target else move.target
 
-    def _import(self, turn: StepEffects, move: Move, into: bytes) -> bool:
+    def _import(self, effects: StepEffects, move: Move, into: bytes) -> bool:
         """Write the next import; whether one was due."""
         founding = self._ledgers.chains.founding(move.source)
         assert founding is not None  # this node has lived in it
@@ -281,9 +281,9 @@ class Migration(Component):
             if start < end:
                 draft, height = self._draft(into, ledger, start, end)
                 if draft is not None:
-                    last = self._write(turn, (draft,))[-1].id
-                    self._keep(turn, replace(move, ledger=ledger, written=height, last=last))
-                self.deadline = Instant(turn.now + (0 if draft else 20 * LOOK_MS))
+                    last = self._write(effects, (draft,))[-1].id
+                    self._keep(effects, replace(move, ledger=ledger, written=height, last=last))
+                self.deadline = Instant(effects.now + (0 if draft else 20 * LOOK_MS))
                 return True
         return False
 
@@ -317,23 +317,23 @@ class Migration(Component):
 
     # --- in the new ledger ------------------------------------------------------------------
 
-    def _arrive(self, turn: StepEffects, home: LocalLedger, move: Move) -> None:
+    def _arrive(self, effects: StepEffects, home: LocalLedger, move: Move) -> None:
         state, last = home.chain.state, self._logs.find(move.last)
         behind = home.chain.height < self._ledgers.chains.height(home.ledger)
         if behind or (last is not None and home.chain.verdict_of(last) is None):
             return
         if anchored_height(state, move.source) < move.height:
-            self._import_again(turn, home, move)
+            self._import_again(effects, home, move)
         elif member(state, self._me) is None:
             return
         elif not move.keyed:
-            self._renew_keys(turn, home, move)
+            self._renew_keys(effects, home, move)
         else:
             joins = MeshJoin(height=home.chain.height, digest=home.chain.head_digest)
-            self._write(turn, (Draft(body=joins),))
-            self._keep(turn, None)
+            self._write(effects, (Draft(body=joins),))
+            self._keep(effects, None)
 
-    def _import_again(self, turn: StepEffects, home: LocalLedger, move: Move) -> None:
+    def _import_again(self, effects: StepEffects, home: LocalLedger, move: Move) -> None:
         """Go on from where the target stands: it refused imports that came too early."""
         state, founding = home.chain.state, self._ledgers.chains.founding(move.source)
         assert founding is not None  # this node has lived in it
@@ -346,16 +346,18 @@ class Migration(Component):
         if move.source in admissions(state) and done != self._repeated:
             self._repeated = done
             ledger, height, _ = next(each for each in line if each[1] < each[2])
-            self._import(turn, replace(move, ledger=ledger, written=height), move.target)
+            self._import(effects, replace(move, ledger=ledger, written=height), move.target)
 
-    def _renew_keys(self, turn: StepEffects, home: LocalLedger, move: Move) -> None:
+    def _renew_keys(self, effects: StepEffects, home: LocalLedger, move: Move) -> None:
         """Give up the vote keys that it published: it may have signed with them elsewhere."""
         keys, lost = self._ledgers.validators.vote_keys, keys_ahead(home.chain.state, self._me)
         made = keys.make(KEYS_AHEAD + 1, network=self._ledgers.identity.network, ledger=home.ledger)
-        last = self._write(turn, (Draft(body=MeshKeys(keys=made, lost=tuple(sorted(lost)))),))[-1]
+        last = self._write(effects, (Draft(body=MeshKeys(keys=made, lost=tuple(sorted(lost)))),))[
+            -1
+        ]
         for key in lost:
             keys.forget(key)
-        self._keep(turn, replace(move, last=last.id, keyed=True))
+        self._keep(effects, replace(move, last=last.id, keyed=True))
 
 
 def _is_undecided(entry: Entry, verdict: Verdict) -> bool:

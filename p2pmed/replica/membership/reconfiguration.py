@@ -13,7 +13,7 @@ is refused again. Between blocks nothing can have changed, so a mesh at rest doe
 =====================================  ====================================================
 what happens                           what follows
 =====================================  ====================================================
-the first in sight cannot write        the next one does, ``TURN_MS`` later
+the first in sight cannot write        the next one does, ``SLICE_MS`` later
 two write at once, out of sight        the second is refused; the epoch is over
 another change comes first             it is refused; the next epoch is looked at afresh
 a seat that stays has no vote key      nobody writes until its device is back and has made some
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 
 LOOK_MS: Final = 1_000
 """After a block, until the seats are looked at: in a rush there are many blocks."""
-TURN_MS: Final = 5_000
+SLICE_MS: Final = 5_000
 """How long each seat leaves it to the one before: a few blocks, over a thin line too."""
 QUARANTINE: Final = (
     "a device broke the protocol, provably, and does not vote until a supervisor decides: "
@@ -93,35 +93,35 @@ class Reconfiguration:
         self._accused: list[bytes] = []
         """Devices in quarantine of which people were told."""
 
-    def soon(self, turn: StepEffects) -> None:
+    def soon(self, effects: StepEffects) -> None:
         """A block was decided, or this node has just started: look before long."""
-        self.deadline = earliest(self.deadline, Instant(turn.now + LOOK_MS))
+        self.deadline = earliest(self.deadline, Instant(effects.now + LOOK_MS))
 
-    def look(self, turn: StepEffects) -> None:
+    def look(self, effects: StepEffects) -> None:
         """Say what has to be said, if it is this device's turn."""
         self.deadline = None
         home = self._ledgers.home
         if home is None or home.halted or not home.chain.height:
             return
         state = home.chain.state
-        self._alarm(turn, state)
+        self._alarm(effects, state)
         if is_barred(state, self._me):
             return
         elects = registry_under(self._registry, home.chain.rules) is not None
         if elects:
-            self._vote(turn, home)
+            self._vote(effects, home)
         if home.seat is not None:
-            self._speak(turn, home, elects=elects)
+            self._speak(effects, home, elects=elects)
 
-    def _alarm(self, turn: StepEffects, state: Readable) -> None:
+    def _alarm(self, effects: StepEffects, state: Readable) -> None:
         """Tell people of who is newly in quarantine: only they can end it."""
         accused = [device for device, row in STANDING.scan(state) if row.quarantined]
         for device in accused:
             if device not in self._accused:
-                turn.notify(events.Alarm("quarantine", (device,), QUARANTINE))
+                effects.notify(events.Alarm("quarantine", (device,), QUARANTINE))
         self._accused = accused
 
-    def _vote(self, turn: StepEffects, home: LocalLedger) -> None:
+    def _vote(self, effects: StepEffects, home: LocalLedger) -> None:
         """Write the ballot of this period, once, unless a person's is on its way."""
         time_ms = home.chain.time_ms
         if self._voted == period_of(time_ms):
@@ -132,9 +132,9 @@ class Reconfiguration:
         ballot = due(home.chain.state)
         if ballot is not None and due(self._ledgers.overlay.state()) is not None:
             self._voted = period_of(time_ms)
-            self._say(turn, ballot)
+            self._say(effects, ballot)
 
-    def _speak(self, turn: StepEffects, home: LocalLedger, *, elects: bool) -> None:
+    def _speak(self, effects: StepEffects, home: LocalLedger, *, elects: bool) -> None:
         """Have the seats changed, if that is due and no seat before this one does it."""
         state, epoch, time_ms = home.chain.state, home.epoch, home.chain.time_ms
         body = dismissal(state, epoch) or (election_due(state, epoch, time_ms) if elects else None)
@@ -142,18 +142,18 @@ class Reconfiguration:
         if body is None or word == self._said:
             return
         if self._found is None or self._found[0] != word:
-            self._found = word, turn.now
-        at = Instant(self._found[1] + TURN_MS * self._before_me(home))
-        if at > turn.now:
+            self._found = word, effects.now
+        at = Instant(self._found[1] + SLICE_MS * self._before_me(home))
+        if at > effects.now:
             self.deadline = at
         elif not self._is_ending(home):
             self._said = word
-            self._say(turn, body)
+            self._say(effects, body)
 
-    def _say(self, turn: StepEffects, body: Wire) -> None:
-        turn.staged = True
+    def _say(self, effects: StepEffects, body: Wire) -> None:
+        effects.staged = True
         with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-            self._write(turn, (Draft(body=body),))
+            self._write(effects, (Draft(body=body),))
 
     def _is_ending(self, home: LocalLedger) -> bool:
         """Whether a change of this epoch is on its way already."""

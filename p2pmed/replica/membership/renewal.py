@@ -86,25 +86,25 @@ class CredentialRenewal(Component):
         """The term of each credential that was looked at, by serial."""
         self.deadline: Instant | None = None
 
-    def soon(self, turn: StepEffects) -> None:
+    def soon(self, effects: StepEffects) -> None:
         """Look at everything: the node has started, or its time or its credential has changed."""
-        self.deadline = earliest(self.deadline, turn.now)
+        self.deadline = earliest(self.deadline, effects.now)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Renew the credential of a new peer, if it is due."""
-        self.renew(turn, (up.peer,))
+        self.renew(effects, (up.peer,))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Renew what is due, and resume what renewals cover."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
-        self.deadline = Instant(turn.now + (LOOK_MS if self._issues else DAY_MS))
-        self._show_life(turn)
+        self.deadline = Instant(effects.now + (LOOK_MS if self._issues else DAY_MS))
+        self._show_life(effects)
         if self._issues:
-            self.renew(turn, [key for key, _ in MEMBERS.scan(self._ledgers.overlay.state())])
-        self._resume(turn)
+            self.renew(effects, [key for key, _ in MEMBERS.scan(self._ledgers.overlay.state())])
+        self._resume(effects)
 
-    def _show_life(self, turn: StepEffects) -> None:
+    def _show_life(self, effects: StepEffects) -> None:
         """Give the next bundle something new, if a renewal is due and this device was silent."""
         home, now = self._ledgers.home, self._ledgers.time.wall_ms()
         state = home.chain.state if home else self._ledgers.overlay.state()
@@ -115,18 +115,18 @@ class CredentialRenewal(Component):
         is_known = kind_under(self._registry, home.chain.rules if home else b"", RECLAIM, 1)
         if is_known and 4 * silent_ms > self._term(self._me, own):
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-                self._write(turn, (Draft(body=EntryReclaim()),))
+                self._write(effects, (Draft(body=EntryReclaim()),))
 
-    def hear(self, turn: StepEffects, final: events.Final) -> None:
+    def hear(self, effects: StepEffects, final: events.Final) -> None:
         """A block is durable: its authors were in contact, and it may cover lapsed acts."""
         if self._issues:
-            self.renew(turn, dict.fromkeys(entry.author for entry in final.entries))
+            self.renew(effects, dict.fromkeys(entry.author for entry in final.entries))
         # A village that syncs by need gets renewals as copies, which no block orders.
         applied = [entry for entry, verdict in final.judged if verdict.applied]
         if any(self._moves_own_end(entry) for entry in applied):
-            self.soon(turn)
+            self.soon(effects)
         elif any(entry.kind in (RENEW, ADMIT, _OPEN, TIME_SET, RESUME) for entry in applied):
-            self._resume(turn)
+            self._resume(effects)
 
     def _moves_own_end(self, entry: Entry) -> bool:
         if entry.kind == RENEW:
@@ -134,7 +134,7 @@ class CredentialRenewal(Component):
             return isinstance(body, Renewal) and body.device == self._me
         return entry.kind == _OPEN and entry.author == self._me
 
-    def renew(self, turn: StepEffects, devices: Iterable[bytes]) -> None:
+    def renew(self, effects: StepEffects, devices: Iterable[bytes]) -> None:
         """Write a renewal for each of ``devices`` that is due one from this device."""
         if not self._issues:
             return
@@ -150,7 +150,7 @@ class CredentialRenewal(Component):
         due = [found for device in near if (found := self._due(state, device, now))]
         with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
             for renewal, earned in due:
-                self._write(turn, (Draft(body=renewal, refs=self._authority(state)),))
+                self._write(effects, (Draft(body=renewal, refs=self._authority(state)),))
                 row = self._written(renewal.device) + earned.to_bytes(8, "big")
                 self._disk.stage(Space.LOCAL, _WRITTEN + renewal.device, row)
 
@@ -209,7 +209,7 @@ class CredentialRenewal(Component):
             self._terms[known.serial] = term
         return self._terms.get(known.serial, TERM_MS)
 
-    def _resume(self, turn: StepEffects) -> None:
+    def _resume(self, effects: StepEffects) -> None:
         """Name the oldest lapsed acts that may count now."""
         home = self._ledgers.home
         if home is None or home.halted or home.seat is None:
@@ -222,4 +222,4 @@ class CredentialRenewal(Component):
         runs = (tuple(due[at : at + REFS_MAX]) for at in range(0, len(due), REFS_MAX))
         if drafts := tuple(Draft(body=EntryResume(), refs=run) for run in runs):
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-                self._write(turn, drafts)
+                self._write(effects, drafts)

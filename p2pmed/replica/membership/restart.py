@@ -108,7 +108,7 @@ class Restart(Component):
         self._last_reclaim: Entry | None = None
         self._reclaim_by = Instant(0)
 
-    def soon(self, turn: StepEffects) -> None:
+    def soon(self, effects: StepEffects) -> None:
         """Look before long, if this device was restored or its ledger has any successor."""
         home = self._ledgers.home
         if home is not None and (
@@ -118,35 +118,35 @@ class Restart(Component):
             or home.founding.genesis.predecessor
             or self._chains.successors(home.ledger)
         ):
-            self.deadline = earliest(self.deadline, Instant(turn.now + LOOK_MS))
+            self.deadline = earliest(self.deadline, Instant(effects.now + LOOK_MS))
 
-    def on_fork(self, turn: StepEffects, ledger: bytes) -> None:
+    def on_fork(self, effects: StepEffects, ledger: bytes) -> None:
         """A ledger has forked. If this device's spends are in it, all are to be read again."""
         home = self._ledgers.home
         if home is not None and ledger in self._chains.founded_by(self._me):
             for key, _ in rows_under(self._disk, Space.LOCAL, _READ + home.ledger):
                 self._disk.stage(Space.LOCAL, _READ + home.ledger + key, None)
-        self.soon(turn)
+        self.soon(effects)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A new peer may know that the ledger went on."""
-        self.soon(turn)
+        self.soon(effects)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Take the next step, if there is one."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self.deadline, home = None, self._ledgers.home
         if home is None:
             return
         if (other := self._living_relative(home)) is not None:
-            self.rewind(turn, other, forget=home.seat is not None)
+            self.rewind(effects, other, forget=home.seat is not None)
         elif self.must_restart(home):
-            self._restart_when_due(turn, home)
+            self._restart_when_due(effects, home)
         elif not home.halted:
             # The scrub repairs a rotten row, and a log that forked takes nothing more.
             with suppress(*REQUEST_ERRORS, CorruptRow):
-                self._reclaim(turn, home)
+                self._reclaim(effects, home)
 
     # --- the restart ------------------------------------------------------------------------
 
@@ -158,21 +158,21 @@ class Restart(Component):
             home.muted and home.halted not in (OTHER_RULES, PLACING)
         )
 
-    def _restart_when_due(self, turn: StepEffects, home: LocalLedger) -> None:
+    def _restart_when_due(self, effects: StepEffects, home: LocalLedger) -> None:
         height = home.chain.height
         if self._waiting is None or self._waiting[:2] != (home.ledger, height):
-            self._waiting = home.ledger, height, turn.now
+            self._waiting = home.ledger, height, effects.now
         is_behind = self._chains.claimed(home.ledger) > height or home.proven.following()
-        is_due = turn.now - self._waiting[2] >= (CATCH_UP_MS if is_behind else LISTEN_MS)
+        is_due = effects.now - self._waiting[2] >= (CATCH_UP_MS if is_behind else LISTEN_MS)
         awaited = (space in SIGNED and not note for space, _, note in open_notes(self._disk))
         # A restart would give up final blocks that a copy, or the earlier class, can still save.
         may_be_saved = home.is_astray or (is_behind and any(awaited))
         if home.halted or (is_due and not may_be_saved):
-            self.restart(turn, home)
+            self.restart(effects, home)
         else:
-            self.soon(turn)
+            self.soon(effects)
 
-    def restart(self, turn: StepEffects, home: LocalLedger) -> None:
+    def restart(self, effects: StepEffects, home: LocalLedger) -> None:
         """Found the successor of ``home`` and live in it, in one commit."""
         genesis = replace(
             home.founding.genesis,
@@ -182,7 +182,7 @@ class Restart(Component):
             predecessor_digest=home.chain.head_digest,
         )
         home.forget(home.epoch)
-        self._found_alone(turn, genesis)
+        self._found_alone(effects, genesis)
 
     # --- out of another place's ledger ------------------------------------------------------
 
@@ -209,12 +209,12 @@ class Restart(Component):
         is_own = not succession.is_strangers(founding) and not self._anchoring.is_county(founding)
         return is_own and not is_successor and self.is_in_strangers()
 
-    def leave_for(self, turn: StepEffects, founding: Founding) -> None:
+    def leave_for(self, effects: StepEffects, founding: Founding) -> None:
         """Live in this place's ledger. It orders this device's log again from its start."""
         self._note_leaving()
-        self._ledgers.change_home(turn, founding)
+        self._ledgers.change_home(effects, founding)
 
-    def _found_alone(self, turn: StepEffects, genesis: Genesis) -> None:
+    def _found_alone(self, effects: StepEffects, genesis: Genesis) -> None:
         """Found a ledger like ``genesis`` alone, and live in it, in one commit."""
         identity, time, home = self._ledgers.identity, self._ledgers.time, self._ledgers.home
         (vote,) = self._ledgers.validators.vote_keys.make(1, network=identity.network, ledger=b"")
@@ -226,19 +226,19 @@ class Restart(Component):
             nonce=self._entropy.token(16),
         )
         signature = sign_genesis(genesis, seed=identity.keys.signing_seed, node=self._me)
-        self._ledgers.recovered(turn)
+        self._ledgers.recovered(effects)
         self._disk.stage(Space.LOCAL, CHOSEN, ledger_id(genesis))
-        self._reclaim_by = Instant(turn.now + RECLAIM_MS)
-        self._ledgers.begin_successor(turn, Founding(genesis, (signature,), (identity.chain,)))
+        self._reclaim_by = Instant(effects.now + RECLAIM_MS)
+        self._ledgers.begin_successor(effects, Founding(genesis, (signature,), (identity.chain,)))
 
     def leave_alone(
-        self, turn: StepEffects, home: LocalLedger, word: Propose, rules: bytes
+        self, effects: StepEffects, home: LocalLedger, word: Propose, rules: bytes
     ) -> None:
         """Found this place's own ledger, which owes nothing to ``home``."""
         self._note_leaving()
         first = {"predecessor": b"", "predecessor_height": 0, "predecessor_digest": b""}
         genesis = replace(home.founding.genesis, name=word.name, engine=word.engine, **first)
-        self._found_alone(turn, replace(genesis, rules=rules))
+        self._found_alone(effects, replace(genesis, rules=rules))
 
     def _note_leaving(self) -> None:
         """What it spent counts only in the ledger that it names, until it is reclaimed."""
@@ -276,7 +276,7 @@ class Restart(Component):
         ) > home.chain.ordered_next(own)
         return is_ahead and ledger not in dict(elders(home.founding))
 
-    def rewind(self, turn: StepEffects, target: Founding, *, forget: bool = False) -> None:
+    def rewind(self, effects: StepEffects, target: Founding, *, forget: bool = False) -> None:
         """Set out for ``target`` from the nearest ledger of its line whose state can lead there."""
         name = ledger_id(target.genesis)
         line = [(name, _ALL), *self._ledgers.succession.elders(target)]
@@ -289,7 +289,7 @@ class Restart(Component):
         assert start is not None
         self._disk.stage(Space.LOCAL, CHOSEN, name)
         self._disk.stage(Space.LOCAL, WENT_BACK, b"1")
-        self._ledgers.go_back(turn, start, forget=forget)
+        self._ledgers.go_back(effects, start, forget=forget)
         self._went_back = True
 
     def _forget_state(self, ledger: bytes) -> None:
@@ -332,7 +332,7 @@ class Restart(Component):
         is_successor = bool(home.founding.genesis.predecessor)
         return is_successor and (self._went_back or self._keeps_calls(home))
 
-    def _reclaim(self, turn: StepEffects, home: LocalLedger) -> None:
+    def _reclaim(self, effects: StepEffects, home: LocalLedger) -> None:
         """Read on in the logs, in the order of writing; reclaim what counts nowhere yet."""
         rules = registry_under(self._anchoring.registry, home.chain.rules)
         if rules is None or not reclaims(rules):
@@ -363,12 +363,12 @@ class Restart(Component):
         runs = (tuple(spends[at : at + REFS_MAX]) for at in range(0, len(spends), REFS_MAX))
         if spends:
             drafts = tuple(Draft(body=EntryReclaim(), refs=run) for run in runs)
-            self._last_reclaim = self._write(turn, drafts)[-1]
+            self._last_reclaim = self._write(effects, drafts)[-1]
         for incarnation, last in {entry.log_key.incarnation: entry for entry in entries}.items():
             is_present = incarnation == self._ledgers.identity.incarnation
             seq = _ALL if is_present and last.envelope.ledger == home.ledger else last.seq + 1
             self._disk.stage(Space.LOCAL, _READ + home.ledger + incarnation, seq.to_bytes(8, "big"))
-        turn.staged, self.deadline = True, Instant(turn.now + 1)
+        effects.staged, self.deadline = True, Instant(effects.now + 1)
 
     def _keeps_calls(self, home: LocalLedger) -> bool:
         """Whether it is a successor that runs the machines' calls which the recovery lost."""

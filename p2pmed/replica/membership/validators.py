@@ -97,12 +97,12 @@ class Validators(Component):
         """When to look whether something has to be said of the seats."""
         return earliest(self._clock_at, self._tending.deadline)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Say what is due, if anything is."""
-        if turn.due(self._clock_at):
-            self._tell_time(turn)
-        if turn.due(self._tending.deadline):
-            self._tending.look(turn)
+        if effects.due(self._clock_at):
+            self._tell_time(effects)
+        if effects.due(self._tending.deadline):
+            self._tending.look(effects)
 
     def take(self, home: LocalLedger) -> None:
         """Know who sits where in this epoch of the home ledger; who cannot judge it carries it."""
@@ -117,17 +117,17 @@ class Validators(Component):
         if home.halted == OTHER_RULES:
             self._ledgers.chains.home = None  # its blocks are kept, for others and for the update
 
-    def lives(self, turn: StepEffects, peer: bytes, message: Wire) -> None:
+    def lives(self, effects: StepEffects, peer: bytes, message: Wire) -> None:
         """``peer`` said something that is not for the engine: if it has a seat, it lives."""
         home, seat = self._ledgers.home, self.seats.get(peer)
         if home is None or seat is None:
             return
         at = self._lived_at.get(seat)
-        if at is None or turn.now - at >= LIVES_MS or type(message) in (Ping, Pong):
-            self._lived_at[seat] = turn.now
-            home.run(turn, Heard(seat))
+        if at is None or effects.now - at >= LIVES_MS or type(message) in (Ping, Pong):
+            self._lived_at[seat] = effects.now
+            home.run(effects, Heard(seat))
 
-    def receive(self, turn: StepEffects, peer: bytes, frame: ConsensusFrame) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, frame: ConsensusFrame) -> None:
         """An engine's message: for ours if it is of this epoch, else one of us is behind."""
         home = self._ledgers.home
         if home is None or frame.ledger != home.ledger:
@@ -135,65 +135,65 @@ class Validators(Component):
         if frame.epoch == home.epoch.number:
             seat = self.seats.get(peer)
             if seat is not None:
-                home.run(turn, Receive(seat, frame.message))
-        elif turn.now >= self._told_at.get(peer, turn.now):
+                home.run(effects, Receive(seat, frame.message))
+        elif effects.now >= self._told_at.get(peer, effects.now):
             if len(self._told_at) > PEERS_MAX:
                 self._told_at.clear()
-            self._told_at[peer] = Instant(turn.now + SEAL_MS)
+            self._told_at[peer] = Instant(effects.now + SEAL_MS)
             if frame.epoch < home.epoch.number:
-                self._offer_seal(turn, peer, frame.epoch)
+                self._offer_seal(effects, peer, frame.epoch)
             else:
                 heads = ((home.ledger, self._ledgers.chains.height(home.ledger) + 1),)
-                self._ledgers.hear(turn, chain_events.HeadsSeen(peer, heads))
+                self._ledgers.hear(effects, chain_events.HeadsSeen(peer, heads))
 
-    def _offer_seal(self, turn: StepEffects, peer: bytes, number: int) -> None:
+    def _offer_seal(self, effects: StepEffects, peer: bytes, number: int) -> None:
         """Hand ``peer`` the seal that ended an epoch: whoever lacks it votes in vain."""
         home = self._ledgers.home
         assert home is not None
         begun = home.chain.epochs.begun_at(number + 1)
         offer = None if begun is None else self._ledgers.chains.offer(home.ledger, begun - 1)
         if offer is not None and peer in self._links:
-            turn.send(peer, offer, control=False)
+            effects.send(peer, offer, control=False)
 
-    def on_epoch(self, turn: StepEffects, old: Epoch, decided_here: bool) -> None:
+    def on_epoch(self, effects: StepEffects, old: Epoch, decided_here: bool) -> None:
         """The seal of ``old`` is durable, and the next epoch's engine runs if it has a seat."""
         home = self._ledgers.home
         assert home is not None
         self.take(home)
         self._told_at = {}
-        turn.notify(events.EpochBegun(home.ledger, home.epoch.number, home.seat))
-        self.speak(turn)
+        effects.notify(events.EpochBegun(home.ledger, home.epoch.number, home.seat))
+        self.speak(effects)
         if not decided_here:
             return
         seated = {v.node for v in (*old.validators, *home.epoch.validators)}
         for peer in sorted(seated):
             if peer != self._me:
-                self._offer_seal(turn, peer, old.number)
+                self._offer_seal(effects, peer, old.number)
 
-    def arrive(self, turn: StepEffects) -> None:
+    def arrive(self, effects: StepEffects) -> None:
         """This node lives in another ledger now, perhaps again: it may have forgotten its votes."""
         if self._ledgers.identity.muted:
-            self.publish_keys(turn)
+            self.publish_keys(effects)
 
-    def speak(self, turn: StepEffects) -> None:
+    def speak(self, effects: StepEffects) -> None:
         """Publish what the mesh is to know of a seat: keys for coming epochs, and known rules."""
-        self.publish_keys(turn)
-        self._ledgers.rule_upgrades.tell(turn)
-        self._tending.soon(turn)
+        self.publish_keys(effects)
+        self._ledgers.rule_upgrades.tell(effects)
+        self._tending.soon(effects)
 
-    def _tell_time(self, turn: StepEffects) -> None:
+    def _tell_time(self, effects: StepEffects) -> None:
         """Write something if a Raft ledger has not heard this seat's clock for long."""
         home = self._ledgers.home
         if home is None or home.seat is None or home.founding.genesis.engine != "raft":
             self._clock_at = None
             return
-        self._clock_at = Instant(turn.now + CLOCK_MS)
+        self._clock_at = Instant(effects.now + CLOCK_MS)
         told = clock_in(home.chain.state, self._me) or home.founding.genesis.created
         if home.halted or self._wall_ms() - told < CLOCK_MS:
             return
         known = self._ledgers.rule_upgrades.announced()
         with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-            self._write(turn, (Draft(body=MeshReady(rules=known)),))
+            self._write(effects, (Draft(body=MeshReady(rules=known)),))
 
     def is_keyless(self) -> bool:
         """Whether this node has a seat whose vote key is lost to it.
@@ -207,26 +207,26 @@ class Validators(Component):
         lost = self._is_lost(home, home.epoch.validators[home.seat].vote_key)
         return lost or home.has_forgotten
 
-    def look_back(self, turn: StepEffects, final: events.Final) -> None:
+    def look_back(self, effects: StepEffects, final: events.Final) -> None:
         """A block was decided, and may have shown the engine that it has forgotten promises.
 
         Then it has no voice any more, and in the next epoch, with another key, it has.
         Or the block has refused vote keys on which this node's request for that epoch relied.
         Or it has brought the key of another seat, for lack of which that request was refused.
         """
-        self._tending.soon(turn)
+        self._tending.soon(effects)
         home = self._ledgers.home
         if home is None or home.seat is None:
             return
         if not self._asked and home.has_forgotten:
             self._asked = True
-            self.publish_keys(turn)
+            self.publish_keys(effects)
         elif not self._repeated and home.needs_fresh_key and self._refuses_own_keys(final):
             self._repeated = True
-            self.publish_keys(turn)
-        self._ask_again(turn, home, final)
+            self.publish_keys(effects)
+        self._ask_again(effects, home, final)
 
-    def _ask_again(self, turn: StepEffects, home: LocalLedger, final: events.Final) -> None:
+    def _ask_again(self, effects: StepEffects, home: LocalLedger, final: events.Final) -> None:
         """Repeat a request for another epoch once every seat has a key for it."""
         self._awaits_keys |= any(
             entry.author == self._me
@@ -238,7 +238,7 @@ class Validators(Component):
         if self._awaits_keys and all(keys_ahead(state, node) for node in nodes_of(home.epoch)):
             self._awaits_keys = False
             if self.is_keyless():
-                self.publish_keys(turn)
+                self.publish_keys(effects)
 
     def _refuses_own_keys(self, final: events.Final) -> bool:
         return any(
@@ -255,7 +255,7 @@ class Validators(Component):
         had = STANDING.get(state, self._me) is not None
         return home.seat is not None or (had and not keys_ahead(state, self._me))
 
-    def publish_keys(self, turn: StepEffects) -> None:
+    def publish_keys(self, effects: StepEffects) -> None:
         """Publish vote keys until there are enough ahead, so that absence blocks no change.
 
         Published ones whose secret half is gone, as after an old backup was restored, are named
@@ -269,10 +269,10 @@ class Validators(Component):
         if home is None or home.halted or not self._wants_keys(home):
             return
         if home.needs_fresh_key and home.engine is not None:  # it votes with one
-            self._ledgers.recovered(turn)
+            self._ledgers.recovered(effects)
         keyless = self.is_keyless()
         if keyless:
-            turn.notify(events.Alarm("vote_key_lost", (home.ledger,)))
+            effects.notify(events.Alarm("vote_key_lost", (home.ledger,)))
         muted = self._ledgers.identity.muted
         if muted and home.founding.genesis.engine == "bft":
             return
@@ -296,6 +296,6 @@ class Validators(Component):
             number, liars = home.epoch.number, home.epoch.liars
             drafts.append(Draft(body=MeshChange(epoch=number, add=(), remove=(), liars=liars)))
         if drafts:
-            turn.staged = True
+            effects.staged = True
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-                self._write(turn, tuple(drafts))
+                self._write(effects, tuple(drafts))

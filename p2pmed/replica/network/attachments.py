@@ -137,60 +137,60 @@ class AttachmentDriver(Component):
         """The engine's, or the next step of the walk."""
         return earliest(self.engine.deadline, self._walk_at) if self.engine else None
 
-    def receive(self, turn: StepEffects, peer: bytes, message: AttachmentMessage) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, message: AttachmentMessage) -> None:
         """Give the engine a peer's message."""
-        self.run(turn, attached.Received(peer, message))
+        self.run(effects, attached.Received(peer, message))
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Tell the engine."""
-        self.run(turn, attached.PeerUp(up.peer))
-        self._note_for_backups(turn, self._me)
-        self._note_for_backups(turn, up.peer)
+        self.run(effects, attached.PeerUp(up.peer))
+        self._note_for_backups(effects, self._me)
+        self._note_for_backups(effects, up.peer)
 
-    def _note_for_backups(self, turn: StepEffects, device: bytes) -> None:
+    def _note_for_backups(self, effects: StepEffects, device: bytes) -> None:
         """A county backs up its devices' files, unless a store has them: no village keeps them."""
         if self.engine is None or not self._sites.is_county(self._me):
             return
         row = b"" if self._sites.is_county(device) and not self.engine.policy.cached else None
         if self._disk.get(Space.LOCAL, BACKED_UP + device) != row:
             self._disk.stage(Space.LOCAL, BACKED_UP + device, row)
-            turn.staged = True
+            effects.staged = True
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Tell the engine."""
-        self.run(turn, attached.PeerDown(peer))
+        self.run(effects, attached.PeerDown(peer))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Let the engine act on time."""
         if self.engine is None:
             return
-        if turn.due(self._walk_at):
-            self._walk(turn)
-        if turn.due(self.engine.deadline):
-            self.run(turn, DeadlineReached())
+        if effects.due(self._walk_at):
+            self._walk(effects)
+        if effects.due(self.engine.deadline):
+            self.run(effects, DeadlineReached())
 
-    def run(self, turn: StepEffects, event: attached.AttachmentEvent) -> None:
+    def run(self, effects: StepEffects, event: attached.AttachmentEvent) -> None:
         """Step the engine, and carry out what it asks, in order."""
         if self.engine is None:
             return
-        for effect in self.engine.step(event, turn.now):
+        for effect in self.engine.step(event, effects.now):
             match effect:
                 case attached.Say(peer, message):
-                    turn.send(peer, message, control=False, idle=True)
+                    effects.send(peer, message, control=False, idle=True)
                 case attached.Work():
-                    turn.effects.append(events.FileWork(effect))
+                    effects.effects.append(events.FileWork(effect))
                 case attached.Staged():
-                    turn.staged = True
+                    effects.staged = True
                 case attached.Grown(file):
-                    turn.notify(events.FileGrown(file))
+                    effects.notify(events.FileGrown(file))
                 case attached.Answer(request, error):
-                    turn.effects.append(events.Reply(request, error=error))
+                    effects.effects.append(events.Reply(request, error=error))
                 case attached.Blame(peer, reason):
-                    turn.drop(peer, reason)
+                    effects.drop(peer, reason)
 
     # --- which files are wanted ---------------------------------------------------------------
 
-    def note(self, turn: StepEffects, entries: Sequence[Entry]) -> None:
+    def note(self, effects: StepEffects, entries: Sequence[Entry]) -> None:
         """Entries are being stored in this turn's commit: note the files that they tell of."""
         if self.engine is None:
             return
@@ -199,15 +199,15 @@ class AttachmentDriver(Component):
                 continue
             body = self._registry.body(entry)
             if isinstance(body, AttachmentAdd):
-                self._want(turn, body.file, Wish(body.size, body.copies, entry.author))
+                self._want(effects, body.file, Wish(body.size, body.copies, entry.author))
             elif isinstance(body, AttachmentDrop):
-                self._drop_later(turn, body.file)
+                self._drop_later(effects, body.file)
 
-    def leaves_out(self, turn: StepEffects, told: gossip.LeavesOut) -> None:
+    def leaves_out(self, effects: StepEffects, told: gossip.LeavesOut) -> None:
         """A peer, or this node, follows the logs of some authors no further."""
-        self.run(turn, attached.LeavesOut(told.peer or self._me, told.authors))
+        self.run(effects, attached.LeavesOut(told.peer or self._me, told.authors))
 
-    def _want(self, turn: StepEffects, file: bytes, wish: Wish) -> None:
+    def _want(self, effects: StepEffects, file: bytes, wish: Wish) -> None:
         assert self.engine is not None
         known = self.engine.wanted.get(file)
         author = known.author if known and known.author else wish.author
@@ -215,54 +215,54 @@ class AttachmentDriver(Component):
         self._disk.stage(Space.LOCAL, WANTED + file, codec.encode(row))
         self._disk.stage(Space.LOCAL, AUTHOR + file, author)
         event = attached.Wanted(file, wish.size, wish.copies, author)
-        turn.when_durable(lambda later: self.run(later, event))
+        effects.when_durable(lambda later: self.run(later, event))
 
-    def _drop_later(self, turn: StepEffects, file: bytes) -> None:
+    def _drop_later(self, effects: StepEffects, file: bytes) -> None:
         self._disk.stage(Space.LOCAL, DROPPED + file, b"")
 
         def then(later: StepEffects) -> None:
             self._delete_if_dropped(later, file)
 
-        turn.when_durable(then)
+        effects.when_durable(then)
 
-    def start(self, turn: StepEffects) -> None:
+    def start(self, effects: StepEffects) -> None:
         """Finish the deletions that a stop or a power cut interrupted."""
         if self.engine is None:
             return
         if self.engine.held:
-            self._note_for_backups(turn, self._me)
+            self._note_for_backups(effects, self._me)
         for file, _ in list(rows_under(self._disk, Space.LOCAL, DROPPED)):
             is_here = file in self.engine.held or file in self.engine.wanted
-            if not (is_here and self._delete_if_dropped(turn, file)):
+            if not (is_here and self._delete_if_dropped(effects, file)):
                 self._disk.stage(Space.LOCAL, DROPPED + file, None)
-                turn.staged = True
+                effects.staged = True
 
-    def _delete_if_dropped(self, turn: StepEffects, file: bytes) -> bool:
+    def _delete_if_dropped(self, effects: StepEffects, file: bytes) -> bool:
         rows = [row for _, row in FILES.scan(self._provisional(), file)]
         is_dropped = bool(rows) and all(row.dropped for row in rows)  # by all who added it
         if is_dropped:
-            self._unwant(turn, file)
+            self._unwant(effects, file)
         return is_dropped
 
-    def _unwant(self, turn: StepEffects, file: bytes) -> None:
+    def _unwant(self, effects: StepEffects, file: bytes) -> None:
         self._disk.stage(Space.LOCAL, WANTED + file, None)
         self._disk.stage(Space.LOCAL, AUTHOR + file, None)
         self._disk.stage(Space.LOCAL, PROGRAM + file, None)
-        turn.staged = True
-        self.run(turn, attached.Unwanted(file))
+        effects.staged = True
+        self.run(effects, attached.Unwanted(file))
 
-    def _walk(self, turn: StepEffects) -> None:
+    def _walk(self, effects: StepEffects) -> None:
         """Walk on, up to the first part that has a file."""
         state, wait_ms = self._final(), 0
         for _ in range(WALK_PARTS):
             first = bytes([self._walked])
             self._walked = (self._walked + 1) % 256
             wait_ms += WALK_MS if self._walked else WALK_PAUSE_MS
-            self._walk_at = Instant(turn.now + wait_ms)
-            if state is None or self._compare(turn, state, first) or not self._walked:
+            self._walk_at = Instant(effects.now + wait_ms)
+            if state is None or self._compare(effects, state, first) or not self._walked:
                 return
 
-    def _compare(self, turn: StepEffects, state: Readable, first: bytes) -> bool:
+    def _compare(self, effects: StepEffects, state: Readable, first: bytes) -> bool:
         """Compare a 256th of the certified state with what is wanted; whether it has any file."""
         assert self.engine is not None
         told: dict[bytes, Wish] = {}
@@ -275,7 +275,7 @@ class AttachmentDriver(Component):
         for file, wish in told.items():
             known = self.engine.wanted.get(file)
             if wish.copies and (known is None or not known.author):
-                self._want(turn, file, wish)
+                self._want(effects, file, wish)
             elif not wish.copies and (known is not None or file in self.engine.held):
-                self._unwant(turn, file)  # perhaps power was cut before it was deleted
+                self._unwant(effects, file)  # perhaps power was cut before it was deleted
         return bool(told)

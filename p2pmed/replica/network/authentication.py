@@ -124,12 +124,12 @@ class Trust:
         if reason := self._ended(device, chain):
             raise CredentialError(reason)
 
-    def shun(self, turn: StepEffects, peer: bytes) -> None:
+    def shun(self, effects: StepEffects, peer: bytes) -> None:
         """Open no channel with ``peer`` for a while: a new one costs it less than us.
 
         It gave what no honest node passes on: a false signature, a block that does not hold.
         """
-        self.faults.found(peer, turn.now)
+        self.faults.found(peer, effects.now)
 
     def _ended(self, device: bytes, chain: Sequence[bytes]) -> str:
         """Why a credential is no longer valid, by what is stored here, final or not; or empty."""
@@ -154,13 +154,13 @@ class Trust:
         """The ids of the entries that revoke a device, final or not."""
         return revocations_of(self._endings.state(), device)
 
-    def enforce(self, turn: StepEffects, entries: Sequence[Entry], linked: Linked) -> None:
+    def enforce(self, effects: StepEffects, entries: Sequence[Entry], linked: Linked) -> None:
         """Close the channels of devices that stored entries speak of."""
         if self._endings.heard(entries):
-            self.review(turn, linked)
+            self.review(effects, linked)
 
-    def review(self, turn: StepEffects, linked: Linked) -> None:
+    def review(self, effects: StepEffects, linked: Linked) -> None:
         """Close the channels of all who would get none now."""
         for device, chain in linked.items():
             if reason := self._ended(device, chain):
-                turn.drop(device, reason)
+                effects.drop(device, reason)

@@ -47,13 +47,13 @@ class BlockExchange(Component):
         """When a request for blocks times out, or an announcement is due."""
         return earliest(self._chains.deadline, self._announce_at if self._has_news else None)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Repeat a timed-out request for blocks at another peer, and announce new blocks."""
-        if turn.due(self._chains.deadline):
-            self._ledgers.hear(turn, DeadlineReached())
-        self._announce(turn)
+        if effects.due(self._chains.deadline):
+            self._ledgers.hear(effects, DeadlineReached())
+        self._announce(effects)
 
-    def on_final(self, turn: StepEffects, final: events.Final) -> None:
+    def on_final(self, effects: StepEffects, final: events.Final) -> None:
         """As a validator, announce a durable block to the followers."""
         home, links = self._ledgers.home, self._links
         if home is None or home.seat is None:
@@ -62,27 +62,27 @@ class BlockExchange(Component):
         peers = (each for each in self._followers | dict.fromkeys(authors) if each in links)
         self._followers = {each: None for each in peers if home.epoch.index_of(each) is None}
         self._has_news = bool(self._followers)
-        self._announce(turn)
+        self._announce(effects)
 
-    def _announce(self, turn: StepEffects) -> None:
-        if self._has_news and turn.due(self._announce_at) and (home := self._ledgers.home):
+    def _announce(self, effects: StepEffects) -> None:
+        if self._has_news and effects.due(self._announce_at) and (home := self._ledgers.home):
             ask = ChainAsk(home.ledger, home.durable_height)
             for peer in self._followers:
-                turn.send(peer, ask, control=False)
+                effects.send(peer, ask, control=False)
             self._has_news = False
-            self._announce_at = Instant(turn.now + ANNOUNCE_MS * len(self._followers))
+            self._announce_at = Instant(effects.now + ANNOUNCE_MS * len(self._followers))
 
-    def serve(self, turn: StepEffects, peer: bytes, ask: ChainAsk) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, ask: ChainAsk) -> None:
         """Send blocks; a village with a filter gets only the genesis of a county's ledger."""
-        if not self._filter_server.answers(turn, peer, ask):
-            self._ledgers.hear(turn, FromPeer(peer, ask))
+        if not self._filter_server.answers(effects, peer, ask):
+            self._ledgers.hear(effects, FromPeer(peer, ask))
 
-    def take(self, turn: StepEffects, peer: bytes, answer: ChainBlocks) -> None:
+    def take(self, effects: StepEffects, peer: bytes, answer: ChainBlocks) -> None:
         """Repair corrupt blocks from the answer, then verify and store the new ones."""
-        self._scrubbing.take_blocks(turn, answer.ledger, answer.blocks)
-        self._ledgers.hear(turn, FromPeer(peer, answer))
+        self._scrubbing.take_blocks(effects, answer.ledger, answer.blocks)
+        self._ledgers.hear(effects, FromPeer(peer, answer))
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Ask others for what was asked of this peer."""
         self._followers.pop(peer, None)
-        self._ledgers.hear(turn, PeerGone(peer))
+        self._ledgers.hear(effects, PeerGone(peer))

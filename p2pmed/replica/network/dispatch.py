@@ -63,15 +63,15 @@ class Dispatcher:
         """The time at which the next postponed request from a peer must be handled, if any."""
         return min(queue[0][0] for queue in self._delayed.values()) if self._delayed else None
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Handle each peer's next delayed request, if it is due."""
-        for peer in [each for each, queue in self._delayed.items() if turn.due(queue[0][0])]:
+        for peer in [each for each, queue in self._delayed.items() if effects.due(queue[0][0])]:
             _, message = self._delayed[peer].pop(0)
             if not self._delayed[peer]:
                 del self._delayed[peer]
-            turn.cause = peer  # who is blamed if it fails
-            self._handle(turn, peer, message)
-            turn.cause = None
+            effects.cause = peer  # who is blamed if it fails
+            self._handle(effects, peer, message)
+            effects.cause = None
 
     def peer_down(self, peer: bytes) -> None:
         """Forget the delayed requests of a peer whose channel has closed."""
@@ -84,41 +84,41 @@ class Dispatcher:
             raise InvariantError(say("no component declares the message {0}", message.__name__))
         return declared.since <= self._versions.get(peer, 1)
 
-    def receive(self, turn: StepEffects, peer: bytes, raw: bytes) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, raw: bytes) -> None:
         """Hand a message of ``peer`` to its component."""
         if peer not in self._links:
             return
         try:
             message = self._table.decode(raw)
         except DecodeError as error:
-            turn.drop(peer, str(error))
+            effects.drop(peer, str(error))
             return
         declared = self._table.declared[type(message)]
-        turn.is_frequent = declared.is_frequent
+        effects.is_frequent = declared.is_frequent
         is_next = peer not in self._delayed
-        if not declared.price or (is_next and self.budgets.admits(peer, message, turn.now)):
-            self._handle(turn, peer, message)
+        if not declared.price or (is_next and self.budgets.admits(peer, message, effects.now)):
+            self._handle(effects, peer, message)
         elif len(raw) <= DELAYED_BYTES_MAX and len(self._delayed.get(peer, ())) < DELAYED_MAX:
-            due = Instant(turn.now + self.budgets.owes_ms(peer, message, turn.now))
+            due = Instant(effects.now + self.budgets.owes_ms(peer, message, effects.now))
             self._delayed.setdefault(peer, []).append((due, message))
 
-    def _handle(self, turn: StepEffects, peer: bytes, message: Wire) -> None:
+    def _handle(self, effects: StepEffects, peer: bytes, message: Wire) -> None:
         declared = self._table.declared[type(message)]
-        if self._filter_client.passes_over(turn, peer, message):
+        if self._filter_client.passes_over(effects, peer, message):
             return
         try:
-            self._dispatch(turn, peer, message)
+            self._dispatch(effects, peer, message)
         except OutOfReach:
             if not declared.is_retried:
                 raise
         except CorruptRow as rotten:
-            if not declared.is_read_only or not self._scrubbing.quarantine(turn, rotten):
+            if not declared.is_read_only or not self._scrubbing.quarantine(effects, rotten):
                 raise
 
-    def _dispatch(self, turn: StepEffects, peer: bytes, message: Wire) -> None:
+    def _dispatch(self, effects: StepEffects, peer: bytes, message: Wire) -> None:
         if type(message) is not ConsensusFrame:  # the engine notices those itself
-            self._ledgers.validators.lives(turn, peer, message)
-        self._handlers[type(message)](turn, peer, message)
+            self._ledgers.validators.lives(effects, peer, message)
+        self._handlers[type(message)](effects, peer, message)
 
 
 def _check_hooks(component: Component) -> None:

@@ -139,49 +139,53 @@ class GossipDriver(Component):
             told[known[self._told]] = None
         return [(ledger, chains.height(ledger)) for ledger in told]
 
-    def tell_grown(self, turn: StepEffects) -> None:
+    def tell_grown(self, effects: StepEffects) -> None:
         """Hand on what has become durable, one event for what one source gave."""
-        self._filter_server.grew(turn, turn.grown)
+        self._filter_server.grew(effects, effects.grown)
         # Parts of a long record are neither urgent nor open anything, and outgrow the logs' cache.
-        rest = [_without(grew, turn.parts) for grew in turn.grown] if turn.parts else turn.grown
-        self._admission.urgent.grew(turn, rest)
-        self._shared_logs.grew(turn, rest)
-        if any(grew.source is None and self._is_others(grew) for grew in turn.grown):
-            self._reconciliation.imported(turn.now)
-        for grew in _merged(turn.grown):
-            self.spread(turn, grew)
+        rest = (
+            [_without(grew, effects.parts) for grew in effects.grown]
+            if effects.parts
+            else effects.grown
+        )
+        self._admission.urgent.grew(effects, rest)
+        self._shared_logs.grew(effects, rest)
+        if any(grew.source is None and self._is_others(grew) for grew in effects.grown):
+            self._reconciliation.imported(effects.now)
+        for grew in _merged(effects.grown):
+            self.spread(effects, grew)
 
     # --- what happens -----------------------------------------------------------------------
 
-    def peer_up(self, turn: StepEffects, up: events.LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: events.LinkUp) -> None:
         """A channel to a peer opened."""
         self.renew()
-        self.spread(turn, gossip.PeerUp(up.peer, up.address, up.near, up.is_far))
+        self.spread(effects, gossip.PeerUp(up.peer, up.address, up.near, up.is_far))
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It is gone."""
         self._clocks_ahead.discard(peer)
         self._walls.pop(peer, None)
         self._apart.discard(peer)
-        self._anchoring.left(turn, self._gossip.owed(peer))
-        self.spread(turn, gossip.PeerDown(peer))
+        self._anchoring.left(effects, self._gossip.owed(peer))
+        self.spread(effects, gossip.PeerDown(peer))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Gossip, if it is time to."""
-        if turn.due(self._gossip.deadline):
+        if effects.due(self._gossip.deadline):
             self.renew()
-            self.spread(turn, DeadlineReached())
+            self.spread(effects, DeadlineReached())
 
     def receive(
-        self, turn: StepEffects, peer: bytes, message: GossipMessage | OverlayMessage
+        self, effects: StepEffects, peer: bytes, message: GossipMessage | OverlayMessage
     ) -> None:
         """Give the engine a peer's message."""
-        self.spread(turn, gossip.Received(peer, message))
+        self.spread(effects, gossip.Received(peer, message))
 
-    def serve(self, turn: StepEffects, peer: bytes, request: Want | Resume) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, request: Want | Resume) -> None:
         """Send the entries that a peer wants, and fetch back those of them that were pruned."""
-        self.receive(turn, peer, request)
-        self._anchoring.fetch_back(turn, request.ranges)
+        self.receive(effects, peer, request)
+        self._anchoring.fetch_back(effects, request.ranges)
 
     def _is_others(self, grew: gossip.Grew) -> bool:
         """Whether entries without a source came from a file, and were not written here."""
@@ -190,37 +194,37 @@ class GossipDriver(Component):
             log_key != own and log_key not in logs_beside(own) for log_key, _ in grew.author_logs
         )
 
-    def spread(self, turn: StepEffects, event: gossip.GossipEvent) -> None:
+    def spread(self, effects: StepEffects, event: gossip.GossipEvent) -> None:
         """Step the gossip engine, and carry out what it asks, in order."""
-        for effect in self._gossip.step(event, turn.now):
+        for effect in self._gossip.step(event, effects.now):
             match effect:
                 case gossip.SendMessage(peer, message, control):
-                    turn.send(peer, message, control=control)
+                    effects.send(peer, message, control=control)
                 case gossip.Ingest(peer, entries):
-                    self._admission.offer(turn, peer, entries, None)
+                    self._admission.offer(effects, peer, entries, None)
                 case gossip.Dial(peer, address):
-                    turn.effects.append(events.DialPeer(peer, address))
+                    effects.effects.append(events.DialPeer(peer, address))
                 case gossip.DropPeer(peer, reason):
-                    turn.drop(peer, reason)
+                    effects.drop(peer, reason)
                 case gossip.Holds(peer, log_key, next_seq):
-                    turn.work = turn.work or peer in self._ledgers.validators.seats
-                    turn.notify(events.PeerHolds(peer, log_key, next_seq))
+                    effects.work = effects.work or peer in self._ledgers.validators.seats
+                    effects.notify(events.PeerHolds(peer, log_key, next_seq))
                     if log_key in self._gossip.scopes.untold(peer):
-                        self._filter_server.show(turn, peer, (log_key,))
+                        self._filter_server.show(effects, peer, (log_key,))
                 case gossip.LeavesOut():
-                    self._shared_logs.leaves_out(turn, effect)
-                    self._leaves_out(turn, effect)
+                    self._shared_logs.leaves_out(effects, effect)
+                    self._leaves_out(effects, effect)
                 case gossip.CatchingUp():
-                    turn.notify(effect)
+                    effects.notify(effect)
                 case gossip.PeerStatus(peer, ping):
-                    self._on_clocks(turn, peer, ping)
-                    self._on_state(turn, peer, ping)
+                    self._on_clocks(effects, peer, ping)
+                    self._on_state(effects, peer, ping)
                 case gossip.AtRest(peer):
-                    self._on_state(turn, peer, effect)
+                    self._on_state(effects, peer, effect)
         if isinstance(event, gossip.Received) and isinstance(event.message, Frontier):
-            self._shared_logs.settle(turn)
+            self._shared_logs.settle(effects)
 
-    def _on_clocks(self, turn: StepEffects, peer: bytes, ping: Ping) -> None:
+    def _on_clocks(self, effects: StepEffects, peer: bytes, ping: Ping) -> None:
         self._walls[peer] = ping.wall - self._wall.now()
         wall, *walls = self._all_walls()
         (self._apart.add if abs(ping.wall - wall) > DAY_MS else self._apart.discard)(peer)
@@ -232,20 +236,20 @@ class GossipDriver(Component):
         follows = self._clock.observe(ping.hlc, wall)
         if not follows and peer not in self._clocks_ahead:
             self._clocks_ahead.add(peer)  # told once, or it hides other alarms
-            turn.notify(events.Alarm("clock", (peer,), "a peer's clock is far ahead"))
+            effects.notify(events.Alarm("clock", (peer,), "a peer's clock is far ahead"))
 
     def confirm(self, wall_ms: int) -> None:
         """Believe this time: neighbours or a person have confirmed it."""
         self._clock.confirm(wall_ms)
         self._ledgers.time.witness(wall_ms)
 
-    def _on_state(self, turn: StepEffects, peer: bytes, told: Ping | gossip.AtRest) -> None:
+    def _on_state(self, effects: StepEffects, peer: bytes, told: Ping | gossip.AtRest) -> None:
         heads = tuple((head.ledger, head.height) for head in told.heads)
-        self._ledgers.hear(turn, chain_events.HeadsSeen(peer, heads))
+        self._ledgers.hear(effects, chain_events.HeadsSeen(peer, heads))
         if peer in self._filter_server or self._filter_client.is_narrowed(peer):
             return  # to compare, a county would read all its ids for each village
         if told.frontier == self._gossip.frontier_digest(peer):
-            self._reconciliation.equal(turn, peer, self._gossip.scopes.left_out(peer))
+            self._reconciliation.equal(effects, peer, self._gossip.scopes.left_out(peer))
 
     def common_wall(self) -> int:
         """The median of the own wall clock and those that peers told: one may be years off."""

@@ -50,6 +50,6 @@ class PeerQuestionRelay(Component):
         MessageType(PeerAnswer, price=0, since=SINCE),
     )
 
-    def receive(self, turn: StepEffects, peer: bytes, message: PeerAsk | PeerAnswer) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, message: PeerAsk | PeerAnswer) -> None:
         """Pass it on."""
-        turn.notify(events.PeerSaid(peer, message))
+        effects.notify(events.PeerSaid(peer, message))

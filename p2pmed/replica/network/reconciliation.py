@@ -137,45 +137,45 @@ class Reconciliation(Component):
         self._due.clear()
         self._first = Instant(now + IMPORTED_MS)
 
-    def equal(self, turn: StepEffects, peer: bytes, left_out: Collection[LogKey]) -> None:
+    def equal(self, effects: StepEffects, peer: bytes, left_out: Collection[LogKey]) -> None:
         """A peer's frontier is ours but for some logs: compare with it, if it is time to."""
-        if self._session is not None or turn.now < self._due.get(peer, self._first):
+        if self._session is not None or effects.now < self._due.get(peer, self._first):
             return
-        if not self._need_set(turn.now, left_out):
+        if not self._need_set(effects.now, left_out):
             return
-        self._due = {each: due for each, due in self._due.items() if due > turn.now}
-        self._due[peer] = Instant(turn.now + DAY_MS)
+        self._due = {each: due for each, due in self._due.items() if due > effects.now}
+        self._due[peer] = Instant(effects.now + DAY_MS)
         self._last += 1
-        self._session = _Session(peer, self._last, Instant(turn.now + IDLE_MS))
-        self._begin(turn)
+        self._session = _Session(peer, self._last, Instant(effects.now + IDLE_MS))
+        self._begin(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Nothing more comes of it."""
         self._asked.pop(peer, None)
         if self._session is not None and self._session.peer == peer:
             self._session = None
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Read on, or give up."""
-        if turn.due(self._read_at):
-            self._read(turn)
-        if self._session is not None and turn.now >= self._session.until:
+        if effects.due(self._read_at):
+            self._read(effects)
+        if self._session is not None and effects.now >= self._session.until:
             self._session = None
-        if self._row is None and turn.now >= self._used_until:
+        if self._row is None and effects.now >= self._used_until:
             self._items = None
 
-    def receive(self, turn: StepEffects, peer: bytes, message: CompareMessage) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, message: CompareMessage) -> None:
         """Take a peer's message of a comparison."""
         match message:
-            case Compare() if not self._need_set(turn.now, self._unshared(peer)):
-                turn.send(peer, Compared(message.session, b""), control=False)
+            case Compare() if not self._need_set(effects.now, self._unshared(peer)):
+                effects.send(peer, Compared(message.session, b""), control=False)
             case Compare():
                 self._asked[peer] = message
-                self._answer(turn)
+                self._answer(effects)
             case Compared():
-                self._take(turn, peer, message)
+                self._take(effects, peer, message)
             case CompareGive(ids):
-                self._give(turn, peer, ids)
+                self._give(effects, peer, ids)
 
     # --- the set ----------------------------------------------------------------------------
 
@@ -194,7 +194,7 @@ class Reconciliation(Component):
         self._used_until = Instant(now + IDLE_MS)
         return True
 
-    def _read(self, turn: StepEffects) -> None:
+    def _read(self, effects: StepEffects) -> None:
         """One more slice of the ids on this disk."""
         assert self._items is not None
         assert self._row is not None
@@ -204,16 +204,16 @@ class Reconciliation(Component):
         except REQUEST_ERRORS:  # too many
             self._items = self._row = self._read_at = self._session = None
             for peer, asked in self._asked.items():
-                turn.send(peer, Compared(asked.session, b""), control=False)
+                effects.send(peer, Compared(asked.session, b""), control=False)
             self._asked.clear()
             return
         if len(rows) == SLICE_ROWS:
-            self._row, self._read_at = rows[-1][0] + b"\x00", Instant(turn.now + SLICE_MS)
+            self._row, self._read_at = rows[-1][0] + b"\x00", Instant(effects.now + SLICE_MS)
             return
         self._row = self._read_at = None
-        self._used_until = Instant(turn.now + IDLE_MS)
-        self._begin(turn)
-        self._answer(turn)
+        self._used_until = Instant(effects.now + IDLE_MS)
+        self._begin(effects)
+        self._answer(effects)
 
     def _is_common(self, place: bytes) -> bool:
         """Whether an entry at this lane number and seq is one that both mean to have."""
@@ -223,19 +223,19 @@ class Reconciliation(Component):
 
     # --- both sides -------------------------------------------------------------------------
 
-    def _begin(self, turn: StepEffects) -> None:
+    def _begin(self, effects: StepEffects) -> None:
         """Ask the first question, if the set is whole."""
         session = self._session
         if session is None or session.reconciler or self._items is None or self._row is not None:
             return
         session.reconciler = Reconciler(self._items, frame_bytes_max=FRAME_BYTES)
-        self._ask(turn, session, session.reconciler.open())
+        self._ask(effects, session, session.reconciler.open())
 
-    def _ask(self, turn: StepEffects, session: _Session, ranges: bytes) -> None:
-        session.until = Instant(turn.now + IDLE_MS)
-        turn.send(session.peer, Compare(session.number, ranges), control=False)
+    def _ask(self, effects: StepEffects, session: _Session, ranges: bytes) -> None:
+        session.until = Instant(effects.now + IDLE_MS)
+        effects.send(session.peer, Compare(session.number, ranges), control=False)
 
-    def _answer(self, turn: StepEffects) -> None:
+    def _answer(self, effects: StepEffects) -> None:
         """Answer whoever waits, if the set is whole."""
         if self._items is None or self._row is not None:
             return
@@ -244,11 +244,11 @@ class Reconciliation(Component):
             try:
                 told = Reconciler(self._items, frame_bytes_max=FRAME_BYTES).answer(message.ranges)
             except RemoteProtocolError as error:
-                turn.drop(peer, str(error))
+                effects.drop(peer, str(error))
                 continue
-            turn.send(peer, Compared(message.session, told), control=False)
+            effects.send(peer, Compared(message.session, told), control=False)
 
-    def _take(self, turn: StepEffects, peer: bytes, message: Compared) -> None:
+    def _take(self, effects: StepEffects, peer: bytes, message: Compared) -> None:
         session = self._session
         if session is None or (session.peer, session.number) != (peer, message.session):
             return
@@ -258,23 +258,23 @@ class Reconciliation(Component):
         try:
             found = session.reconciler.take(message.ranges)
         except RemoteProtocolError as error:
-            turn.drop(peer, str(error))
+            effects.drop(peer, str(error))
             return
         session.need += found.need
         assert self._items is not None
         if len(session.need) > 16 + len(self._items) // DIFFERENT_SHARE_MAX:
             self._session = None
         elif found.next is not None:
-            self._used_until = Instant(turn.now + 2 * IDLE_MS)
-            self._ask(turn, session, found.next)
+            self._used_until = Instant(effects.now + 2 * IDLE_MS)
+            self._ask(effects, session, found.next)
         else:
             self._session = None
             needed = dict.fromkeys(session.need)
             lacks = [each for each in needed if self._logs.place(each) is None]
             if lacks:
-                turn.send(peer, CompareGive(tuple(lacks[:BATCH_ENTRIES_MAX])), control=False)
+                effects.send(peer, CompareGive(tuple(lacks[:BATCH_ENTRIES_MAX])), control=False)
 
-    def _give(self, turn: StepEffects, peer: bytes, ids: tuple[bytes, ...]) -> None:
+    def _give(self, effects: StepEffects, peer: bytes, ids: tuple[bytes, ...]) -> None:
         """What a peer lacks, as far as it fits one message; it finds the rest next time."""
         found: list[bytes] = []
         size = 0
@@ -287,4 +287,4 @@ class Reconciliation(Component):
                 break
             found.append(entry.raw)
         if found:
-            turn.send(peer, Push(tuple(found)), control=False)
+            effects.send(peer, Push(tuple(found)), control=False)

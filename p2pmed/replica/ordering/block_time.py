@@ -89,15 +89,15 @@ class TrustedTime:
         is_confirmed = raw and 0 <= self.machine_ms - int.from_bytes(raw, signed=True) < STEP_MS
         return 0 if is_confirmed else ledger_ms
 
-    def save(self, turn: StepEffects) -> None:
+    def save(self, effects: StepEffects) -> None:
         """Stage the accepted time, if it has moved by an hour."""
         accepted = self.accepted_ms if self.leap_ms else max(self.accepted_ms, self.wall_ms())
         if self._saved is None or abs(accepted - self._saved) >= HOUR_MS:
-            self._saved, turn.staged = accepted, True
+            self._saved, effects.staged = accepted, True
             self._disk.stage(Space.LOCAL, _ROW, accepted.to_bytes(8, "big", signed=True))
 
-    def save_along(self, turn: StepEffects) -> None:
+    def save_along(self, effects: StepEffects) -> None:
         """Save now and then with a commit that is made anyway: an idle node writes nothing."""
-        if turn.staged and turn.now >= self._save_at:
-            self._save_at = Instant(turn.now + SAVE_MS)
-            self.save(turn)
+        if effects.staged and effects.now >= self._save_at:
+            self._save_at = Instant(effects.now + SAVE_MS)
+            self.save(effects)

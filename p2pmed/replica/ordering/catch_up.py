@@ -23,7 +23,7 @@ from p2pmed.limits import PROPOSED_ENTRIES_MAX
 
 WAITING_BLOCKS_MAX: Final = 512
 """Decided blocks kept while their bodies arrive; the rest is asked for again."""
-ENTRIES_A_TURN: Final = PROPOSED_ENTRIES_MAX
+ENTRIES_A_STEP: Final = PROPOSED_ENTRIES_MAX
 """As many as one full block has; a block counts as one more."""
 
 

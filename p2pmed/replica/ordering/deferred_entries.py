@@ -39,7 +39,7 @@ from p2pmed.mesh.outcomes import (
     waits_for_witness,
     witnessed_by,
 )
-from p2pmed.mesh.postponed_steps import all_postponed, has_turn, released_by
+from p2pmed.mesh.postponed_steps import all_postponed, is_step_due, released_by
 from p2pmed.mesh.reclaims import RECLAIM
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica import events
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 
 LOOK_MS: Final = 500
-TURN_MS: Final = 5_000
+SLICE_MS: Final = 5_000
 """How long each seat leaves it to the one before."""
 WAITING_MAX: Final = 65_536
 """Entries kept in mind; more are sought when these are done, or the rules change."""
@@ -153,7 +153,7 @@ class DeferredEntries(Component):
         kinds |= {r.kind for _, r in all_postponed(home.chain.state) if r.written_for == village}
         return None if self._is_full else sorted(kinds)
 
-    def hear(self, turn: StepEffects, home: LocalLedger, final: events.Final) -> None:
+    def hear(self, effects: StepEffects, home: LocalLedger, final: events.Final) -> None:
         """Note what a durable block leaves waiting."""
         self._seek(home)
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
@@ -171,7 +171,7 @@ class DeferredEntries(Component):
             or any(each.kind in (IMPORT, ANCHOR) for each in final.entries)
             or any(all_postponed(home.chain.state))
         ):
-            self.soon(turn)
+            self.soon(effects)
 
     def _note_resumed(self, home: LocalLedger, final: events.Final) -> None:
         for entry, _ in final.resumed:
@@ -180,11 +180,11 @@ class DeferredEntries(Component):
             self._sought = None
             self._seek(home)
 
-    def found(self, turn: StepEffects) -> None:
+    def found(self, effects: StepEffects) -> None:
         """Awaited entries have come, of which the ledger may have given some up."""
         if (home := self._home()) is not None and any(home.chain.state.scan(LOST_ROWS)):
             self._note_lost(home)
-            self.soon(turn)
+            self.soon(effects)
 
     def _note_lost(self, home: LocalLedger) -> None:
         for key, _ in home.chain.state.scan(LOST_ROWS):
@@ -192,19 +192,19 @@ class DeferredEntries(Component):
             if entry is not None and was_lost(home.chain.state, entry):
                 self._note(home, entry)
 
-    def soon(self, turn: StepEffects) -> None:
+    def soon(self, effects: StepEffects) -> None:
         """Look before long, after the seats that come first."""
         home = self._home()
         if home is not None and home.seat is not None:
-            self.deadline = earliest(self.deadline, Instant(turn.now + self.pause_ms(home)))
+            self.deadline = earliest(self.deadline, Instant(effects.now + self.pause_ms(home)))
 
     def pause_ms(self, home: LocalLedger) -> int:
         """How long this validator leaves an ``entry.resume`` to those in sight that come first."""
-        return LOOK_MS + TURN_MS * sum(e in self._links for e in nodes_of(home.epoch)[: home.seat])
+        return LOOK_MS + SLICE_MS * sum(e in self._links for e in nodes_of(home.epoch)[: home.seat])
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Name the entries that are due, the oldest first."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self.deadline, home = None, self._home()
         rules = registry_under(self._anchoring.registry, home.chain.rules) if home else None
@@ -216,10 +216,10 @@ class DeferredEntries(Component):
         due = [*self._due(home, known), *islice(self._in_turn(home), NAMED_MAX)]
         runs = [tuple(due[at : at + REFS_MAX]) for at in range(0, len(due), REFS_MAX)]
         if runs:
-            turn.staged = True
-            self.soon(turn)
+            effects.staged = True
+            self.soon(effects)
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-                self._write(turn, tuple(Draft(body=EntryResume(), refs=run) for run in runs))
+                self._write(effects, tuple(Draft(body=EntryResume(), refs=run) for run in runs))
 
     def _due(self, home: LocalLedger, names: list[bytes]) -> Iterator[bytes]:
         """Those that are due now; they are then forgotten, as are those that never will be."""
@@ -243,7 +243,7 @@ class DeferredEntries(Component):
         if self._named:
             return
         for _, name in sorted((row.hlc, name) for name, row in all_postponed(state)):
-            if has_turn(state, name, self._named):
+            if is_step_due(state, name, self._named):
                 self._named.add(name)
                 yield name
 

@@ -225,103 +225,107 @@ class Ledgers(Component):
         """That of the local ledger's engine."""
         return self.home.deadline if self.home else None
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Let the local ledger's engine act."""
-        if self.home is not None and turn.due(self.home.deadline):
-            self.home.on_deadline(turn)
+        if self.home is not None and effects.due(self.home.deadline):
+            self.home.on_deadline(effects)
 
     # --- known ledgers ----------------------------------------------------------------------
 
-    def hear(self, turn: StepEffects, event: chain_events.ChainEvent) -> None:
+    def hear(self, effects: StepEffects, event: chain_events.ChainEvent) -> None:
         """What happened to the chains, and all that follows from it."""
-        self._carry_out(turn, self.chains.step(event, turn.now))
+        self._carry_out(effects, self.chains.step(event, effects.now))
         if self.home is None or isinstance(event, chain_events.PeerGone):
-            self.succeed(turn)
+            self.succeed(effects)
         elif isinstance(event, chain_events.HeadsSeen):
-            self._heads_seen(turn)
+            self._heads_seen(effects)
 
-    def _carry_out(self, turn: StepEffects, effects: Iterable[chain_events.ChainEffect]) -> None:
+    def _carry_out(
+        self, step_effects: StepEffects, effects: Iterable[chain_events.ChainEffect]
+    ) -> None:
         for effect in effects:
             match effect:
                 case chain_events.SendChain(peer, message):
-                    turn.send(peer, message, control=False)
+                    step_effects.send(peer, message, control=False)
                 case chain_events.Founded(founding):
-                    self._on_founding(turn, founding)
+                    self._on_founding(step_effects, founding)
                 case chain_events.Verified(ledger, blocks):
-                    self._on_verified(turn, ledger, blocks)
+                    self._on_verified(step_effects, ledger, blocks)
                 case chain_events.Forked(ledger, first, second):
-                    self._on_forked(turn, ledger, first, second)
+                    self._on_forked(step_effects, ledger, first, second)
                 case chain_events.Faulty(peer, reason):
-                    self._trust.shun(turn, peer)
-                    turn.drop(peer, reason)
+                    self._trust.shun(step_effects, peer)
+                    step_effects.drop(peer, reason)
                 case chain_events.Refused(ledger, reason):
-                    turn.notify(events.Alarm(VILLAGES, (ledger,), reason))
+                    step_effects.notify(events.Alarm(VILLAGES, (ledger,), reason))
 
-    def found(self, turn: StepEffects, founding: Founding) -> None:
+    def found(self, effects: StepEffects, founding: Founding) -> None:
         """Take in a founding said to be complete. Raises ``CredentialError`` if it is wrong."""
         try:
             if self.chains.found(founding):
-                self._on_founding(turn, founding)
+                self._on_founding(effects, founding)
         except chain_events.NoRoom as error:
-            turn.notify(events.Alarm(VILLAGES, (ledger_id(founding.genesis),), error.args[0]))
+            effects.notify(events.Alarm(VILLAGES, (ledger_id(founding.genesis),), error.args[0]))
             raise
 
-    def warn_of_limit(self, turn: StepEffects) -> None:
+    def warn_of_limit(self, effects: StepEffects) -> None:
         """Raise the alarm if nine tenths of the room for villages are taken."""
         count, most = self.chains.villages, self.chains.villages_max
         if self.chains.is_nearly_full:
             text = say("{0} of at most {1} villages: raise mesh.villages_max", count, most)
-            turn.notify(events.Alarm(VILLAGES, (), text))
+            effects.notify(events.Alarm(VILLAGES, (), text))
 
-    def import_chain(self, turn: StepEffects, command: events.ImportChain) -> None:
+    def import_chain(self, effects: StepEffects, command: events.ImportChain) -> None:
         """A founding and blocks from a file; answered with how many blocks were new."""
         before = self.chains.height(command.ledger)
         if command.founding:
-            self.found(turn, codec.decode(command.founding, Founding))
+            self.found(effects, codec.decode(command.founding, Founding))
         if (taken := self.chains.take(command.ledger, command.blocks)) is not None:
-            self._carry_out(turn, [taken])
-        turn.staged = True
+            self._carry_out(effects, [taken])
+        effects.staged = True
         count = self.chains.height(command.ledger) - before
         reply = events.Reply(command.request, count=count, ledger=command.ledger)
-        turn.when_durable(lambda later: later.effects.append(reply))
+        effects.when_durable(lambda later: later.effects.append(reply))
 
-    def _on_founding(self, turn: StepEffects, founding: Founding) -> None:
+    def _on_founding(self, effects: StepEffects, founding: Founding) -> None:
         """A ledger became known: ours if we are named in it, else perhaps one to follow."""
-        turn.staged = True
+        effects.staged = True
         ledger = ledger_id(founding.genesis)
         self._anchoring.watch(ledger)
-        self.warn_of_limit(turn)
+        self.warn_of_limit(effects)
         if self.home is not None:
-            self.succeed(turn)
-            self.restart.soon(turn)
+            self.succeed(effects)
+            self.restart.soon(effects)
         elif self.succession.is_first(founding, county=ledger in self._anchoring.watches):
-            self._take_home(turn, founding)
+            self._take_home(effects, founding)
 
-    def succeed(self, turn: StepEffects) -> None:
+    def succeed(self, effects: StepEffects) -> None:
         """Move to a known ledger, if this node is to live in it from now on."""
-        if heir := self.succession.heir(self.home, self._anchoring.watches, turn.now):
-            self._take_home(turn, heir)
+        if heir := self.succession.heir(self.home, self._anchoring.watches, effects.now):
+            self._take_home(effects, heir)
 
-    def _on_verified(self, turn: StepEffects, ledger: bytes, blocks: Sequence[StoredBlock]) -> None:
-        turn.staged = True
+    def _on_verified(
+        self, effects: StepEffects, ledger: bytes, blocks: Sequence[StoredBlock]
+    ) -> None:
+        effects.staged = True
         if self.home is not None and ledger == self.chains.home:
             for stored in blocks:
-                self.home.take(turn, stored)
+                self.home.take(effects, stored)
             return
         for stored in blocks:
             self._anchoring.village_blocks.index(ledger, stored.block.header.height)
-            self._anchoring.announce_proven(turn, ledger, stored.block.header.height)
-        self._carried(turn, ledger, blocks)
-        turn.work = True  # an anchor that waits for these blocks holds up the home's
-        self._anchoring.moved(ledger, turn.now)
-        self._anchoring.advance(turn)
-        self.migration.soon(turn)
-        self.restart.soon(turn)
+            self._anchoring.announce_proven(effects, ledger, stored.block.header.height)
+        self._carried(effects, ledger, blocks)
+        effects.work = True  # an anchor that waits for these blocks holds up the home's
+        self._anchoring.moved(ledger, effects.now)
+        self._anchoring.advance(effects)
+        self.migration.soon(effects)
+        self.restart.soon(effects)
         if self._anchoring.revocation_cutoffs.some:
             self.overlay.reconsider()
 
     def _on_forked(
-        self, turn: StepEffects, ledger: bytes, first: StoredBlock, second: StoredBlock
+        self, effects: StepEffects, ledger: bytes, first: StoredBlock, second: StoredBlock
     ) -> None:
         """Two certified blocks at one height: the second is kept, and the proof names the guilty.
 
@@ -331,64 +335,66 @@ class Ledgers(Component):
         if self._world.disk.get(Space.LOCAL, key) is not None:
             return
         self._world.disk.stage(Space.LOCAL, key, codec.encode(second))
-        turn.staged = True
-        turn.notify(events.Alarm("ledger_fork", (ledger,)))
-        self.evidence_pool.ledger_fork(turn, first, second)
-        self._halt_forked(turn, ledger)
+        effects.staged = True
+        effects.notify(events.Alarm("ledger_fork", (ledger,)))
+        self.evidence_pool.ledger_fork(effects, first, second)
+        self._halt_forked(effects, ledger)
 
-    def _on_fork_reported(self, turn: StepEffects, ledger: bytes) -> None:
+    def _on_fork_reported(self, effects: StepEffects, ledger: bytes) -> None:
         """Others proved a fork. Its only seat acts on that: it may never see the other branch."""
         epoch = self.chains.epoch(ledger)
         if epoch and nodes_of(epoch) == [self._me] and not self.chains.is_forked(ledger):
             self._world.disk.stage(Space.LOCAL, FORKED + ledger, b"reported")
-            turn.staged = True
-            self._halt_forked(turn, ledger)
+            effects.staged = True
+            self._halt_forked(effects, ledger)
 
-    def _halt_forked(self, turn: StepEffects, ledger: bytes) -> None:
+    def _halt_forked(self, effects: StepEffects, ledger: bytes) -> None:
         if self.home and self.home.ledger == ledger:
-            self.home.halt(turn, LEDGER_FORKED)
-        self.restart.on_fork(turn, ledger)
-        self._anchoring.moved(ledger, turn.now)  # a successor may have waited for the other branch
+            self.home.halt(effects, LEDGER_FORKED)
+        self.restart.on_fork(effects, ledger)
+        self._anchoring.moved(
+            ledger, effects.now
+        )  # a successor may have waited for the other branch
 
     # --- the home ---------------------------------------------------------------------------
 
     def follow(
-        self, turn: StepEffects, request: int, ledger: bytes, *, rewind: bool = False
+        self, effects: StepEffects, request: int, ledger: bytes, *, rewind: bool = False
     ) -> None:
         """Live in a known ledger without a seat. Raises ``NotFound``."""
         founding = self.chains.founding(ledger)
         if founding is None:
             raise NotFound("no such ledger is known here", hint="see `p2pmed status`")
         if self.restart.may_leave_for(founding):
-            self.restart.leave_for(turn, founding)
+            self.restart.leave_for(effects, founding)
         else:
-            self._follow(turn, founding, rewind=rewind)
+            self._follow(effects, founding, rewind=rewind)
         reply = events.Reply(request, ledger=ledger)
-        turn.when_durable(lambda later: later.effects.append(reply))
+        effects.when_durable(lambda later: later.effects.append(reply))
 
-    def _follow(self, turn: StepEffects, founding: Founding, *, rewind: bool) -> None:
+    def _follow(self, effects: StepEffects, founding: Founding, *, rewind: bool) -> None:
         home, genesis = self.home, founding.genesis
         if not rewind:
             check_elder(founding, b"" if home is None else home.ledger)
         is_rival = home is not None and genesis.predecessor != home.ledger
         if rewind and home and (is_rival or home.chain.height > genesis.predecessor_height):
-            self.restart.rewind(turn, founding)
+            self.restart.rewind(effects, founding)
         elif home is None or home.chain.height >= genesis.predecessor_height:
-            self._take_home(turn, founding)
+            self._take_home(effects, founding)
         # it catches up first, or begins with a snapshot (``replica/maintenance/snapshots.py``)
         else:
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger_id(genesis))
 
-    def follow_line(self, turn: StepEffects, ledger: bytes) -> None:
+    def follow_line(self, effects: StepEffects, ledger: bytes) -> None:
         """Live in a known ledger, after those that it continues, of which the home may be one."""
         founding = self.chains.founding(ledger)
         if founding is not None and self.home is None:
-            self.change_home(turn, founding)
+            self.change_home(effects, founding)
         elif founding is not None:
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger)
-            self.succeed(turn)
+            self.succeed(effects)
 
-    def change_home(self, turn: StepEffects, founding: Founding) -> None:
+    def change_home(self, effects: StepEffects, founding: Founding) -> None:
         """Live in a ledger that takes the home in; first in those that it continues, if any."""
         line = [name for name, _ in self.succession.elders(founding)]
         first = self.chains.founding(line[-1]) if line else founding
@@ -396,25 +402,27 @@ class Ledgers(Component):
             return  # a founding is still to come
         if line:
             self._world.disk.stage(Space.LOCAL, CHOSEN, ledger_id(founding.genesis))
-        self._take_home(turn, first)
+        self._take_home(effects, first)
 
-    def begin_successor(self, turn: StepEffects, founding: Founding) -> None:
+    def begin_successor(self, effects: StepEffects, founding: Founding) -> None:
         """Live in a ledger that this device has just founded alone, in place of its home."""
         self.chains.found(founding)
         self._anchoring.watch(ledger_id(founding.genesis))
-        self._take_home(turn, founding)
+        self._take_home(effects, founding)
 
-    def go_back(self, turn: StepEffects, founding: Founding, *, forget: bool) -> None:
+    def go_back(self, effects: StepEffects, founding: Founding, *, forget: bool) -> None:
         """Live in a ledger again from its state on the disk; ``forget``: as a restored seat."""
         if forget:
             self._mute()
-        self._take_home(turn, founding, inherits=False)
+        self._take_home(effects, founding, inherits=False)
 
     def _mute(self) -> None:
         forget_votes(self._world.disk)
         self.identity = replace(self.identity, muted=True)
 
-    def _take_home(self, turn: StepEffects, founding: Founding, *, inherits: bool = True) -> None:
+    def _take_home(
+        self, effects: StepEffects, founding: Founding, *, inherits: bool = True
+    ) -> None:
         ledger, disk = ledger_id(founding.genesis), self._world.disk
         if self.home is not None:
             if founding.genesis.predecessor and inherits:
@@ -444,7 +452,7 @@ class Ledgers(Component):
             if self._anchoring.registry.skippable:
                 self._heads_seen(later)  # before a newcomer runs the commands that came along
 
-        turn.when_durable(then)
+        effects.when_durable(then)
 
     def live_in(self, founding: Founding, *, resumed: bool = False) -> None:
         """Execute this ledger from where its state on the disk stands."""
@@ -492,41 +500,41 @@ class Ledgers(Component):
     def _machine_of(self, founding: Founding) -> StateMachine:
         return self._anchoring.begin(founding)
 
-    def resume_voting(self, turn: StepEffects, request: int) -> None:
+    def resume_voting(self, effects: StepEffects, request: int) -> None:
         """Give a restored home its voice back, from what its disk holds now."""
         muted, home = self.identity.muted, self.home
         if home is not None and self.restart.must_restart(home):
-            self.restart.restart(turn, home)
+            self.restart.restart(effects, home)
         elif not (muted and home and home.halted and len(home.epoch.validators) == 1):
-            self.recovered(turn)
+            self.recovered(effects)
             if muted and home is not None and not home.halted:
                 self.live_in(home.founding, resumed=True)
             elif home is not None:
-                home.run(turn, Resumed())
-        turn.work = True
-        turn.when_durable(lambda later: later.effects.append(events.Reply(request)))
+                home.run(effects, Resumed())
+        effects.work = True
+        effects.when_durable(lambda later: later.effects.append(events.Reply(request)))
 
-    def recovered(self, turn: StepEffects) -> None:
+    def recovered(self, effects: StepEffects) -> None:
         """This home has its voice again; what keeps it from contradicting itself is staged."""
         if self.home is not None:
             self.home.muted = False
         self._world.disk.stage(Space.META, MUTED, None)
         self.identity = replace(self.identity, muted=False)
-        turn.staged = True
+        effects.staged = True
 
-    def ask_home(self, turn: StepEffects, command: events.ReadBarrier | events.Leave) -> None:
+    def ask_home(self, effects: StepEffects, command: events.ReadBarrier | events.Leave) -> None:
         """What the home's engine is asked. Raises ``Conflict``."""
         if isinstance(command, events.Leave):
             if self.home is not None and command.stays:
-                self.home.give_way(turn)
+                self.home.give_way(effects)
             elif self.home is not None:
-                self.home.leave(turn, command.to)
+                self.home.leave(effects, command.to)
         elif self.home is None:
             raise Conflict("this node lives in no ledger yet", hint="found a mesh first")
         else:
-            self.home.read_barrier(turn, command.request)
+            self.home.read_barrier(effects, command.request)
 
-    def _on_decided(self, turn: StepEffects, decided: Decided) -> None:
+    def _on_decided(self, effects: StepEffects, decided: Decided) -> None:
         home = self.home
         assert home is not None
         self.chains.advance(decided.header, decided.next_epoch)
@@ -535,7 +543,7 @@ class Ledgers(Component):
         else:  # with the epoch the rules may change
             self.overlay = self.make_overlay()
         self._tell_heads()
-        self._anchoring.soon(turn.now)
+        self._anchoring.soon(effects.now)
         final = events.Final(
             decided.header.ledger,
             decided.header.height,
@@ -574,20 +582,20 @@ class Ledgers(Component):
             self.migration.soon(later)
             self.succeed(later)
 
-        turn.with_next_commit(then)  # the home says how soon
-        self._decided(turn, decided)
-        self._contradicted(turn, [alarm.ids for alarm in alarms])
+        effects.with_next_commit(then)  # the home says how soon
+        self._decided(effects, decided)
+        self._contradicted(effects, [alarm.ids for alarm in alarms])
 
-    def _on_behind(self, turn: StepEffects, node: bytes | None, height: int) -> None:
+    def _on_behind(self, effects: StepEffects, node: bytes | None, height: int) -> None:
         assert self.home is not None
         peer = node if node in self._links else next(iter(self._links), None)
         if peer is not None:
-            self.hear(turn, chain_events.HeadsSeen(peer, ((self.home.ledger, height),)))
+            self.hear(effects, chain_events.HeadsSeen(peer, ((self.home.ledger, height),)))
 
-    def ask_blocks(self, turn: StepEffects, peer: bytes, ledger: bytes, height: int) -> None:
+    def ask_blocks(self, effects: StepEffects, peer: bytes, ledger: bytes, height: int) -> None:
         """Ask a connected peer for a ledger up to a height."""
         if peer in self._links:
-            self.hear(turn, chain_events.HeadsSeen(peer, ((ledger, height),)))
+            self.hear(effects, chain_events.HeadsSeen(peer, ((ledger, height),)))
 
     @property
     def knows_extracts(self) -> bool:

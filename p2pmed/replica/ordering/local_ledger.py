@@ -50,7 +50,7 @@ from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature
 from p2pmed.replica import events
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.membership.vote_keys import VoteKeys
-from p2pmed.replica.ordering.catch_up import ENTRIES_A_TURN, ProvenBlocks
+from p2pmed.replica.ordering.catch_up import ENTRIES_A_STEP, ProvenBlocks
 from p2pmed.replica.ordering.engine_storage import forget_rows, row_key, rows_of
 from p2pmed.replica.ordering.proposals import Proposals
 from p2pmed.replica.ordering.read_barriers import read_reply
@@ -175,7 +175,7 @@ class LocalLedger:
         """While it ``is_astray``: the time of its next block, which may not stay at hand."""
         self._is_standing_in = False
         """Whether it has led a block with calls of a machine that this program lacks."""
-        self._room = ENTRIES_A_TURN
+        self._room = ENTRIES_A_STEP
         """What weight of proven blocks may be applied before the next flush."""
         if not self.chain.knows_rules:
             self.halted = self.halted or OTHER_RULES
@@ -291,18 +291,20 @@ class LocalLedger:
         waits = self.chain.patience.deadline, self.chain.gathering.deadline
         return earliest(self.runner.deadline.get(), *waits)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Let the engine act, also on what need not wait any longer."""
-        turn.work |= self.chain.patience.expire(turn.now) | self.chain.gathering.expire(turn.now)
-        self.run(turn, DeadlineReached())
+        effects.work |= self.chain.patience.expire(effects.now) | self.chain.gathering.expire(
+            effects.now
+        )
+        self.run(effects, DeadlineReached())
         if getattr(self._world.disk, "low", False) or self._is_standing_in:
-            self.give_way(turn)
+            self.give_way(effects)
 
     # --- driving the engine -----------------------------------------------------------------
 
-    def run(self, turn: StepEffects, event: ConsensusEvent) -> None:
+    def run(self, effects: StepEffects, event: ConsensusEvent) -> None:
         """Pass an event to the consensus engine, if one is running."""
-        self.runner.run(turn, event)
+        self.runner.run(effects, event)
 
     def store_records(self, records: Sequence[Record]) -> None:
         """Stage the consensus engine's persistent records for writing, under the current epoch."""
@@ -312,35 +314,35 @@ class LocalLedger:
             if record.key == lost:
                 self._intact = None
 
-    def send(self, turn: StepEffects, seat: int | None, message: bytes) -> None:
+    def send(self, effects: StepEffects, seat: int | None, message: bytes) -> None:
         """Send a consensus message to one validator, or to all the others."""
         frame = ConsensusFrame(self.ledger, self.epoch.number, message)
         if seat is not None:
-            turn.send(self.epoch.validators[seat].node, frame, control=True)
+            effects.send(self.epoch.validators[seat].node, frame, control=True)
             return
         for validator in self.epoch.validators:
             if validator.node != self._me:
-                turn.send(validator.node, frame, control=True)
+                effects.send(validator.node, frame, control=True)
 
-    def observe(self, turn: StepEffects, notice: EngineNotice) -> None:
+    def observe(self, effects: StepEffects, notice: EngineNotice) -> None:
         """Pass a notice from the consensus engine to the component that handles it."""
         match notice:
             case Decide() | Evidence():
-                self._on_evidence(turn, self.epoch, notice)
+                self._on_evidence(effects, self.epoch, notice)
             case Behind(height, seat):
                 node = None if seat is None else self.epoch.validators[seat].node
-                self._on_behind(turn, node, height)
+                self._on_behind(effects, node, height)
             case Recovered():
-                self._on_recovered(turn)
+                self._on_recovered(effects)
             case ReadAt() | ReadFailed():
                 is_unflushed = self.chain.height > self.durable_height
-                turn.staged |= self.runner.reads.is_waiting and is_unflushed
+                effects.staged |= self.runner.reads.is_waiting and is_unflushed
 
-    def answer_reader(self, turn: StepEffects, request: int, result: ReadResult) -> None:
+    def answer_reader(self, effects: StepEffects, request: int, result: ReadResult) -> None:
         """Reply to a linearizable read request (``ReadBarrier``) with a height or an error."""
-        turn.effects.append(read_reply(request, result, self.durable_height))
+        effects.effects.append(read_reply(request, result, self.durable_height))
 
-    def read_barrier(self, turn: StepEffects, request: int) -> None:
+    def read_barrier(self, effects: StepEffects, request: int) -> None:
         """Answer when what is read here is linearizable. Raises ``Unavailable``."""
         if self.engine is None or self.halted:
             raise Unavailable(
@@ -351,29 +353,31 @@ class LocalLedger:
             raise Unavailable(
                 say("{0} readers wait already", READERS_MAX), hint="let them be answered first"
             )
-        self.runner.read(turn, request)
+        self.runner.read(effects, request)
 
-    def leave(self, turn: StepEffects, to: bytes = b"") -> None:
+    def leave(self, effects: StepEffects, to: bytes = b"") -> None:
         """If this node leads, let the validator ``to`` lead, or any other."""
-        self.run(turn, Leave(self.epoch.index_of(to) if to else None))
+        self.run(effects, Leave(self.epoch.index_of(to) if to else None))
 
     @property
     def leads(self) -> bool:
         """Whether it is the Raft leader."""
         return self.engine is not None and self.engine.status().get("role") == "leader"
 
-    def give_way(self, turn: StepEffects) -> None:
+    def give_way(self, effects: StepEffects) -> None:
         """This node cannot work: if it leads, hand over to each connected validator in turn."""
         at, count = self._gave_way
-        if turn.now < at + GIVE_WAY_MS or self.seat is None or not self.leads:
+        if effects.now < at + GIVE_WAY_MS or self.seat is None or not self.leads:
             return
         seats = self.epoch.validators
         after = ((self.seat + step) % len(seats) for step in range(1, len(seats)))
         if near := [seat for seat in after if seats[seat].node in self._links]:
-            self._gave_way, self._is_standing_in = (turn.now, count + 1), False
+            self._gave_way, self._is_standing_in = (effects.now, count + 1), False
             if not count:
-                turn.notify(events.Alarm("gave_way", (), "this leader cannot work, and hands over"))
-            self.run(turn, Leave(near[count % len(near)]))
+                effects.notify(
+                    events.Alarm("gave_way", (), "this leader cannot work, and hands over")
+                )
+            self.run(effects, Leave(near[count % len(near)]))
 
     @property
     def is_leaving(self) -> bool:
@@ -393,12 +397,12 @@ class LocalLedger:
         """Whether a block ends the current epoch by naming the next one."""
         return next_epoch(StoredBlock(block)) is not None
 
-    def take(self, turn: StepEffects, stored: StoredBlock) -> None:
+    def take(self, effects: StepEffects, stored: StoredBlock) -> None:
         """A block that is proven final: apply it now, or when its bodies are here."""
         self.proven.add(stored)
-        self.advance(turn)
+        self.advance(effects)
 
-    def advance(self, turn: StepEffects) -> None:
+    def advance(self, effects: StepEffects) -> None:
         """Apply proven blocks as far as their bodies are here, and one turn's worth at a time."""
         while not self.halted and not self.is_astray and self._room > 0:
             run, invalid = self.proven.next_run()
@@ -408,14 +412,14 @@ class LocalLedger:
                     self._go_astray(invalid)
                     return
                 cause = f": {other_result(kinds)}" if kinds and height == invalid else ""
-                self.halt(turn, f"certified block {invalid} is invalid{cause}")
+                self.halt(effects, f"certified block {invalid} is invalid{cause}")
             if not run:
                 return
             for stored in run:
                 self._room -= 1 + self.chain.weight_of(stored.block.header)
-                self.runner.apply(turn, stored.block, stored.tail, stored.certificate)
+                self.runner.apply(effects, stored.block, stored.tail, stored.certificate)
             if self._room <= 0:
-                turn.when_durable(self._go_on)
+                effects.when_durable(self._go_on)
 
     def _go_astray(self, height: int) -> None:
         block = self.proven.following()
@@ -449,12 +453,12 @@ class LocalLedger:
         """Whether it goes on with proven blocks when the last ones are flushed."""
         return self._room <= 0 and not self.halted
 
-    def _go_on(self, turn: StepEffects) -> None:
-        self._room, turn.work = ENTRIES_A_TURN, True
+    def _go_on(self, effects: StepEffects) -> None:
+        self._room, effects.work = ENTRIES_A_STEP, True
 
     def apply_block(
         self,
-        turn: StepEffects,
+        effects: StepEffects,
         block: Block,
         tail: tuple[Header, ...],
         certificate: Certificate | None,
@@ -463,18 +467,18 @@ class LocalLedger:
     ) -> bool:
         """Apply a validated block and stage its effects; return whether it ends the epoch."""
         decided = self.chain.decide(block, certificate, tail)
-        turn.work = True
+        effects.work = True
         if is_own and self._registry.adopted and self.leads:
             lacking = (e.kind for e in decided.entries if not self._registry.find(e.kind, 1))
             self._is_standing_in |= not self._skippable.isdisjoint(lacking)
         self.decided_only_calls = is_own and self._answers_at_once(decided)
         if self.decided_only_calls:
             self.answered_height = decided.header.height
-            turn.notify(events.CallsDecided(tuple(decided.entries)))
-            turn.staged |= self.runner.reads.is_waiting
+            effects.notify(events.CallsDecided(tuple(decided.entries)))
+            effects.staged |= self.runner.reads.is_waiting
         else:
-            turn.staged = True
-        self._on_decided(turn, decided)
+            effects.staged = True
+        self._on_decided(effects, decided)
         return decided.next_epoch is not None
 
     def _answers_at_once(self, decided: Decided) -> bool:
@@ -496,14 +500,14 @@ class LocalLedger:
         if not self.chain.knows_rules:
             self.halted, self.is_halt_untold = OTHER_RULES, True
 
-    def start_engine(self, turn: StepEffects) -> None:
+    def start_engine(self, effects: StepEffects) -> None:
         """Begin to vote in the new epoch, if this node may."""
-        self._start_engine(turn.now)
-        turn.work = True
+        self._start_engine(effects.now)
+        effects.work = True
 
-    def announce_epoch(self, turn: StepEffects, old: Epoch, decided_here: bool) -> None:
+    def announce_epoch(self, effects: StepEffects, old: Epoch, decided_here: bool) -> None:
         """Notify the other components that the block which ends the epoch ``old`` is durable."""
-        self._on_epoch(turn, old, decided_here)
+        self._on_epoch(effects, old, decided_here)
 
     def resume(self, now: Instant) -> None:
         """The rules that it lacked have been rebuilt: go on, and vote if it has a seat."""
@@ -523,12 +527,12 @@ class LocalLedger:
         self.halted, self.runner.engine = reason, None
         self.chain.state.is_replaced |= reason == PLACING
 
-    def halt(self, turn: StepEffects, reason: str) -> None:
+    def halt(self, effects: StepEffects, reason: str) -> None:
         """Stop this ledger for good: what follows needs people."""
         self.halted = reason
-        turn.notify(events.Halted(self.ledger, reason))
+        effects.notify(events.Halted(self.ledger, reason))
 
-    def work(self, turn: StepEffects) -> None:
+    def work(self, effects: StepEffects) -> None:
         """Logs grew, or others hold more: there may be something to order."""
-        self.advance(turn)
-        self.run(turn, Work())
+        self.advance(effects)
+        self.run(effects, Work())

@@ -35,7 +35,7 @@ class ValidatorReach(Component):
         self._first_head: tuple[bytes, int] | None = None
         """The home ledger and its height when the first peer came."""
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Note the block height at the first connection, to tell new blocks from old ones.
 
         Only later blocks are evidence that validators are reachable.
@@ -44,7 +44,7 @@ class ValidatorReach(Component):
             home = self._ledgers.home
             self._first_head = (home.ledger, home.chain.height) if home else (b"", 0)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Mark a validator as unreachable when its connection closes."""
         seats = nodes_of(home.epoch) if (home := self._ledgers.home) else []
         self._lost = [seat for seat in seats if seat == peer or seat in self._lost]

@@ -124,12 +124,12 @@ class RuleOutlines(Component):
     def _others_decide(self, home: LocalLedger, halted: list[bytes]) -> bool:
         return len({*nodes_of(home.epoch)} - {self._me, *halted}) >= home.epoch.quorum
 
-    def _halt_without_quorum(self, turn: StepEffects) -> None:
+    def _halt_without_quorum(self, effects: StepEffects) -> None:
         """Stop assuming rules when no quorum is left that knows them, so that heights stand."""
         home, ledgers = self._without_rules(), self._ledgers
         if home is None or home.halted:
             return
-        if not self._others_decide(home, self.halted_validators(turn.now)):
+        if not self._others_decide(home, self.halted_validators(effects.now)):
             self._registry.assumed.clear()
             home.retire(OTHER_RULES)
             home.is_halt_untold = True
@@ -243,69 +243,69 @@ class RuleOutlines(Component):
             return Instant(0)
         return self._ask_at if self._asks or self._links else None
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Try the outlines at hand, ask the peers, or give up."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         if self._missing != self._told:
             self._told = self._missing
             if self._missing:
                 text = f"the network runs machines that this program lacks: {', '.join(self._told)}"
-                turn.notify(events.Alarm("machine_missing", (), text))
+                effects.notify(events.Alarm("machine_missing", (), text))
         if (home := self._without_rules()) is None or self._is_resuming:
             return
         if home.chain.rules != self._sought:
             if self._rebuild_alone(home):
-                self._resume(turn, home)
+                self._resume(effects, home)
                 return
             self._asks = dict.fromkeys(self._links, ASKS_MAX)
         self._asks = {peer: left - 1 for peer, left in self._asks.items() if left}
-        self._ask_at = Instant(turn.now + (AGAIN_MS if self._asks else RETRY_MS))
+        self._ask_at = Instant(effects.now + (AGAIN_MS if self._asks else RETRY_MS))
         for peer in self._asks or self._links:
-            self._ask(turn, peer, self._sought, is_halted=not self._asks)
+            self._ask(effects, peer, self._sought, is_halted=not self._asks)
         if not self._asks and home.is_halt_untold:
             home.is_halt_untold = False
-            home.halt(turn, OTHER_RULES)
+            home.halt(effects, OTHER_RULES)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer too."""
         if self._without_rules():
-            self._asks[up.peer], self._ask_at = ASKS_MAX, turn.now
+            self._asks[up.peer], self._ask_at = ASKS_MAX, effects.now
             self._lacking.pop(up.peer, None)  # after a restart it may have followed further
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It will not answer."""
         self._asks.pop(peer, None)
         self._awaited.pop(peer, None)
         self._halted.pop(peer, None)
 
-    def ask_validators(self, turn: StepEffects, ledger: bytes) -> None:
+    def ask_validators(self, effects: StepEffects, ledger: bytes) -> None:
         """Ask another ledger's validators for the outline of the rules that it was founded with."""
         founding, epoch = self._chains.founding(ledger), self._chains.epoch(ledger)
         if founding is None or epoch is None:
             return
         for peer in nodes_of(epoch):
-            self._ask(turn, peer, founding.genesis.rules)
+            self._ask(effects, peer, founding.genesis.rules)
 
     def _ask(
-        self, turn: StepEffects, peer: bytes, rules: bytes, *, is_halted: bool = False
+        self, effects: StepEffects, peer: bytes, rules: bytes, *, is_halted: bool = False
     ) -> None:
         if peer in self._links:
             self._awaited[peer] = rules
-            turn.send(peer, RulesAsk(rules, is_halted), control=False)
+            effects.send(peer, RulesAsk(rules, is_halted), control=False)
 
-    def answer(self, turn: StepEffects, peer: bytes, ask: RulesAsk) -> None:
+    def answer(self, effects: StepEffects, peer: bytes, ask: RulesAsk) -> None:
         """Send the outline of rules that this folder has known."""
         own, rules = self._registry, ask.rules
         if ask.is_halted:
-            self._halted[peer] = rules, Instant(turn.now + RETRY_MS + 5 * AGAIN_MS)
-            self._halt_without_quorum(turn)
+            self._halted[peer] = rules, Instant(effects.now + RETRY_MS + 5 * AGAIN_MS)
+            self._halt_without_quorum(effects)
         if rules not in own.assumed and (known := registry_under(own, rules)) is not None:
             answer = RulesOutline(rules, outlines.outline_of(known)[: outlines.COMMANDS_MAX])
         else:
             commands = stored_outline(self._disk, rules).commands
             answer = RulesOutline(rules, commands, self._last_height(rules))
-        turn.send(peer, answer, control=False)
+        effects.send(peer, answer, control=False)
 
     def _last_height(self, rules: bytes) -> int | None:
         """Where this node stopped in the ledger with these rules; ``None`` while it follows it.
@@ -318,7 +318,7 @@ class RuleOutlines(Component):
             return home.founding.genesis.predecessor_height
         return None if home.assumes_rules else home.chain.height
 
-    def take(self, turn: StepEffects, peer: bytes, answer: RulesOutline) -> None:
+    def take(self, effects: StepEffects, peer: bytes, answer: RulesOutline) -> None:
         """Rebuild the rules that were asked for, and resume the home ledger if they are its own."""
         if self._awaited.get(peer) != answer.rules:
             return
@@ -330,10 +330,10 @@ class RuleOutlines(Component):
         self._asks.pop(peer, None)
         self._lacking.pop(peer, None)
         if self._note_rebuilt(self._adopt(answer.rules, [answer.commands])):
-            self._resume(turn, home)
+            self._resume(effects, home)
         elif answer.height is not None and len(self._lacking) < HALTED_PEERS_MAX:
             self._lacking[peer] = answer.height
-            self._ledgers.succeed(turn)
+            self._ledgers.succeed(effects)
 
     def halted_validators(self, now: Instant) -> list[bytes]:
         """The validators known to lack the home ledger's rules: this one, and connected ones."""
@@ -370,7 +370,7 @@ class RuleOutlines(Component):
             self._asks, self._missing = {}, outlines.missing_machines(found)
         return found is not None
 
-    def _resume(self, turn: StepEffects, home: LocalLedger) -> None:
+    def _resume(self, effects: StepEffects, home: LocalLedger) -> None:
         def then(later: StepEffects) -> None:
             self._is_resuming, ledgers = False, self._ledgers
             if self._ledgers.home is home and home.halted in ("", OTHER_RULES) and not home.engine:
@@ -382,4 +382,4 @@ class RuleOutlines(Component):
                 later.work = True
 
         self._is_resuming = True
-        turn.when_durable(then)
+        effects.when_durable(then)

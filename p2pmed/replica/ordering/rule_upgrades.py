@@ -151,7 +151,7 @@ class RuleUpgrades(Component):
         home = self._ledgers.home
         return home is not None and home.chain.rules != home.founding.genesis.rules
 
-    def hear(self, turn: StepEffects, final: Final) -> None:
+    def hear(self, effects: StepEffects, final: Final) -> None:
         """Take a block: an epoch's first, and each in which a device says what it knows."""
         judged = zip(final.entries, final.verdicts, strict=True)
         # A follower's is always refused. A seat's refused word must not call for the next one.
@@ -166,26 +166,26 @@ class RuleUpgrades(Component):
         epoch = epoch_of(home.chain.state) if home else None
         self._epoch = epoch.number if epoch else None
         if ready or final.height == 1 or self._epoch != before:
-            self.tell(turn)
+            self.tell(effects)
 
-    def tell(self, turn: StepEffects) -> None:
+    def tell(self, effects: StepEffects) -> None:
         """Say what this program knows, if it is news; ask for newer rules, if it is time."""
         self.deadline, home = None, self._ledgers.home
         if home is None or home.halted or home.assumes_rules or not home.chain.height:
             return
         if newer := self.newer():
-            self.deadline = Instant(turn.now + LOOK_MS)
-            self._since = turn.now if self._since is None else self._since
+            self.deadline = Instant(effects.now + LOOK_MS)
+            self._since = effects.now if self._since is None else self._since
             for device in self._links:
                 self._followers.note(device)
         known = self.announced()
         drafts = [Draft(body=MeshReady(rules=known))] if self._has_news(home, known) else []
-        if newer and home.seat is not None and (rules := self._due(turn, home)):
+        if newer and home.seat is not None and (rules := self._due(effects, home)):
             drafts.append(Draft(body=MeshRules(epoch=home.epoch.number, rules=rules)))
         if drafts:
-            turn.staged = True
+            effects.staged = True
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
-                self._write(turn, tuple(drafts))
+                self._write(effects, tuple(drafts))
 
     def _has_news(self, home: LocalLedger, known: tuple[bytes, ...]) -> bool:
         if home.seat is not None:
@@ -199,7 +199,7 @@ class RuleUpgrades(Component):
         is_recent = last and self._wall_ms() - last.envelope.wall < DAY_MS
         return bool(self.newer()) and not is_recent
 
-    def _due(self, turn: StepEffects, home: LocalLedger) -> bytes:
+    def _due(self, effects: StepEffects, home: LocalLedger) -> bytes:
         """The newest rules that all know, if this seat is to ask for them now."""
         state, seats = self._ledgers.overlay.state(), len(home.epoch.validators)
         if next_epoch_of(state) is not None or not self._is_first():
@@ -207,7 +207,7 @@ class RuleUpgrades(Component):
         ready = [e for e in self.newer() if len(ready_for(state, home.epoch, e)) == seats]
         followers = self._followers.of(home) if ready else {}
         # After a start, who has long been silent gets the time to connect.
-        is_early = turn.now < (self._since or 0) + LOOK_MS
+        is_early = effects.now < (self._since or 0) + LOOK_MS
         told = [self._followers.rules_of(e) for e, heard in followers.items() if heard or is_early]
         due = (e for e in ready if all(e in each for each in told) or self._only_adds(home, e))
         return next(due, b"")
@@ -224,16 +224,16 @@ class RuleUpgrades(Component):
             return []
         return [e for e in self.followers_heard() if newer[0] not in self._followers.rules_of(e)]
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Look again: a follower may have been silent for long enough."""
-        if turn.due(self.deadline):
-            self.tell(turn)
+        if effects.due(self.deadline):
+            self.tell(effects)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Note that a device was heard."""
         self._followers.note(up.peer)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Note until when a device was heard."""
         self._followers.note(peer)
 

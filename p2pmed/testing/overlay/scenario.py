@@ -161,7 +161,7 @@ WRITE_MS: Final = 250
 LIFE_MS: Final = (60_000, 3_600_000)
 AWAY_MS: Final = (1_000, 600_000)
 """With churn: how long a device is on, and off."""
-TURN_MS: Final = 1_000
+SLICE_MS: Final = 1_000
 """How often is looked whose time has come."""
 
 
@@ -223,15 +223,15 @@ class Large:
     def churn(self, ms: int) -> None:
         """Every device goes off at times of its own, and comes back; always somebody writes."""
         world, tally = self.world, Tally()
-        turns = {node.number: world.now + self._dice.randint(*LIFE_MS) for node in world.nodes}
+        rounds = {node.number: world.now + self._dice.randint(*LIFE_MS) for node in world.nodes}
         known: dict[int, list[LightNode]] = {}
         end = world.now + ms
         while world.now < end:
             first, lives = len(world.written), self._lives()
             world.write(self._dice.choice(world.living()))
-            for _ in range(REACHED_MS[0] // TURN_MS):
-                world.run_for(TURN_MS)
-                self._come_and_go(turns, known)
+            for _ in range(REACHED_MS[0] // SLICE_MS):
+                world.run_for(SLICE_MS)
+                self._come_and_go(rounds, known)
             self._count(tally, first, lives)
         for node in world.nodes:
             if node.engine is None:
@@ -241,16 +241,16 @@ class Large:
             self._violated("not all hold the same after they have come back")
         self._tell("churn", tally)
 
-    def _come_and_go(self, turns: dict[int, int], known: dict[int, list[LightNode]]) -> None:
+    def _come_and_go(self, rounds: dict[int, int], known: dict[int, list[LightNode]]) -> None:
         for node in self.world.nodes:
-            if turns[node.number] > self.world.now:
+            if rounds[node.number] > self.world.now:
                 continue
             if node.engine is None:
                 self.world.start(node, known[node.number])
-                turns[node.number] = self.world.now + self._dice.randint(*LIFE_MS)
+                rounds[node.number] = self.world.now + self._dice.randint(*LIFE_MS)
             else:
                 known[node.number] = self._stop(node)
-                turns[node.number] = self.world.now + self._dice.randint(*AWAY_MS)
+                rounds[node.number] = self.world.now + self._dice.randint(*AWAY_MS)
 
     def _stop(self, node: LightNode) -> list[LightNode]:
         """Cut its power; the members whose address is on its disk."""

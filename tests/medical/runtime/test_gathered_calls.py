@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import pytest
 
 from p2pmed import P2pmedError
-from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.functions.receipts import Receipt
 from p2pmed.medical import ClinicVisit, Demographics, MedicationOrder, PatientName
 from p2pmed.medical.care.prescriptions import service as prescription_service
@@ -216,7 +216,7 @@ async def test_one_patients_calls_stay_apart_while_each_reading_waits_for_the_co
     node, monkeypatch
 ):
     async def refresh(*_):
-        async with out_of_turn():
+        async with without_write_lock():
             await node.desk.give_way()
 
     monkeypatch.setattr(visitor_records, "refresh", refresh)
@@ -241,7 +241,7 @@ async def test_a_call_waits_for_the_county_before_its_patients_turn(node, monkey
     async def ask(_, thing, force=False):
         if thing.topic == "patient":
             waits.append(gives_up := asyncio.Event())
-            async with out_of_turn():
+            async with without_write_lock():
                 await gives_up.wait()
 
     monkeypatch.setattr(type(node.desk), "has_peers", True)
@@ -267,7 +267,7 @@ async def test_a_question_in_her_turn_is_asked_once_and_holds_nobody_up(node, mo
 
     async def fetch(*_):
         waits.append(answer := asyncio.Event())
-        async with out_of_turn():
+        async with without_write_lock():
             await answer.wait()
 
     monkeypatch.setattr(type(node.desk.asking), "has_county", True)

@@ -75,7 +75,7 @@ class Kits:
 
     def __init__(self, node: OperatorPort) -> None:
         self._node = node
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     @act(ADMINISTRATOR, example="villages.xlsx", words=answers.planned, does="Save")
     async def plan(
@@ -96,7 +96,7 @@ class Kits:
         """
         desk = self._node.desk
         lines, left_out = await desk.reading(table, lambda there: read_lines(there, table))
-        async with self._turn:
+        async with self._lock:
             for key, _ in list(LINES.rows(desk.disk)):
                 LINES.put(desk.disk, key, None)
             for number, line in enumerate(lines):
@@ -175,7 +175,7 @@ class Kits:
 
         Without one, its first person's qualification ends too, and the village can get a new kit.
         """
-        async with self._turn:
+        async with self._lock:
             site = _named(await self._sites(), name)
             if (made := site.valid) is None:
                 raise Conflict(say("{0} has no valid kit", site.shown.name))
@@ -199,7 +199,7 @@ class Kits:
 
         Ask the village's own staff for the letters: they tell its laptop from a finder's.
         """
-        async with self._turn:
+        async with self._lock:
             site, state = _named(await self._sites(), name), self._node.state()
             for device, made in site.refused.items():
                 known = member(state, device)
@@ -219,7 +219,7 @@ class Kits:
     async def slips(self, passphrase: str) -> Slips:
         """As ``make``, but write no file."""
         issuer = await open_issuing_key(self._node, passphrase)
-        async with self._turn:
+        async with self._lock:
             if not (found := await self._sites()):
                 raise NotFound("no list of villages has been loaded", hint="`p2pmed kits plan`")
             lines = [each.line for each in found if each.shown.state is KitState.PLANNED]
@@ -235,7 +235,7 @@ class Kits:
         Unlike ``replace_laptop``, it writes no file.
         """
         issuer = await open_issuing_key(self._node, passphrase)
-        async with self._turn:
+        async with self._lock:
             site = _named(found := await self._sites(), name)
             if site.shown.state in (KitState.USED_TWICE, KitState.ENROLLED):
                 says = say("{0}: {1}", site.shown.name, answers.STATES[site.shown.state])

@@ -106,7 +106,7 @@ async def pair(
     await in_thread(load_keys, home, passphrase)
     request = request_bytes(request_text(home))
     async with AsyncExitStack() as stack:
-        core, socket = await _turn(stack, home, request, peer, patience_s)
+        core, socket = await _wait_for_offer(stack, home, request, peer, patience_s)
         assert core.offer is not None
         if abs(core.offer.time_ms - SystemClock().wall_ms()) > CLOCKS_APART_MS_MAX:
             raise ConfigError(
@@ -121,7 +121,7 @@ async def pair(
             await asyncio.gather(pairing._reading, return_exceptions=True)
 
 
-async def _turn(
+async def _wait_for_offer(
     stack: AsyncExitStack, home: Path, request: bytes, peer: str, patience_s: float
 ) -> tuple[Newcomer, sockets.Socket]:
     """Find the county, and wait until it makes an offer."""

@@ -85,7 +85,7 @@ class Language:
 
     def gettext(self, english: str) -> str:
         """A sentence."""
-        return self._turned(self._words.gettext(english)) if english else ""
+        return self._with_direction(self._words.gettext(english)) if english else ""
 
     def told(self, english: object) -> str:
         """A finished sentence, such as an error or how an act is explained."""
@@ -104,7 +104,7 @@ class Language:
         if not self.is_translated:
             name, colon, fault = said.partition(": ")
             said = FIELD_NAMES.get(name, name) + colon + fault if colon else said
-        return self._turned(_calm(said if said == english else self.stops(said)))
+        return self._with_direction(_calm(said if said == english else self.stops(said)))
 
     def _with_fields(self, said: str) -> str:
         """A sentence that names a form's field in place of a command's option, and none of HL7."""
@@ -138,7 +138,7 @@ class Language:
         """Of an answer."""
         said = self._catalogue.sentence(english)
         is_english = said == english or not self.is_translated
-        return (_calm if is_english else self._turned)(self._with_fields(said))
+        return (_calm if is_english else self._with_direction)(self._with_fields(said))
 
     def term(self, term: Term) -> str:
         """A type's title, a day as the clinic writes it, a name, or an amount."""
@@ -177,13 +177,13 @@ class Language:
 
     def ngettext(self, one: str, many: str, count: int) -> str:
         """A sentence with a number in it."""
-        return self._turned(self._words.ngettext(one, many, count))
+        return self._with_direction(self._words.ngettext(one, many, count))
 
     def pgettext(self, context: str, english: str) -> str:
         """A sentence in a context; in that of care the English stands beside what no person has
         confirmed.
         """
-        said = self._turned(self._words.pgettext(context, english))
+        said = self._with_direction(self._words.pgettext(context, english))
         if context != CARE or self.code == "en" or english in self._confirmed:
             return said
         if said == english:
@@ -192,9 +192,9 @@ class Language:
 
     def npgettext(self, context: str, one: str, many: str, count: int) -> str:
         """Both of it."""
-        return self._turned(self._words.npgettext(context, one, many, count))
+        return self._with_direction(self._words.npgettext(context, one, many, count))
 
-    def _turned(self, said: str) -> str:
+    def _with_direction(self, said: str) -> str:
         """The sentence, with its values set as the script needs: apart, or without spaces."""
         if self.code == "zh":
             return BESIDE_BLANK.sub("", said)

@@ -158,7 +158,7 @@ class _RowReader:
         own = table.cell(row, "unit")
         own = own if words.get(own, AS_WRITTEN) == AS_WRITTEN else words[own]
         owners = [name for name in NAMES if own and table.cell(row, name) and _is_unit(name, own)]
-        for field, turn, at in self._measures:
+        for field, round_number, at in self._measures:
             cell, unit = row.cells[at], self._units[at]
             if METER.finds("nothing", cell):
                 continue
@@ -173,14 +173,14 @@ class _RowReader:
                 raise Invalid(say("{0}: a comma may have split a number", table.keys[at]))
             if (name in owners or not owners) and own.casefold() != unit.casefold():
                 unit = f"{unit} {own}".strip()  # if they differ, the reading is asked about
-            typed = found.setdefault(turn, {})
+            typed = found.setdefault(round_number, {})
             if name != "pressure":
                 typed[name] = f"{cell} {unit}".strip() if _is_bare_number(cell) else cell
                 continue
             apart = re.findall(r"\d+", f"{typed.get('upper')} {typed.get('lower')}")
             if not apart or re.findall(r"\d+", cell) not in ([], apart):
                 pair = cell if unit.casefold() in ("", "mmhg") else f"{cell} {unit}"
-                found.setdefault(-1 - turn if apart else turn, {})["upper"] = pair
+                found.setdefault(-1 - round_number if apart else round_number, {})["upper"] = pair
         return [*found.values()]
 
 

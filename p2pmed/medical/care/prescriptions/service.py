@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn
 
 import msgspec
 
-from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.errors import INPUT_ERRORS, Conflict, Denied, Invalid, NotFound, P2pmedError
 from p2pmed.functions.argument_types import Card, Patient
 from p2pmed.functions.function import Says, act
@@ -466,7 +466,7 @@ class Prescriptions:
         abroad = self._node.ledger not in (written_for, deciding)
         try:
             patience_s = 2 * WAIT_S if abroad and self._desk.has_peers else WAIT_S
-            async with out_of_turn(), asyncio.timeout(patience_s):
+            async with without_write_lock(), asyncio.timeout(patience_s):
                 if abroad:
                     verdict = await verdict_abroad(self._node, found, hold.entry)
                 else:
@@ -502,7 +502,7 @@ class Prescriptions:
         for _ in range(int(WAIT_S / POLL_S)):
             if refusal(self._desk, renewed(self._desk, found)) is not PrescriptionRefusal.HELD:
                 return
-            async with out_of_turn():
+            async with without_write_lock():
                 await asyncio.sleep(POLL_S)
             await self._desk.asking.ask(thing_of(self._desk, found), force=True)
         await self._lost(found, PrescriptionRefusal.HELD.value, abroad=True)

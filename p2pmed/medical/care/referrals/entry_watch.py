@@ -55,7 +55,7 @@ class CorrectionWatch:
 
     def __init__(self, node: ReferralsContext) -> None:
         self._node = node
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._watched: dict[bytes, set[bytes]] | None = None
         """By subject, or by ``VOID`` and ``ISSUED``: the keys in ``REFERRALS`` that it concerns."""
         self._received: set[bytes] = set()
@@ -183,10 +183,10 @@ class CorrectionWatch:
 
         node.sessions.must_be_open()
         self._watch(key, watched := {} if self._watched is None else self._watched)
-        async with self._turn:  # else two tasks would both send it
+        async with self._lock:  # else two tasks would both send it
             with node.sessions.unattended(), node.opener.lasting():
                 drafts = await due_addenda(node, key[:16], key[16:], row.place)
-                if drafts and await node.consent.turning.before_writing(key[:16]):
+                if drafts and await node.consent.key_rotator.before_writing(key[:16]):
                     drafts = await due_addenda(node, key[:16], key[16:], row.place)
                 if drafts:
                     await node.desk.write_by_itself(drafts)

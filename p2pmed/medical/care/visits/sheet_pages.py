@@ -144,7 +144,7 @@ async def _sheet(page: FormPage, request: web.Request) -> web.StreamResponse:
         refills=_refills(person, visit, ended),
         given_at=_times(person, visit),
         time_of_day=clock_time,
-        checks=await unsigned_orders.check_in_turn(node, person.patient, to_sign, person.opened),
+        checks=await unsigned_orders.check_in_order(node, person.patient, to_sign, person.opened),
         replacing=to_stop,
         own_papers=[*_own_papers(site, person, visit, ended)] if rules.covers_given else [],
         bill=bill,

@@ -250,7 +250,7 @@ async def _warnings_at_signing(
         return []
     # The check takes ``stops`` as entries that are not written yet; so are the visit's facts.
     orders = [replace(each, stops=(*each.stops, *draft.facts)) for each in orders]
-    checks = await unsigned_orders.check_in_turn(
+    checks = await unsigned_orders.check_in_order(
         node, draft.now.about.patient, orders, draft.opened
     )
     return [

@@ -191,7 +191,7 @@ class Importer:
     async def _run(self, files: Sequence[FoundFile]) -> None:
         self._of = len(files)
         self._unmet.update(file.folder for file in files if file.has_people)
-        waiting = await self._pass(sorted(files, key=_turn))
+        waiting = await self._pass(sorted(files, key=_import_rank))
         self._persons.whole = True
         known = -1
         while waiting and known != self.counts.patients:
@@ -359,7 +359,7 @@ def _some(file: FoundFile, told: Sequence[str]) -> list[Refused]:
     return [Refused(file.name, why) for why in (*told[:NAMED_MAX], *more)]
 
 
-def _turn(file: FoundFile) -> int:
+def _import_rank(file: FoundFile) -> int:
     """People come first, then what others refer to."""
     return 0 if file.has_people else 1 if file.type in THINGS else 2
 

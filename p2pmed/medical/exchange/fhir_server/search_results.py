@@ -364,9 +364,9 @@ class Searching:
         seen = {(each.type, each.id) for each in matches}
         every: list[Given] = []
         latest: Sequence[Given] = matches
-        for turn in range(ROUNDS_MAX):
-            asked = [each for each in search.include if not turn or each.again]
-            back = [each for each in search.revinclude if not turn or each.again]
+        for round_number in range(ROUNDS_MAX):
+            asked = [each for each in search.include if not round_number or each.again]
+            back = [each for each in search.revinclude if not round_number or each.again]
             if not latest or not (asked or back):
                 break
             paced = self._node.desk.paced(latest)

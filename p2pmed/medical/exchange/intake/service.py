@@ -92,7 +92,7 @@ if TYPE_CHECKING:
 SOURCES_MAX: Final = 64
 START_S: Final = 1.0
 SHOWN: Final = 50
-REFERRED_TURNS: Final = 5
+REFERRED_ROUNDS: Final = 5
 """New referrals are read at every fifth look."""
 
 log = logging.getLogger("p2pmed.medical")
@@ -311,14 +311,14 @@ class Intake:
     async def _watch(self) -> None:
         with suppress(OSError):  # the folder's own fault tells of it, if it matters
             await self._name_folders()
-        for turn in count(1):
+        for round_number in count(1):
             await self._outlast("ports", self._listen)
             await self._outlast(
                 "folders", partial(self._folders.look, self._store.sources().values())
             )
             if self._node.sessions.unlocked:
                 await self._outlast("follow-ups", partial(finish_follow_ups, self._node))
-            if turn % REFERRED_TURNS == 0 and self._node.sessions.unlocked:
+            if round_number % REFERRED_ROUNDS == 0 and self._node.sessions.unlocked:
                 await self._outlast("referrals", self._follow)
             self._report()
             self._arrived.set()  # somebody may have unlocked the node

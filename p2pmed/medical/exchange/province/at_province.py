@@ -54,7 +54,7 @@ from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.ports import OperatorPort
 from p2pmed.wire.codec import Text, Wire
 
-MARKS_A_TURN: Final = 256
+MARKS_A_ROUND: Final = 256
 _PASSED: Final = LocalTable(b"province passed/", erased="never")
 """Row of ``Space.LOCAL``, before the id of a recall or revocation that was written again here."""
 _AGAIN: Final = LocalTable(b"province again/", erased="never")
@@ -138,7 +138,7 @@ class ProvinceBooks:
         if report.start <= known.height < header.height:
             for number, mark in enumerate(report.marks, 1):
                 self._compare(county, mark)
-                if not number % MARKS_A_TURN:  # one commit of all would hold the loop
+                if not number % MARKS_A_ROUND:  # one commit of all would hold the loop
                     await self._node.desk.flush()
             known = replace(known, height=header.height, digest=digest)
         self.heads.put(known, county)

@@ -312,8 +312,8 @@ class Book:
         """Whether an insurer used a turn of this family twice, as a restored device does."""
         state = self._desk.state()
         rows = (row for _, row in rules.SETTLED.scan(state, family))
-        turns = [row.body.turn for row in rows if acts_as(state, row.by.author, insurer)]
-        return len(set(turns)) < len(turns)
+        rounds = [row.body.turn for row in rows if acts_as(state, row.by.author, insurer)]
+        return len(set(rounds)) < len(rounds)
 
     def key(self, claim: bytes) -> bytes | None:
         """A claim's own key, or ``None`` if the claim is closed to this device."""

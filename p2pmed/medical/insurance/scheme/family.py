@@ -209,9 +209,9 @@ class Family:
         first = self._same.get(taken.use.policy, taken.use.policy)
         return taken.use if first == taken.use.policy else replace(taken.use, policy=first)
 
-    def settled(self, turns: int | None = None) -> dict[bytes, Use]:
+    def settled(self, rounds: int | None = None) -> dict[bytes, Use]:
         """What the settled claims take, now or after so many decisions."""
-        last = {row.body.claim: use for _, row, use in self.turns[:turns]}
+        last = {row.body.claim: use for _, row, use in self.turns[:rounds]}
         return {claim: use for claim, use in last.items() if use}
 
     @cached_property

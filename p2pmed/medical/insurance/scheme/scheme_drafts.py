@@ -122,13 +122,13 @@ def settlements(
     """The insurer's next decisions about a family's claims."""
     by_id = {each.id: each for each in opened}
     first = family.turns[-1][1].body.turn + 1 if family.turns else 0
-    for turn, step in enumerate(steps, first):
+    for round_number, step in enumerate(steps, first):
         claimed, key, made = by_id[step.claim].claimed, by_id[step.claim].key, step.decision
         sums = Sums(claimed.product, made.calculation, made.day, made.owed, made.reserve)
         yield SchemeSettle(
             family=family.id,
             claim=step.claim,
-            turn=turn,
+            turn=round_number,
             because=step.because,
             decision=lock(key, made, desk.entropy),
             taken=lock(family.key, Taken(step.use), desk.entropy),

@@ -292,8 +292,8 @@ def fitting(nodes: Sequence[bytes], lot: bytes) -> Callable[[int, bytes], bool]:
 
     ``lot`` (32 random bytes) draws which of many nodes have a turn; few have several.
     """
-    turns = rank(lot, nodes)
-    return lambda place, name: rank(name, turns)[0] == turns[place % len(turns)]
+    rounds = rank(lot, nodes)
+    return lambda place, name: rank(name, rounds)[0] == rounds[place % len(rounds)]
 
 
 async def fetch_layout(

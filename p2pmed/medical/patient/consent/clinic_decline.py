@@ -157,7 +157,7 @@ class Declining:
     def _revocations(self, patient: bytes, held: list[Grant]) -> list[Draft]:
         """The first one gives the other readers new keys, if this device may do that."""
         epoch, wraps = max((each.row.epoch for each in held), default=0), tuple[WrappedKeys, ...]()
-        if self._may_turn(patient):
+        if self._may_rotate(patient):
             ended = frozenset(each.id for each in held)
             try:
                 epoch, wraps = self._node.consent.new_epoch(patient, ended=ended, above=epoch)
@@ -179,7 +179,7 @@ class Declining:
         refs = ending_refs(self._node, patient, grant.row.entry, *consent.standing(patient))
         return Draft(body=consent.by_patient(body, "revoke", patient), subject=patient, refs=refs)
 
-    def _may_turn(self, patient: bytes) -> bool:
+    def _may_rotate(self, patient: bytes) -> bool:
         node, state = self._node, self._node.state()
         me = member(state, node.key)
         rows = own_grants(state, patient, me) if me else []

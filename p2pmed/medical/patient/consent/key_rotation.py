@@ -66,7 +66,7 @@ _OF_DEVICES: Final = ("credential.revoke", "facility.key", EXPEL, KEEP, SUCCEED)
 _GRANTS: Final = ("patient.register", "access.grant", "access.rotate", "facility.decide")
 """The transaction types that may give keys to a device, and arrive after its revocation."""
 _NEW_READERS: Final = ("access.grant", "access.delegate", "consult.invite", "facility.decide")
-TURNED_APART: Final = LocalTable(b"turned apart.", erased="patient")
+ROTATED_APART: Final = LocalTable(b"turned apart.", erased="patient")
 """By patient: those whose new keys the facility did not get, since rivals held each of its own."""
 
 
@@ -85,7 +85,7 @@ def _has_inherited(state: Readable, who: Member, boxes: Sequence[bytes]) -> bool
     return box_id(who.box_key) not in boxes and any(is_or_succeeds(state, who, e) for e in boxes)
 
 
-class Turning:
+class KeyRotator:
     """``node.consent.turning``."""
 
     def __init__(self, node: Records) -> None:
@@ -159,7 +159,7 @@ class Turning:
             return True
         return bool(self._leavers) and entry.author in clinic_of(self._node.desk).left
 
-    def _may_turn(self, patient: bytes) -> bool:
+    def _may_rotate(self, patient: bytes) -> bool:
         """Whether the ledger takes a rotation from here: by her own key, or from a manager."""
         node, state = self._node, self._node.state()
         if (me := member(state, node.key)) is None or me.revoked:
@@ -188,7 +188,7 @@ class Turning:
         is_due = is_unsafe or (self._is_due(patient, exposed) and self._is_ours(patient))
         if is_due := is_due or bool(exposed.lost.exposed):
             # As background work: it is no part of the writer's request, and needs no role.
-            await asyncio.create_task(self._renew_and_turn(patient), context=Context())
+            await asyncio.create_task(self._renew_and_rotate(patient), context=Context())
         if drafts := self.secrets.new_drafts(patient, cases):
             await asyncio.create_task(self._write(drafts), context=Context())
         return is_due or bool(drafts)
@@ -197,13 +197,13 @@ class Turning:
         await self._node.submit_drafts(drafts)
         await self._node.catch_up()
 
-    async def _renew_and_turn(self, patient: bytes) -> None:
+    async def _renew_and_rotate(self, patient: bytes) -> None:
         await self._renew()
         async with self._rotating:
             if not (exposed_keys(self._node.desk).patient_key(patient) or self._has_rivals()):
                 with suppress(P2pmedError):  # locked, or a full disk: another time
                     await self._node.hooks.take_custody(patient)
-            if await self._turn(patient):
+            if await self._rotate_keys(patient):
                 await self._node.catch_up()
 
     async def _renew(self) -> None:
@@ -212,21 +212,21 @@ class Turning:
                 await self._renew_facility_key()
                 await self._share_with_successors()
                 await self._replace_leavers_key()
-                await self._share_turned_apart()
+                await self._share_rotated_apart()
 
     async def turn(self, patient: bytes) -> bool:
         """Rotate a patient's encryption keys if due and permitted; return whether it was done."""
         async with self._rotating:
-            return await self._turn(patient)
+            return await self._rotate_keys(patient)
 
-    async def _turn(self, patient: bytes) -> bool:
+    async def _rotate_keys(self, patient: bytes) -> bool:
         await self._node.catch_up()
         if not self._is_due(patient, exposed_keys(self._node.desk)):
             return False
         with suppress(P2pmedError):  # locked, or a full disk: another time
-            if self._may_turn(patient) and self._is_of_use(patient):
+            if self._may_rotate(patient) and self._is_of_use(patient):
                 if self._has_rivals() and not clinic_of(self._node.desk).key:
-                    TURNED_APART.put(self._node.desk.disk, patient, b"\x01")
+                    ROTATED_APART.put(self._node.desk.disk, patient, b"\x01")
                 await self._node.consent.rotate(patient, reason=READER_LEFT)
                 return True
             if self._node.sessions.unlocked:  # it waits for her card
@@ -257,10 +257,10 @@ class Turning:
             await facility.republish([node.key, *facility.holders(), *new])
             await node.catch_up()
 
-    async def _share_turned_apart(self) -> None:
+    async def _share_rotated_apart(self) -> None:
         """Give the clinic what this device wrote while two of its laptops were rivals."""
         node, disk = self._node, self._node.desk.disk
-        for patient, _ in list(TURNED_APART.rows(disk)):
+        for patient, _ in list(ROTATED_APART.rows(disk)):
             if (key := clinic_of(node.desk).key) is None:
                 return
             shared = (
@@ -270,14 +270,14 @@ class Turning:
             )
             if scope := {c for each in shared for c in node.opener.categories_of(patient, each)}:
                 await node.submit_drafts([self._further_keys(patient, key, scope)])
-            TURNED_APART.put(disk, patient, None)
+            ROTATED_APART.put(disk, patient, None)
 
     async def after_agreed_grant(self, patient: bytes, grant: bytes) -> None:
         """Give a reader the keys that were made while its grant waited for an administrator."""
         node = self._node
         row = grant_row(node.state(), patient, grant)
         scope = next((e.categories for e in node.consent.readers(patient) if e.grant == grant), ())
-        if row and scope and self._may_turn(patient):
+        if row and scope and self._may_rotate(patient):
             draft = self._further_keys(patient, row.grantee_key, {*scope})
             body = node.consent.by_patient(draft.body, "rotate", patient)
             await node.submit_drafts([replace(draft, body=body)])

@@ -41,7 +41,7 @@ class Resealing:
     def __init__(self, node: Records) -> None:
         self._node = node
         self.upkeep = Upkeep(node, "access.revoke", "access.rotate")
-        self._turn = WorkLock()
+        self._lock = WorkLock()
         """Held while sealing, so that two callers do not both seal one record again."""
 
     def due(self, patient: bytes) -> list[Entry]:
@@ -77,7 +77,7 @@ class Resealing:
 
     async def run(self, patient: bytes) -> list[Receipt]:
         """Seal the late records of ``patient`` again. May be cancelled between records."""
-        async with self._turn:
+        async with self._lock:
             return await self._run(patient)
 
     async def _run(self, patient: bytes) -> list[Receipt]:

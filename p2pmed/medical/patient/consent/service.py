@@ -76,7 +76,7 @@ from p2pmed.medical.patient.consent.forms import (
     note_linked,
     within_request,
 )
-from p2pmed.medical.patient.consent.key_rotation import Turning
+from p2pmed.medical.patient.consent.key_rotation import KeyRotator
 from p2pmed.medical.patient.consent.own_place import OwnPlace
 from p2pmed.medical.patient.consent.passphrases import Passphrases
 from p2pmed.medical.patient.consent.reader_list import request_row, who_reads
@@ -152,7 +152,7 @@ class Consent:
         """Restricted categories that this device has, and its facility lacks."""
         self.pharmacy_keys = PharmacyKeys(node)
         """The clinic's keys that a pharmacy of the same place holds."""
-        self.turning = Turning(node)
+        self.key_rotator = KeyRotator(node)
         """Late records, sealed again."""
         self.passphrases = Passphrases(node)
         """The patient's own, on any category."""
@@ -233,7 +233,7 @@ class Consent:
         receipt = (await self._node.submit_drafts([draft]))[-1]
         # After a loss or a put-out, only her card may be able to change her keys.
         if by is not None and exposed_keys(self._node.desk).has_newest_keys(patient):
-            await self.turning.turn(patient)
+            await self.key_rotator.turn(patient)
         return receipt
 
     def _box_key(self, reader: bytes) -> bytes:

@@ -405,7 +405,7 @@ class Emergencies:
         """
         event = self.find(opening)
         if not event.row.is_open(self._node.opener.now_ms()):
-            await self.turn_keys(event.patient)
+            await self.rotate_read_keys(event.patient)
             note_saved_so_far(say("the new keys to the patient's record"), say("nothing"))
             raise Conflict("that emergency is over already")
         self._node.opener.glass.mend(event.patient, opening)
@@ -420,7 +420,7 @@ class Emergencies:
             say("the end of the emergency"),
             say("end the emergency again, to change the keys to the patient's record"),
         )
-        await self.turn_keys(event.patient)
+        await self.rotate_read_keys(event.patient)
         return receipt
 
     async def close_emergency(self, opening: bytes) -> Receipt:
@@ -478,21 +478,21 @@ class Emergencies:
         """Patients whose keys must rotate for an emergency or a loan, and from when."""
         state, now = self._node.state(), self._node.opener.now_ms()
         for event in self.known():
-            if not self._turned_since(event.patient, event.row.opened):
+            if not self._rotated_since(event.patient, event.row.opened):
                 yield event.patient, event.row.until if event.row.is_open(now) else 0
         for name, row in ASKS.scan(state):
             is_lent = row.second and loans(state, name[:16], row.author, row.until)
-            if is_lent and not self._turned_since(name[:16], row.until):
+            if is_lent and not self._rotated_since(name[:16], row.until):
                 yield name[:16], row.until
 
-    def _turned_since(self, patient: bytes, at_ms: int) -> bool:
+    def _rotated_since(self, patient: bytes, at_ms: int) -> bool:
         for name, row in EPOCH_KEYS.scan(self._node.state(), patient):
             entry = self._node.find(name)
             if row.epoch and entry is not None and entry.envelope.hlc >> 16 >= at_ms:
                 return True
         return False
 
-    async def turn_keys(self, patient: bytes) -> Receipt | None:
+    async def rotate_read_keys(self, patient: bytes) -> Receipt | None:
         """Rotate a patient's keys after an emergency; ``None`` if that is not due, or if another
         device manages the patient's consent and will do it on contact.
         """
@@ -515,7 +515,7 @@ class Emergencies:
             for patient in self.due():
                 # A full disk, a locked session: the next news is another chance.
                 with contextlib.suppress(P2pmedError):
-                    await self.turn_keys(patient)
+                    await self.rotate_read_keys(patient)
 
     @act(ADMINISTRATOR, name="key", example="--person nurse.keys --person doctor.keys", words=key)
     async def make_key(

@@ -239,9 +239,9 @@ class Linking:
     async def keep(self) -> None:
         """Background task: link each visitor whose card has been checked meanwhile."""
         changes = self._node.desk.changes
-        for turn in count():
+        for round_number in count():
             seen = changes.count
-            await self.join_visits(asks=turn % ASKS_EVERY == 0)
+            await self.join_visits(asks=round_number % ASKS_EVERY == 0)
             is_idle = not (self._openings or awaited(self._node))
             await next_tick(LOOK_S)
             if is_idle:

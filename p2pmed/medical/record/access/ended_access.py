@@ -175,8 +175,8 @@ def is_declined_since(desk: Desk, patient: bytes, place: str, referral: bytes) -
 
 def is_stopped(desk: Desk, patient: bytes, case: bytes) -> bool:
     """Whether an ``access.revoke`` names a patient's referral or consultation as its grant."""
-    turned = (desk.find(name) for name, _ in EPOCH_KEYS.scan(desk.state(), patient))
-    named = (each for each in turned if each and case in each.envelope.refs)
+    rotated = (desk.find(name) for name, _ in EPOCH_KEYS.scan(desk.state(), patient))
+    named = (each for each in rotated if each and case in each.envelope.refs)
     return any(getattr(desk.body(each), "grant", b"") == case for each in named)
 
 
@@ -271,10 +271,10 @@ def _is_open(desk: Desk, patient: bytes, until: int) -> bool:
 def revoking(desk: Desk) -> list[bytes]:
     """The patients who revoked this device's access, without those who were erased."""
     state = desk.state()
-    turned = [patient for patient, _ in EPOCHS.scan(state)]  # every revocation begins an epoch
-    turned += under_no(desk)
+    rotated = [patient for patient, _ in EPOCHS.scan(state)]  # every revocation begins an epoch
+    rotated += under_no(desk)
     return [
         each
-        for each in dict.fromkeys(turned)
+        for each in dict.fromkeys(rotated)
         if not is_erased(state, each) and has_ended(desk, each)
     ]

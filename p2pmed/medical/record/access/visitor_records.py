@@ -197,7 +197,7 @@ async def refresh(node: RecordAccess, patient: bytes) -> None:
     if not node.desk.asking.has_county:
         return
     # A call has waited for these answers before its turn, and must not wait again in it.
-    has_waited = node.desk.turns.is_turn_of(linked_pseudonyms(node.state(), patient)[0])
+    has_waited = node.desk.turns.holds_lock_of(linked_pseudonyms(node.state(), patient)[0])
     for thing in (each for each in _from_elsewhere(node, patient) if may_ask(node, each.subject)):
         both = thing, replace(thing, topic="names")
         is_awaited = has_waited and any(map(node.desk.asking.is_awaited, both))

@@ -67,8 +67,8 @@ def _paired(line: str, kinds: str) -> str:
             opened.append((at, last["L"] > last["R"]))
         elif opened and line[opened[-1][0]] + char in PAIRS:
             start, follows_left = opened.pop()
-            is_turned = not follows_left and last["L"] < start and last["R"] >= 0
-            found[start] = found[at] = "R" if is_turned else "L"
+            is_mirrored = not follows_left and last["L"] < start and last["R"] >= 0
+            found[start] = found[at] = "R" if is_mirrored else "L"
     return "".join(found)
 
 

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.loop_yield import next_tick, yield_to_loop
-from p2pmed.aio.write_locks import out_of_turn
+from p2pmed.aio.write_locks import without_write_lock
 from p2pmed.errors import INPUT_ERRORS, DecodeError, Denied, Locked, P2pmedError, StorageError
 from p2pmed.functions.hooks import load
 from p2pmed.functions.purposes import scope
@@ -56,8 +56,8 @@ PUBLIC: Final = "public-views.db"
 DOMAIN: Final = "views"
 KEY_BYTES: Final = 32
 LOOK_S: Final = 1.0
-FIRST_TURN: Final = 5
-STATE_TURNS: Final = 60
+FIRST_ROUND: Final = 5
+STATE_ROUNDS: Final = 60
 """Views of the state are refreshed after five looks, and then at the first change after the time
 of sixty."""
 SENDING_S: Final = 0.02
@@ -394,7 +394,7 @@ class Views:
         nearly up to date.
         """
         desk, now = self._node.desk, asyncio.get_running_loop().time
-        due = first = now() + FIRST_TURN * LOOK_S
+        due = first = now() + FIRST_ROUND * LOOK_S
         while True:
             grown = desk.logs.grown
             await next_tick(LOOK_S)
@@ -403,8 +403,8 @@ class Views:
             try:
                 if not is_busy:
                     await self.keep_up()
-                if now() >= due + (STATE_TURNS * LOOK_S if is_busy else 0):
-                    due = now() + STATE_TURNS * LOOK_S
+                if now() >= due + (STATE_ROUNDS * LOOK_S if is_busy else 0):
+                    due = now() + STATE_ROUNDS * LOOK_S
                     async for view in desk.paced(self._of_state(), 1):
                         await self.refresh(view)
             except Exception as error:  # whoever asks is told; erasures must go on
@@ -540,4 +540,4 @@ def _log_failure(task: asyncio.Task[None]) -> None:
 
 def _while_feeding(unread: int) -> contextlib.AbstractAsyncContextManager[None]:
     """Building a view may take minutes, in which other operations go on."""
-    return out_of_turn() if unread > FEW else contextlib.nullcontext()
+    return without_write_lock() if unread > FEW else contextlib.nullcontext()

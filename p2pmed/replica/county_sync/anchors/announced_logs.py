@@ -39,20 +39,20 @@ class AnnouncedLogs:
             LogKey.from_bytes(key[len(_ROW) :]): int.from_bytes(value, "big") for key, value in rows
         }
 
-    def left(self, turn: StepEffects, claims: Iterable[tuple[LogKey, int]]) -> None:
+    def left(self, effects: StepEffects, claims: Iterable[tuple[LogKey, int]]) -> None:
         """A peer is gone that said to hold these logs so far, which is more than is here."""
         for log_key in [
             log_key for log_key, end in self._ends.items() if self._has_come(log_key, end)
         ]:
             del self._ends[log_key]
             self._disk.stage(Space.LOCAL, _ROW + log_key.to_bytes(), None)
-            turn.staged = True
+            effects.staged = True
         for log_key, end in claims:
             known = self._ends.get(log_key)
             if end > (known or 0) and (known is not None or len(self._ends) < OWED_MAX):
                 self._ends[log_key] = end
                 self._disk.stage(Space.LOCAL, _ROW + log_key.to_bytes(), end.to_bytes(8, "big"))
-                turn.staged = True
+                effects.staged = True
 
     def lacks(self) -> bool:
         """Whether some of it has not come yet."""

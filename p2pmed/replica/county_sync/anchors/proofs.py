@@ -157,7 +157,7 @@ class AnchorProofServer(Component):
         self._opened: _Opened | None = None
         """The block last proven from: villages ask for the same one together."""
 
-    def decided(self, turn: StepEffects, decided: Decided) -> None:
+    def decided(self, effects: StepEffects, decided: Decided) -> None:
         """Stage whom the anchors of a county's own block concern; tell them once it is durable."""
         county, height, villages = decided.header.ledger, decided.header.height, set()
         if county not in self._watches:
@@ -167,16 +167,16 @@ class AnchorProofServer(Component):
                 anchor = self._registry.body(entry)
                 assert isinstance(anchor, Anchor)  # it was applied
                 pairs = [(each.id, each.other) for each in anchor.refused if each.other]
-                self._on_contradicted(turn, pairs)
+                self._on_contradicted(effects, pairs)
                 for village in self._concerned(anchor):
                     villages.add((county, village))
                     self._disk.stage(
                         Space.LOCAL, _PROOF + county + village + _place(height, index), b""
                     )
         if villages:
-            turn.when_durable(lambda later: self.tell(later, villages))
+            effects.when_durable(lambda later: self.tell(later, villages))
         if any(is_accounts_log(entry.log_key) for entry in decided.entries):
-            turn.when_durable(self._extract_server.tell)
+            effects.when_durable(self._extract_server.tell)
 
     def _concerned(self, anchor: Anchor) -> dict[bytes, None]:
         """The anchor's village, and those whose transactions it found contradicted."""
@@ -193,25 +193,25 @@ class AnchorProofServer(Component):
             place = logs.place(name)
             return logs.entry(place[0], logs.next_seq(place[0]) - 1) if place else None
 
-    def tell(self, turn: StepEffects, news: set[_Pair]) -> None:
+    def tell(self, effects: StepEffects, news: set[_Pair]) -> None:
         """There are new proofs for these: answer whoever waits."""
         for peer, asks in self._asks.items():
             for ask in [ask for pair, ask in asks.items() if pair in news]:
-                self.receive(turn, peer, ask)
+                self.receive(effects, peer, ask)
 
-    def receive(self, turn: StepEffects, peer: bytes, ask: AnchorAsk) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, ask: AnchorAsk) -> None:
         """Answer now, or when there is something to tell."""
         asks, pair = self._asks.setdefault(peer, {}), (ask.county, ask.village)
         asks.pop(pair, None)
         with suppress(OutOfReach):
             if (answer := self._answer(ask)) is not None:
-                turn.send(peer, answer, control=False)
+                effects.send(peer, answer, control=False)
                 return
         asks[pair] = ask
         if len(asks) > ASKS_MAX:
             del asks[next(iter(asks))]
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It asks again on its next channel."""
         self._asks.pop(peer, None)
 
@@ -318,16 +318,16 @@ class AnchorProofClient(Component):
         self._round = 0
         """Which of the connected county devices is asked."""
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Ask for what is new here since the last time; after a while again, and others."""
-        if turn.due(self.deadline):
+        if effects.due(self.deadline):
             self.deadline, self._asked = None, {}
             self._round += 1
         if self._filter_client.neighbours:
-            self._filter_client.renew(turn)
-            self._ask_all(turn)
+            self._filter_client.renew(effects)
+            self._ask_all(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Its questions ended with the channel."""
         self._asked = {each: None for each in self._asked if each[0] != peer}
 
@@ -338,7 +338,7 @@ class AnchorProofClient(Component):
             for village, after in rows_under(self._disk, Space.LOCAL, _TOLD + county):
                 yield AnchorAsk(county, village, after, epoch)
 
-    def _ask_all(self, turn: StepEffects) -> None:
+    def _ask_all(self, effects: StepEffects) -> None:
         """Have a question open with one county device and with all inside the village."""
         filter_client = self._filter_client
         near = filter_client.neighbours
@@ -349,9 +349,9 @@ class AnchorProofClient(Component):
             for village in filter_client.ledgers():
                 for peer in peers:
                     if (peer, county, village) not in self._asked:
-                        self._ask(turn, peer, county, village)
+                        self._ask(effects, peer, county, village)
 
-    def _ask(self, turn: StepEffects, peer: bytes, county: bytes, village: bytes) -> None:
+    def _ask(self, effects: StepEffects, peer: bytes, county: bytes, village: bytes) -> None:
         if self._filter_client.neighbours[peer].is_county:
             after = self._disk.get(Space.LOCAL, _TOLD + county + village) or b""
         else:
@@ -361,33 +361,35 @@ class AnchorProofClient(Component):
             after = rows[0][0][-PLACE_BYTES:] if rows else b""
         epoch = len(self._starts(county)) - 1
         self._asked[peer, county, village] = None
-        self.deadline = self.deadline or Instant(turn.now + self._filter_client.patience_ms(ASK_MS))
-        turn.send(peer, AnchorAsk(county, village, after, epoch), control=True)
+        self.deadline = self.deadline or Instant(
+            effects.now + self._filter_client.patience_ms(ASK_MS)
+        )
+        effects.send(peer, AnchorAsk(county, village, after, epoch), control=True)
 
-    def receive(self, turn: StepEffects, peer: bytes, answer: AnchorProofs) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, answer: AnchorProofs) -> None:
         """Take what was asked for, and ask on if it brought anything."""
         county, village = answer.county, answer.village
         if (peer, county, village) not in self._asked:
             return
         try:
-            self.take(turn, answer, is_county=self._filter_client.neighbours[peer].is_county)
+            self.take(effects, answer, is_county=self._filter_client.neighbours[peer].is_county)
         except (CredentialError, DecodeError) as error:
-            self._trust.shun(turn, peer)
-            turn.drop(peer, str(error))
+            self._trust.shun(effects, peer)
+            effects.drop(peer, str(error))
             return
-        self._ask(turn, peer, county, village)
+        self._ask(effects, peer, county, village)
 
-    def take(self, turn: StepEffects, answer: AnchorProofs, *, is_county: bool) -> None:
+    def take(self, effects: StepEffects, answer: AnchorProofs, *, is_county: bool) -> None:
         """Check and keep what is new. Raises ``CredentialError`` or ``DecodeError``."""
         county, village = answer.county, answer.village
-        starts = self._follow(turn, county, answer.handovers)
+        starts = self._follow(effects, county, answer.handovers)
         for proof in answer.proofs:
             kept = self._disk.get(Space.LOCAL, _PROOF + county + village + proof.place)
             if kept is None or (is_county and kept != codec.encode(proof)):
-                self._take(turn, (county, village), proof, starts)
+                self._take(effects, (county, village), proof, starts)
         if answer.proofs and is_county:
             self._disk.stage(Space.LOCAL, _TOLD + county + village, answer.proofs[-1].place)
-            turn.staged = True
+            effects.staged = True
 
     def _starts(self, county: bytes) -> list[Checkpoint]:
         """Where each epoch of a county begins, as far as they were followed."""
@@ -399,7 +401,7 @@ class AnchorProofClient(Component):
         ]
 
     def _follow(
-        self, turn: StepEffects, county: bytes, handovers: tuple[Handover, ...]
+        self, effects: StepEffects, county: bytes, handovers: tuple[Handover, ...]
     ) -> list[Checkpoint]:
         """Check and keep the handovers that are new. Raises ``CredentialError``."""
         starts = self._starts(county)
@@ -409,11 +411,11 @@ class AnchorProofClient(Component):
                 key = _HANDOVER + county + len(starts).to_bytes(8, "big")
                 self._disk.stage(Space.LOCAL, key, codec.encode(handover))
                 starts.append(_start_after(handover))
-                turn.staged = True
+                effects.staged = True
         return starts
 
     def _take(
-        self, turn: StepEffects, pair: _Pair, proof: Proven, starts: list[Checkpoint]
+        self, effects: StepEffects, pair: _Pair, proof: Proven, starts: list[Checkpoint]
     ) -> None:
         """Check and keep a proof. Raises ``CredentialError`` or ``DecodeError``."""
         (county, village) = pair
@@ -424,7 +426,7 @@ class AnchorProofClient(Component):
         if anchor.ledger == village:
             self._watches[county].note_proven(anchor, proof.waiting)
         self._anchoring.raise_alarms(
-            turn,
+            effects,
             (
                 each
                 for each in anchor.refused
@@ -436,7 +438,7 @@ class AnchorProofClient(Component):
             later.notify(events.AnchorsMoved(county, proof.block.header.height))
             self._anchor_proof_server.tell(later, {pair})
 
-        turn.when_durable(then)
+        effects.when_durable(then)
 
     def _check(self, proof: Proven, starts: list[Checkpoint]) -> Anchor:
         header = proof.block.header

@@ -201,12 +201,12 @@ class AnchorRounds(Component):
         if self._writes and self.deadline is None:
             self.deadline = Instant(now + (0 if self._is_behind else ANCHOR_MS))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Look whether a village has moved on, if it is time to."""
-        if turn.due(self.deadline):
-            self._anchor(turn)
+        if effects.due(self.deadline):
+            self._anchor(effects)
 
-    def _anchor(self, turn: StepEffects) -> None:
+    def _anchor(self, effects: StepEffects) -> None:
         """Write the next round of anchors, if villages have moved on.
 
         One at a time: the next when this one has its verdicts, which a decided block brings.
@@ -226,13 +226,13 @@ class AnchorRounds(Component):
             if ledger not in self.watches
             and anchored_height(state, ledger) < self._chains.height(ledger)
         }
-        if not self._may_write(turn, home):
+        if not self._may_write(effects, home):
             for ledger in self._due:
-                self._fetch(turn, home, ledger)
-        elif anchors := self._plan(turn, home):
-            self._written = self._write(turn, tuple(Draft(body=anchor) for anchor in anchors))
+                self._fetch(effects, home, ledger)
+        elif anchors := self._plan(effects, home):
+            self._written = self._write(effects, tuple(Draft(body=anchor) for anchor in anchors))
 
-    def _may_write(self, turn: StepEffects, home: LocalLedger) -> bool:
+    def _may_write(self, effects: StepEffects, home: LocalLedger) -> bool:
         """Whether this seat may write a round now; after a refusal without a cure it pauses."""
         if home.engine is None or any(log.frozen for log in self._own):
             return False
@@ -244,14 +244,14 @@ class AnchorRounds(Component):
         if Rejection.ANCHOR_MISMATCH in codes:
             pause = MISMATCH_PAUSES_MS[min(self._mismatches, len(MISMATCH_PAUSES_MS) - 1)]
             self._mismatches += 1
-            self.deadline = Instant(turn.now + pause)
+            self.deadline = Instant(effects.now + pause)
         elif codes:
             self._mismatches = 0
         if not NO_CURE.isdisjoint(codes):
-            self.deadline = Instant(turn.now + ANCHOR_REFUSED_MS)
+            self.deadline = Instant(effects.now + ANCHOR_REFUSED_MS)
         return self.deadline is None
 
-    def _plan(self, turn: StepEffects, home: LocalLedger) -> list[Anchor]:
+    def _plan(self, effects: StepEffects, home: LocalLedger) -> list[Anchor]:
         """The anchors of one round, each planned on the state that those before it leave."""
         machine = self.machine.under(home.chain.rules) or self.machine
         layer, anchors, room = Layer(home.chain.state), list[Anchor](), ENTRIES_PER_ANCHOR_MAX
@@ -269,13 +269,13 @@ class AnchorRounds(Component):
             try:
                 anchor = machine.plan(layer, self._network, ledger, height, needed=needed)
             except OutOfReach:  # its blocks came late; the others' anchors do not wait
-                self.soon(turn.now)
+                self.soon(effects.now)
                 continue
             del self._due[ledger]
             if anchor is not None or machine.is_due(layer, ledger, height):
                 self._due[ledger] = None  # behind all others
             if anchor is None:
-                self._fetch(turn, home, ledger)
+                self._fetch(effects, home, ledger)
                 continue
             anchors.append(anchor)
             covered = range(anchor.start + 1, anchor.height + 1)
@@ -291,14 +291,14 @@ class AnchorRounds(Component):
         body = self.village_blocks.body(ledger, anchored_height(state, ledger) + 1)
         return body is not None and all(is_ordered_here(state, t.log_key, t.seq) for t in body.tips)
 
-    def _fetch(self, turn: StepEffects, home: LocalLedger, ledger: bytes) -> None:
+    def _fetch(self, effects: StepEffects, home: LocalLedger, ledger: bytes) -> None:
         """Get back what a village's next block orders: it may have come, and gone, before it."""
         following = anchored_height(home.chain.state, ledger) + 1
-        self.fetch_back(turn, self.village_blocks.lacking(ledger, following))
+        self.fetch_back(effects, self.village_blocks.lacking(ledger, following))
         with suppress(OutOfReach):  # the line above has asked for it
             for block in self.village_blocks.blocks(ledger, following - 1, following):
                 for wanted in self.machine.merged.lacking(block.entries, ledger, home.chain.state):
-                    self.fetch_back(turn, self.village_blocks.lacking(*wanted))
+                    self.fetch_back(effects, self.village_blocks.lacking(*wanted))
 
     def _awaits_elder(self, ledger: bytes, home: LocalLedger) -> bool:
         """Whether the ledger that it follows is to be executed first: it begins with its state."""
@@ -365,7 +365,7 @@ class AnchorRounds(Component):
         if home is not None:
             yield from self.home_machine.lacking(entry, home.chain.state, home.ledger)
 
-    def fetch_wanted(self, turn: StepEffects) -> None:
+    def fetch_wanted(self, effects: StepEffects) -> None:
         """Ask for deleted entries that an import or ``entry.resume`` needs.
 
         And ask an anchor's author for its blocks: pings name few villages at a time.
@@ -373,13 +373,13 @@ class AnchorRounds(Component):
         wanted, self._wanted = self._wanted, {}
         for entry in wanted.values():
             if isinstance(anchor := self.registry.body(entry), Anchor):
-                self._ask_blocks(turn, entry.author, anchor.ledger, anchor.height)
+                self._ask_blocks(effects, entry.author, anchor.ledger, anchor.height)
             for where, at in self._lacking(entry):
                 if isinstance(where, LogKey):
                     log_key = {"author": where.author, "incarnation": where.incarnation}
-                    self.fetch_back(turn, [LogRange(**log_key, start=at, end=at + 1)])
+                    self.fetch_back(effects, [LogRange(**log_key, start=at, end=at + 1)])
                 else:
-                    self.fetch_back(turn, self.village_blocks.lacking(where, at))
+                    self.fetch_back(effects, self.village_blocks.lacking(where, at))
 
     def is_halfway(self, entry: Entry) -> bool:
         """Whether a county is still to be told what comes before ``entry``.
@@ -408,10 +408,10 @@ class AnchorRounds(Component):
             return False
         return self.village_blocks.height_of(ledger, entry) is None
 
-    def left(self, turn: StepEffects, claims: Iterable[tuple[LogKey, int]]) -> None:
+    def left(self, effects: StepEffects, claims: Iterable[tuple[LogKey, int]]) -> None:
         """A peer is gone, and with it what it said to hold of these logs beyond what is here."""
         if self._writes:
-            self._owed.left(turn, claims)
+            self._owed.left(effects, claims)
 
     # --- at a village -----------------------------------------------------------------------
 
@@ -439,7 +439,7 @@ class AnchorRounds(Component):
         author = self._trust.opened_by(opening) if opening else None
         return author is not None and not COUNTY_ROLES.isdisjoint(author.roles)
 
-    def advance(self, turn: StepEffects) -> None:
+    def advance(self, effects: StepEffects) -> None:
         """Take in what county ledgers have ordered, as far as it is here."""
         for ledger in sorted(self.watches):
             watch = self.watches[ledger]
@@ -447,24 +447,24 @@ class AnchorRounds(Component):
             anchors = watch.advance()
             if watch.height == before:
                 continue
-            turn.staged = True
+            effects.staged = True
             moved = events.AnchorsMoved(ledger, watch.height)
-            turn.when_durable(lambda later, moved=moved: later.notify(moved))  # type: ignore[misc]
-            self.raise_alarms(turn, (each for anchor in anchors for each in anchor.refused))
+            effects.when_durable(lambda later, moved=moved: later.notify(moved))  # type: ignore[misc]
+            self.raise_alarms(effects, (each for anchor in anchors for each in anchor.refused))
 
-    def announce_proven(self, turn: StepEffects, ledger: bytes, height: int) -> None:
+    def announce_proven(self, effects: StepEffects, ledger: bytes, height: int) -> None:
         """Wake the receipts if this block's anchor was proven before the block itself came."""
         for county, watch in self.watches.items():
             if watch.awaited_height(ledger) == height:
-                turn.notify(events.AnchorsMoved(county, watch.height))
+                effects.notify(events.AnchorsMoved(county, watch.height))
 
-    def raise_alarms(self, turn: StepEffects, refusals: Iterable[Refused]) -> None:
+    def raise_alarms(self, effects: StepEffects, refusals: Iterable[Refused]) -> None:
         """Keep the contradictions among a county's refusals until people decide; tell each once."""
         for each in refusals:
             key = ALARM + each.other + each.id
             if each.other and self._disk.get(Space.LOCAL, key) is None:
                 self._disk.stage(Space.LOCAL, key, each.code.encode("utf-8"))
-                turn.notify(events.Alarm("discrepancy", (each.other, each.id), each.code))
+                effects.notify(events.Alarm("discrepancy", (each.other, each.id), each.code))
 
     # --- what is asked ----------------------------------------------------------------------
 

@@ -149,72 +149,74 @@ class CopyClient(Component):
     # --- by line ----------------------------------------------------------------------------
 
     def set_source(
-        self, turn: StepEffects, peer: bytes, *, is_listing: bool, is_county: bool = True
+        self, effects: StepEffects, peer: bytes, *, is_listing: bool, is_county: bool = True
     ) -> None:
         """A device lists for this village, or does not."""
         self._sources.pop(peer, None)
         if is_listing:
-            self._sources[peer] = _Source(due=turn.now, is_county=is_county)
+            self._sources[peer] = _Source(due=effects.now, is_county=is_county)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The question ended with the channel."""
         self._sources.pop(peer, None)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Repeat a question that has been open for long, and look for copies to take again."""
         for peer, source in self._sources.items():
-            if turn.due(source.due):
-                self._ask(turn, peer)
-        if turn.due(self._review_at):
+            if effects.due(source.due):
+                self._ask(effects, peer)
+        if effects.due(self._review_at):
             self._review_at = None
             with suppress(OutOfReach, CorruptRow):
-                self._review(turn)
+                self._review(effects)
 
-    def ask_neighbours(self, turn: StepEffects) -> None:
+    def ask_neighbours(self, effects: StepEffects) -> None:
         """Once the village syncs by need, a neighbour's referral comes only by its list."""
         for source in self._sources.values():
             if source.is_put_off and self._by_need.is_on:
-                source.due = turn.now
+                source.due = effects.now
 
-    def _ask(self, turn: StepEffects, peer: bytes) -> None:
+    def _ask(self, effects: StepEffects, peer: bytes) -> None:
         source = self._sources[peer]
-        source.listing, source.due = None, Instant(turn.now + AGAIN_MS // 5)
+        source.listing, source.due = None, Instant(effects.now + AGAIN_MS // 5)
         source.is_put_off = not (source.is_county or self._by_need.is_on)
         if source.is_put_off:
-            source.due = Instant(turn.now + ASK_MS)
+            source.due = Instant(effects.now + ASK_MS)
         elif self.can_take:
             patience_ms = self._filter_client.patience_ms(ASK_MS)
-            source.due = Instant(turn.now + (patience_ms if source.is_county else NEIGHBOUR_ASK_MS))
-            turn.send(peer, ListAsk(self.positions()), control=True)
+            source.due = Instant(
+                effects.now + (patience_ms if source.is_county else NEIGHBOUR_ASK_MS)
+            )
+            effects.send(peer, ListAsk(self.positions()), control=True)
 
-    def receive(self, turn: StepEffects, peer: bytes, listing: Listing) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, listing: Listing) -> None:
         """Fetch what is new of a listing."""
         source = self._sources.get(peer)
         if source is not None and source.listing is None:
             source.listing = listing
-            self.go_on(turn, peer, has_progressed=True)
+            self.go_on(effects, peer, has_progressed=True)
 
     def awaited_from(self, peer: bytes) -> set[bytes]:
         """The ids that ``peer`` has listed, and that are being fetched."""
         listing = self._sources[peer].listing if peer in self._sources else None
         return {each.id for each in listing.entries} if listing else set()
 
-    def go_on(self, turn: StepEffects, peer: bytes, *, has_progressed: bool) -> None:
+    def go_on(self, effects: StepEffects, peer: bytes, *, has_progressed: bool) -> None:
         """Ask for what a listing still lacks; or take it, and ask for the next."""
         source, keeper = self._sources[peer], self._copy_keeper
         assert source.listing is not None
         lacking = [each.id for each in source.listing.entries if keeper.lacks(each.id)]
         if lacking and has_progressed:
-            source.due = Instant(turn.now + ASK_MS)
-            turn.send(peer, CopyAsk(tuple(lacking)), control=False)
-        elif not (lacking or self._awaits_revoked_log(turn, peer)) and self.take(
-            turn, source.listing, is_county=source.is_county
+            source.due = Instant(effects.now + ASK_MS)
+            effects.send(peer, CopyAsk(tuple(lacking)), control=False)
+        elif not (lacking or self._awaits_revoked_log(effects, peer)) and self.take(
+            effects, source.listing, is_county=source.is_county
         ):
-            self._ask(turn, peer)
+            self._ask(effects, peer)
         else:
-            source.listing, source.due = None, Instant(turn.now + AGAIN_MS)
+            source.listing, source.due = None, Instant(effects.now + AGAIN_MS)
 
-    def _awaits_revoked_log(self, turn: StepEffects, peer: bytes) -> bool:
+    def _awaits_revoked_log(self, effects: StepEffects, peer: bytes) -> bool:
         """Whether a listing has a revocation, and this place's logs are still coming from ``peer``.
 
         Taken now, it would end a lost laptop's log before work that the county has.
@@ -228,26 +230,26 @@ class CopyClient(Component):
             return False
         counts = missing, copies.log_key.next_seq
         if source.progress is None or source.progress[0] != counts:
-            source.progress = counts, Instant(turn.now + STUCK_MS)
-        return not turn.due(source.progress[1])
+            source.progress = counts, Instant(effects.now + STUCK_MS)
+        return not effects.due(source.progress[1])
 
     # --- taking -----------------------------------------------------------------------------
 
     def take_brought(
-        self, turn: StepEffects, listing: Listing, entries: Sequence[Entry], *, is_county: bool
+        self, effects: StepEffects, listing: Listing, entries: Sequence[Entry], *, is_county: bool
     ) -> bool:
         """As ``take``, with the entries that a drive has brought. Raises ``DecodeError``."""
         keeper = self._copy_keeper
         for entry in entries:
             if keeper.lacks(entry.id):
-                keeper.accept(turn, entry)
+                keeper.accept(effects, entry)
             else:
-                turn.staged |= self._key_backfill.put_back(entry.id, entry.loose)
+                effects.staged |= self._key_backfill.put_back(entry.id, entry.loose)
         if any(keeper.lacks(each.id) for each in listing.entries):
             raise DecodeError("a list of entries that the drive does not have")
-        return self.take(turn, listing, is_county=is_county)
+        return self.take(effects, listing, is_county=is_county)
 
-    def take(self, turn: StepEffects, listing: Listing, *, is_county: bool) -> bool:
+    def take(self, effects: StepEffects, listing: Listing, *, is_county: bool) -> bool:
         """Name a listing's entries in a take, and move on; ``False`` if that cannot be done now."""
         start = listing.start
         series = LogKey(start.author, start.incarnation)
@@ -258,12 +260,12 @@ class CopyClient(Component):
         if not is_county:
             new = [Addressed(e.id, FROM_NEIGHBOUR) for e in new if self._may_come_unvouched(e.id)]
         if new:
-            self._write(turn, new)
+            self._write(effects, new)
         for each in listing.entries:
             self._copy_keeper.arrived.pop(each.id, None)
         self._positions[series] = end = max(known, listing.end)
         self._disk.stage(Space.LOCAL, _POSITION + series.to_bytes(), end.to_bytes(8))
-        turn.staged = True
+        effects.staged = True
         return True
 
     def _find(self, entry_id: bytes) -> Entry | None:
@@ -287,13 +289,13 @@ class CopyClient(Component):
         )
         return is_to_take(self._ledgers.overlay.state(), entry_id, is_ordered=is_ordered)
 
-    def _write(self, turn: StepEffects, named: Sequence[Addressed]) -> None:
+    def _write(self, effects: StepEffects, named: Sequence[Addressed]) -> None:
         entries = list(filter(None, (self._find(each.id) for each in named)))
         self._admission.observe(entries)
         draft = Draft(body=EntryTake(tuple(named)), refs=self._follows(entries))
-        self._admission.write(turn, (draft,))
-        self._copy_keeper.advance(turn)
-        self._review_at = earliest(self._review_at, Instant(turn.now + REVIEW_MS))
+        self._admission.write(effects, (draft,))
+        self._copy_keeper.advance(effects)
+        self._review_at = earliest(self._review_at, Instant(effects.now + REVIEW_MS))
 
     def _follows(self, entries: Sequence[Entry]) -> tuple[bytes, ...]:
         """Of each log the last entry that these copies rest on, unless it is final already."""
@@ -316,26 +318,26 @@ class CopyClient(Component):
 
     # --- copies that the ledger has not executed --------------------------------------------
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """Look soon at what the block has done to the copies."""
-        self._filter_client.renew_if_changed(turn)
-        self.ask_neighbours(turn)
+        self._filter_client.renew_if_changed(effects)
+        self.ask_neighbours(effects)
         if self._logs.copies.log_key.next_seq:
-            self._review_at = earliest(self._review_at, Instant(turn.now + REVIEW_MS))
+            self._review_at = earliest(self._review_at, Instant(effects.now + REVIEW_MS))
 
-    def _review(self, turn: StepEffects) -> None:
-        self._count_final(turn)
+    def _review(self, effects: StepEffects) -> None:
+        self._count_final(effects)
         if not self.can_take or self._logs.copies.are_coming:
             return
         if not (due := list(islice(self._unexecuted(), TAKEN_MAX))):
             return
-        if turn.due(self._retake_at):
-            self._write(turn, due)
+        if effects.due(self._retake_at):
+            self._write(effects, due)
             is_helped = copy_verdict(self._ledgers.overlay.state(), due[0].id) is not None
-            self._retake_at = Instant(turn.now + (REVIEW_MS if is_helped else RETAKE_MS))
+            self._retake_at = Instant(effects.now + (REVIEW_MS if is_helped else RETAKE_MS))
         self._review_at = earliest(self._review_at, self._retake_at)
 
-    def _count_final(self, turn: StepEffects) -> None:
+    def _count_final(self, effects: StepEffects) -> None:
         home, copies = self._ledgers.home, self._logs.copies
         start = count = self.final_count
         while home and count < min(copies.log_key.durable_next, start + REVIEWED_AT_ONCE):
@@ -345,7 +347,9 @@ class CopyClient(Component):
         if home and count > start:
             self._final, self._final_in = count, home.ledger
             self._disk.stage(Space.LOCAL, _FINAL, count.to_bytes(8) + home.ledger)
-            self._review_at = Instant(turn.now + 1) if count < copies.log_key.durable_next else None
+            self._review_at = (
+                Instant(effects.now + 1) if count < copies.log_key.durable_next else None
+            )
 
     def _has_verdict(self, position: int, *, is_final: bool) -> bool:
         name = self._logs.copies.id_at(position)

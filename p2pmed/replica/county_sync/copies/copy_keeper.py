@@ -131,38 +131,40 @@ class CopyKeeper(Component):
 
     # --- storing ----------------------------------------------------------------------------
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """After a snapshot, takes come behind the ends of their logs."""
         if self._logs.copies.are_coming and self._asked is None:
-            self.advance(turn)
+            self.advance(effects)
 
-    def advance(self, turn: StepEffects) -> None:
+    def advance(self, effects: StepEffects) -> None:
         """Store the copies of each take that is complete, and ask for what the next ones lack."""
         self._lacking = {}
         if self._anchoring.home_machine.is_countys:
             self._due, self._logs.copies.are_coming = None, False
             return
-        is_done = [self._advance(turn, log) for log in self._backlog.author_logs()]
+        is_done = [self._advance(effects, log) for log in self._backlog.author_logs()]
         self._logs.copies.are_coming = bool(self._backlog.author_logs())
         self._lacking |= dict.fromkeys(self._logs.copies.missing, b"")
         if not all(is_done):
-            self._due = turn.now
+            self._due = effects.now
         elif self._asked is None:
-            self._ask(turn)
+            self._ask(effects)
 
-    def _advance(self, turn: StepEffects, log: AuthorLog) -> bool:
+    def _advance(self, effects: StepEffects, log: AuthorLog) -> bool:
         """Whether all was done that can be done now."""
         start = seq = self.kept_to(log.key)
         with suppress(OutOfReach, CorruptRow):
-            while seq < min(log.next_seq, start + TAKES_AT_ONCE) and self._keep(turn, log.key, seq):
+            while seq < min(log.next_seq, start + TAKES_AT_ONCE) and self._keep(
+                effects, log.key, seq
+            ):
                 seq += 1
         if seq > start:
             self._kept[log.key] = seq
             self._disk.stage(Space.LOCAL, _KEPT + log.key.to_bytes(), seq.to_bytes(8))
-            turn.staged = True
+            effects.staged = True
         return seq < start + TAKES_AT_ONCE
 
-    def _keep(self, turn: StepEffects, log_key: LogKey, seq: int) -> bool:
+    def _keep(self, effects: StepEffects, log_key: LogKey, seq: int) -> bool:
         """Take in one entry of a copy log; ``False`` if it, or a copy that it names, is missing."""
         if (entry := self._logs.entry(log_key, seq)) is None:
             return not self._gaps.awaits(log_key, seq)
@@ -171,7 +173,7 @@ class CopyKeeper(Component):
             self._lacking |= dict.fromkeys(lacking, log_key.author)
             return False
         came = filter(None, (self.arrived.pop(name, None) for name in ids))
-        self._store(turn, [e for e in came if self._logs.find_intact(e.id) is None], entry)
+        self._store(effects, [e for e in came if self._logs.find_intact(e.id) is None], entry)
         author = self._moved_devices.author(self._logs.entry(log_key, 0))
         if author is not None and author.place == self._scope.own_place:
             self._note_wants(entry, ids)
@@ -185,34 +187,34 @@ class CopyKeeper(Component):
                 self.wants.note_answered(earlier.id)
                 self._logs.note_changed()
 
-    def _store(self, turn: StepEffects, came: Sequence[Entry], take: Entry) -> None:
+    def _store(self, effects: StepEffects, came: Sequence[Entry], take: Entry) -> None:
         entries = [self._erasures.kept(each) for each in came]
         for entry in entries:
             self._logs.copies.add(entry, take)
         if entries or take.kind != CITE:  # each reading of a visitor's chart cites its audit entry
             self._logs.note_changed()
-        turn.work = True  # a block may have waited for them
+        effects.work = True  # a block may have waited for them
         if entries:
             self._pause_ms = AGAIN_MS
-            self._admission.copied(turn, entries)
+            self._admission.copied(effects, entries)
 
-    def offer(self, turn: StepEffects, raws: Iterable[bytes]) -> None:
+    def offer(self, effects: StepEffects, raws: Iterable[bytes]) -> None:
         """Take entries that a bundle carries behind their takes. Raises ``DecodeError``."""
-        self.advance(turn)
+        self.advance(effects)
         for raw in raws:
             entry = open_entry(raw, network=self._network)
             if entry.id in self._lacking:
-                self.accept(turn, entry)
+                self.accept(effects, entry)
                 del self._lacking[entry.id]
-            while self._due == turn.now or (entry.id in self.arrived and self._has_whole_take()):
+            while self._due == effects.now or (entry.id in self.arrived and self._has_whole_take()):
                 self._due = None
-                self.advance(turn)
+                self.advance(effects)
 
     def _has_whole_take(self) -> bool:
         authors = set(self._lacking.values())
         return any(log.key.author not in authors for log in self._backlog.author_logs())
 
-    def accept(self, turn: StepEffects, entry: Entry) -> None:
+    def accept(self, effects: StepEffects, entry: Entry) -> None:
         """Hold an entry until its take is complete. Raises ``DecodeError`` if it is forged."""
         if not self._verify(entry.author, entry.signature, entry.to_be_signed):
             raise DecodeError("a copy with a false signature")
@@ -220,7 +222,7 @@ class CopyKeeper(Component):
         if entry.id in copies.missing:
             copies.repair(self._erasures.kept(entry))
             self._logs.note_revised(entry)
-            turn.staged = True
+            effects.staged = True
             return
         if len(self.arrived) >= ARRIVED_MAX:
             del self.arrived[next(iter(self.arrived))]
@@ -228,28 +230,28 @@ class CopyKeeper(Component):
 
     # --- fetching ---------------------------------------------------------------------------
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Go on; a peer that has not answered is passed over."""
-        if turn.due(self.deadline):
+        if effects.due(self.deadline):
             if self._asked is None:
                 self._passed_over.clear()
             else:
                 self._passed_over[self._asked] = None
             self._due = self._asked = None
-            self.advance(turn)
+            self.advance(effects)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """It may have what the others lack."""
         if self._lacking and self._asked is None:
-            self._due = turn.now
+            self._due = effects.now
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Ask another."""
         self._passed_over.pop(peer, None)
         if peer == self._asked:
-            self._asked, self._due = None, turn.now
+            self._asked, self._due = None, effects.now
 
-    def _ask(self, turn: StepEffects) -> None:
+    def _ask(self, effects: StepEffects) -> None:
         authors = set(self._lacking.values())
         if not self._lacking and not self._logs.copies.are_coming:
             self._due, self._passed_over = None, {}
@@ -257,33 +259,33 @@ class CopyKeeper(Component):
         able = (e for e in self._links if e not in self._passed_over)
         peers = sorted(able, key=lambda each: (each not in authors, self._gossip.is_far(each)))
         if peers and self._lacking:
-            self._asked, self._due = peers[0], Instant(turn.now + ANSWER_MS)
-            turn.send(peers[0], CopyAsk(tuple(self._lacking)[:TAKEN_MAX]), control=False)
+            self._asked, self._due = peers[0], Instant(effects.now + ANSWER_MS)
+            effects.send(peers[0], CopyAsk(tuple(self._lacking)[:TAKEN_MAX]), control=False)
         else:
-            self._due = Instant(turn.now + self._pause_ms)
+            self._due = Instant(effects.now + self._pause_ms)
             self._pause_ms = min(2 * self._pause_ms, AGAIN_MS_MAX)
 
-    def take(self, turn: StepEffects, peer: bytes, message: CopiedEntries) -> None:
+    def take(self, effects: StepEffects, peer: bytes, message: CopiedEntries) -> None:
         """Hold those entries that were asked for, here or for a county's listing."""
         listed, count = self._copy_client().awaited_from(peer), 0
         try:
             for raw in message.entries:
                 entry = open_entry(raw, network=self._network)
                 if entry.id in listed or entry.id in self._lacking:
-                    self.accept(turn, entry)
+                    self.accept(effects, entry)
                     count += 1
         except DecodeError as error:
-            self._trust.shun(turn, peer)
-            turn.drop(peer, str(error))
+            self._trust.shun(effects, peer)
+            effects.drop(peer, str(error))
             return
         if peer == self._asked:
             self._asked = None
             self._passed_over |= {} if count else {peer: None}
-        self.advance(turn)
+        self.advance(effects)
         if listed:
-            self._copy_client().go_on(turn, peer, has_progressed=bool(count))
+            self._copy_client().go_on(effects, peer, has_progressed=bool(count))
 
-    def serve(self, turn: StepEffects, peer: bytes, ask: CopyAsk) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, ask: CopyAsk) -> None:
         """Send the entries that are here, as many as fit."""
         found, size = list[bytes](), 0
         for entry in filter(None, map(self._logs.find, ask.ids)):
@@ -291,4 +293,4 @@ class CopyKeeper(Component):
                 break
             found.append(entry.raw)
             size += len(entry.raw)
-        turn.send(peer, CopiedEntries(tuple(found)), control=False)
+        effects.send(peer, CopiedEntries(tuple(found)), control=False)

@@ -133,30 +133,30 @@ class CopyServer(Component):
         """Whether it lists at all. A county's device that cannot serve sends whole logs."""
         return self.can_serve or not self._scope.is_county
 
-    def begin(self, turn: StepEffects) -> None:
+    def begin(self, effects: StepEffects) -> None:
         """Make the lists, if no village has asked before, and bring them up to date."""
         if not self._lists.id:
             self._lists.begin(self._entropy.token(16))
-            turn.staged = True
-        self.soon(turn.now)
+            effects.staged = True
+        self.soon(effects.now)
 
     def soon(self, when: Instant) -> None:
         """Go through what is new in the logs, at the latest then."""
         if self._lists.id:
             self.deadline = earliest(self.deadline, when)
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """List the block's entries, and those that have only now got their verdict."""
         if self._lists.id:
             self._late += ((entry.id,) for entry, _ in final.resumed)
-            self.soon(Instant(turn.now + GATHER_MS))
+            self.soon(Instant(effects.now + GATHER_MS))
             if any(is_accounts_log(entry.log_key) for entry in final.entries):
                 self._lists.grown[EVERYBODY] = None
 
-    def note_stored(self, turn: StepEffects) -> None:
+    def note_stored(self, effects: StepEffects) -> None:
         """A village lists an entry at once: its own ledger may have no quorum."""
         if not self._scope.is_county:
-            self.soon(Instant(turn.now + GATHER_MS))
+            self.soon(Instant(effects.now + GATHER_MS))
 
     def contradicted(self, pairs: Iterable[tuple[bytes, ...]]) -> None:
         """Two entries contradict each other: the place of each is sent the other."""
@@ -164,50 +164,50 @@ class CopyServer(Component):
 
     # --- going through the logs -------------------------------------------------------------
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Do the next steps, and answer the villages whose lists have grown."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self.deadline = None
         if not self.can_list or self._is_placing():
             return
         try:
-            self._step(turn)
+            self._step(effects)
         except OutOfReach, CorruptRow:
-            self._work, self.deadline = None, Instant(turn.now + RETRY_MS)
+            self._work, self.deadline = None, Instant(effects.now + RETRY_MS)
         if grown := list(self._lists.grown):
             self._lists.grown.clear()
-            turn.staged = True
+            effects.staged = True
             for peer in list(self._asks):
                 if any(map(self._lists_of(self._place_of(peer)), grown)):
                     with suppress(OutOfReach, CorruptRow):  # the village asks again
-                        self._answer(turn, peer)
+                        self._answer(effects, peer)
 
-    def _step(self, turn: StepEffects) -> None:
+    def _step(self, effects: StepEffects) -> None:
         if self._work is None:
-            self._is_patient = not turn.due(self._unordered_at)
-            self._work, self._began = self._pass(), turn.now
+            self._is_patient = not effects.due(self._unordered_at)
+            self._work, self._began = self._pass(), effects.now
         if len(list(islice(self._work, STEPS_AT_ONCE))) == STEPS_AT_ONCE:
-            self.deadline = Instant(turn.now + 1)
+            self.deadline = Instant(effects.now + 1)
             return
         self._work = None
-        self._plan_next_pass(turn)
+        self._plan_next_pass(effects)
 
-    def _plan_next_pass(self, turn: StepEffects) -> None:
+    def _plan_next_pass(self, effects: StepEffects) -> None:
         left = [log for log in self._backlog.author_logs() if log.durable_next > self._read(log)]
         if self._late or any(self._ordered(log) > self._read(log) for log in left):
-            self.deadline = Instant(turn.now + 1)
+            self.deadline = Instant(effects.now + 1)
         elif left:
             is_waiting = self._is_patient and self._unordered_at is not None
-            later = Instant(turn.now + UNORDERED_MS)
+            later = Instant(effects.now + UNORDERED_MS)
             self.deadline = self._unordered_at = self._unordered_at if is_waiting else later
-        self._note_complete(turn, is_all_read=not left)
+        self._note_complete(effects, is_all_read=not left)
 
-    def _note_complete(self, turn: StepEffects, *, is_all_read: bool) -> None:
+    def _note_complete(self, effects: StepEffects, *, is_all_read: bool) -> None:
         if is_all_read:
             self._unordered_at = None
             # If no pass follows, this one answers for whoever has asked meanwhile too.
-            self.complete_at = self._began if self._late else turn.now
+            self.complete_at = self._began if self._late else effects.now
         elif not self._is_patient:
             self.complete_at = self._began
 
@@ -261,14 +261,14 @@ class CopyServer(Component):
 
     # --- answering --------------------------------------------------------------------------
 
-    def receive(self, turn: StepEffects, peer: bytes, ask: ListAsk) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, ask: ListAsk) -> None:
         """Answer now, or when there is something to tell."""
         if self._place_of(peer):
             self._asks[peer] = ask
             if not self._scope.is_county:
-                self.begin(turn)
-            self._answer(turn, peer)
-            self._serve_waiting(turn, peer)
+                self.begin(effects)
+            self._answer(effects, peer)
+            self._serve_waiting(effects, peer)
 
     def _place_of(self, peer: bytes) -> str:
         """The place for which a peer is sent lists; empty if it is sent none."""
@@ -278,7 +278,7 @@ class CopyServer(Component):
         known = self._moved_devices.peer(peer)
         return known.place if known else ""
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It asks again on its next channel."""
         self._asks.pop(peer, None)
 
@@ -287,7 +287,7 @@ class CopyServer(Component):
         return route(entry, self._recipients.facts)
 
     def list_files(
-        self, turn: StepEffects, place: str, record: bytes, files: Sequence[bytes]
+        self, effects: StepEffects, place: str, record: bytes, files: Sequence[bytes]
     ) -> Sequence[bytes]:
         """A record's files go where it goes: list their entries for a place that has the record.
 
@@ -296,7 +296,7 @@ class CopyServer(Component):
         within = {each.place for each in self._lists.names(self._lists_of(place))} - {EVERYBODY}
         with suppress(OutOfReach, CorruptRow):  # they go with the next drive or parcel
             if any(self._recipients.has_entry(each, record) for each in {place, *within}):
-                turn.staged = True
+                effects.staged = True
                 for _ in self._recipients.follow_files(place, files):
                     pass
                 return files
@@ -319,14 +319,16 @@ class CopyServer(Component):
             self.soon(self._now())
         return self.complete_at >= since and peer in self._asks
 
-    def _answer(self, turn: StepEffects, peer: bytes) -> None:
+    def _answer(self, effects: StepEffects, peer: bytes) -> None:
         if not (place := self._place_of(peer)):
             del self._asks[peer]
             return
         known = {LogKey(e.author, e.incarnation): e.number for e in self._asks[peer].known}
         for answer, _ in islice(self.listings(place, known), 1):
             del self._asks[peer]
-            turn.when_durable(partial(StepEffects.send, peer=peer, message=answer, control=False))
+            effects.when_durable(
+                partial(StepEffects.send, peer=peer, message=answer, control=False)
+            )
 
     def listings(
         self, place: str, known: Mapping[LogKey, int]

@@ -121,12 +121,12 @@ class ByNeed:
         has_begun = self._has_changed_over or self._logs.copies.log_key.next_seq > 0
         return has_begun and self.is_possible
 
-    def begin(self, turn: StepEffects) -> None:
+    def begin(self, effects: StepEffects) -> None:
         """A county lists for this device, by a line or a drive."""
         if not self._has_changed_over:
-            self._has_changed_over = turn.staged = True
+            self._has_changed_over = effects.staged = True
             self._disk.stage(Space.LOCAL, _CHANGED_OVER, b"")
-        self._on_begun(turn)
+        self._on_begun(effects)
 
     @property
     def is_served(self) -> bool:

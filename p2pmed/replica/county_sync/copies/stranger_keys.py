@@ -87,39 +87,39 @@ class StrangerKeys(Component):
         is_skipped = is_side_log(log_key) or log_key.author == self._me
         return _NEVER if is_skipped else self._swept.get(log_key, 0)
 
-    def soon(self, turn: StepEffects) -> None:
+    def soon(self, effects: StepEffects) -> None:
         """Look soon at what has changed."""
         self._pause_ms = PAUSE_MS
-        self.deadline = earliest(self.deadline, Instant(turn.now + PAUSE_MS))
+        self.deadline = earliest(self.deadline, Instant(effects.now + PAUSE_MS))
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """The block may have ordered more of another place's log."""
         if self._by_need.is_on and self._others_logs():
-            self.soon(turn)
+            self.soon(effects)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Do the next steps, and ask again for the keys that are needed."""
-        if not turn.due(self.deadline):
+        if not effects.due(self.deadline):
             return
         self._work = self._work or self._pass()
         try:
             is_done = len(list(islice(self._work, STEPS_AT_ONCE))) < STEPS_AT_ONCE
         except OutOfReach, CorruptRow:
             is_done, self._is_review_due = True, self._keys.has_dropped
-        turn.staged |= self._has_staged
-        self._has_staged, self.deadline = False, Instant(turn.now + 1)
+        effects.staged |= self._has_staged
+        self._has_staged, self.deadline = False, Instant(effects.now + 1)
         if is_done:
             self._work = None
-            self._rest(turn)
+            self._rest(effects)
 
-    def _rest(self, turn: StepEffects) -> None:
+    def _rest(self, effects: StepEffects) -> None:
         is_asking = bool(self._swept) and self._keys.is_asking
         for peer in self._links if is_asking else ():
-            self._keys.met(turn, peer)
+            self._keys.met(effects, peer)
         is_waiting = (
             is_asking or self._is_review_due or (self._by_need.is_on and self._others_logs())
         )
-        self.deadline = Instant(turn.now + self._pause_ms) if is_waiting else None
+        self.deadline = Instant(effects.now + self._pause_ms) if is_waiting else None
         self._pause_ms = min(2 * self._pause_ms, PAUSE_MS_MAX)
 
     def _pass(self) -> Iterator[None]:
@@ -190,22 +190,22 @@ class StrangerKeys(Component):
 
     # --- fetching again ---------------------------------------------------------------------
 
-    def note_stored(self, turn: StepEffects, entries: Sequence[Entry]) -> None:
+    def note_stored(self, effects: StepEffects, entries: Sequence[Entry]) -> None:
         """Entries are being stored: their patients may be no strangers any more."""
         if not self._keys.has_dropped:
             return
         for entry in entries:
             if entry.seq == 0 or entry.kind.startswith("facility."):  # whose an old grant's key is
                 self._is_review_due = True
-                self.soon(turn)
+                self.soon(effects)
             is_of_access = entry.kind in self._registry.opening
             is_ours = entry.id in self._logs.copies or self._is_here(entry.author)
             if (is_of_access or is_ours) and entry.kind not in self._registry.ending:
-                self.need(turn, entry.envelope.subject)
+                self.need(effects, entry.envelope.subject)
 
-    def need(self, turn: StepEffects, patient: bytes) -> None:
+    def need(self, effects: StepEffects, patient: bytes) -> None:
         """Fetch a patient's dropped keys again."""
         if patient and self._keys.need_again(patient):
-            turn.staged = True
-            self.soon(turn)
-            self.deadline = turn.now
+            effects.staged = True
+            self.soon(effects)
+            self.deadline = effects.now

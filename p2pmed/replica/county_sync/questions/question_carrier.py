@@ -133,22 +133,22 @@ class Questions(Component):
         """Whether this village's county is known to answer questions."""
         return self._world.disk.get(Space.LOCAL, _ANSWERS) is not None
 
-    def note_county(self, turn: StepEffects) -> None:
+    def note_county(self, effects: StepEffects) -> None:
         """Remember that the county answers questions."""
         if not self.has_met_county and self.has_room:
             self._world.disk.stage(Space.LOCAL, _ANSWERS, b"")
-            turn.staged = True
+            effects.staged = True
 
     @property
     def has_room(self) -> bool:
         """Whether the disk can take a question and its answer."""
         return not getattr(self._world.disk, "low", False)
 
-    def ask(self, turn: StepEffects, thing: Thing) -> None:
+    def ask(self, effects: StepEffects, thing: Thing) -> None:
         """Open a question, and send it if there is a line."""
         if self.has_room:
-            turn.staged = True
-            self._send(turn, self._kept_answers.note(thing, self._world.clock.wall_ms()))
+            effects.staged = True
+            self._send(effects, self._kept_answers.note(thing, self._world.clock.wall_ms()))
 
     @property
     def may_send(self) -> bool:
@@ -158,68 +158,70 @@ class Questions(Component):
         """
         return 2 * len(self._flying) < FLYING_MAX
 
-    def ask_again(self, turn: StepEffects, kept: Kept) -> None:
+    def ask_again(self, effects: StepEffects, kept: Kept) -> None:
         """Resend a stored query to the county's server, to refresh its cached response.
 
         The patient's card need not be scanned again.
         """
-        self._send(turn, kept)
+        self._send(effects, kept)
 
     def _counties(self) -> list[bytes]:
         """The connected devices that may answer: a county's before a hospital's."""
         able = self._scope.counties()
         return sorted(able, key=lambda e: ("county" not in self._trust.roles_of(self._links[e]), e))
 
-    def _send(self, turn: StepEffects, kept: Kept, tries: int = 1) -> None:
+    def _send(self, effects: StepEffects, kept: Kept, tries: int = 1) -> None:
         self._flying = {n: each for n, each in self._flying.items() if each.slot != kept.slot}
         peers = self._counties() or sorted(self._links)
         if peers and len(self._flying) < FLYING_MAX:
             first = (tries - 1) % len(peers)
-            self._ask_next(turn, _Flying(kept.slot, peers[first:] + peers[:first], turn.now, tries))
+            self._ask_next(
+                effects, _Flying(kept.slot, peers[first:] + peers[:first], effects.now, tries)
+            )
 
-    def _ask_next(self, turn: StepEffects, flying: _Flying) -> None:
+    def _ask_next(self, effects: StepEffects, flying: _Flying) -> None:
         if flying.peers and (kept := self._kept_answers.kept.get(flying.slot)):
             number = self._world.entropy.token(16)
-            self._flying[number], flying.due = flying, self._due(turn, flying.peers[0])
+            self._flying[number], flying.due = flying, self._due(effects, flying.peers[0])
             flying.got.clear()
             question = self._kept_answers.question(kept, self._world.clock.wall_ms())
-            turn.send(flying.peers[0], AskCounty(number, question, 0, False), control=False)
+            effects.send(flying.peers[0], AskCounty(number, question, 0, False), control=False)
 
-    def _due(self, turn: StepEffects, peer: bytes) -> Instant:
+    def _due(self, effects: StepEffects, peer: bytes) -> Instant:
         """When to give up on a piece. Behind a neighbour there may be a far line too."""
         gossip = self._gossip
         may_be_far = gossip.is_far(peer) or gossip.overlay.has_uplink(peer)
         patience_ms = FAR_RETRY_MS if may_be_far else max(RETRY_MS, 8 * gossip.round_trip_ms(peer))
-        return Instant(turn.now + patience_ms)
+        return Instant(effects.now + patience_ms)
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Retry timed-out queries, and report the lengths of this device's logs if that is due.
 
         A retry goes to another device if there is one.
         """
-        if stated := self.log_ends.look(turn):
-            self._tell(turn, stated, self.log_ends.listeners(), bool(self._counties()))
+        if stated := self.log_ends.look(effects):
+            self._tell(effects, stated, self.log_ends.listeners(), bool(self._counties()))
         for number, flying in list(self._flying.items()):
-            if turn.due(flying.due):
+            if effects.due(flying.due):
                 del self._flying[number]
                 kept = self._kept_answers.kept.get(flying.slot)
                 if kept is not None and flying.tries < TRIES:
-                    self._send(turn, kept, flying.tries + 1)
+                    self._send(effects, kept, flying.tries + 1)
 
     def _tell(
-        self, turn: StepEffects, stated: Question, peers: list[bytes], is_last_hop: bool
+        self, effects: StepEffects, stated: Question, peers: list[bytes], is_last_hop: bool
     ) -> None:
         """Send a statement of log ends, which gets no answer."""
         number = stated.has[-16:]
         for peer in peers:
-            turn.send(peer, AskCounty(number, stated, 0, is_last_hop), control=False)
+            effects.send(peer, AskCounty(number, stated, 0, is_last_hop), control=False)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A line to the county is back: ask what is open, the newest first."""
         if up.peer in self._counties() and not self.answering.is_county:
-            self.note_county(turn)
+            self.note_county(effects)
             for stated in self.log_ends.kept():
-                self._tell(turn, stated, [up.peer], is_last_hop=True)
+                self._tell(effects, stated, [up.peer], is_last_hop=True)
             waiting = self._kept_answers.open_questions(self._world.clock.wall_ms())
             for kept in sorted(waiting, key=lambda each: -each.asked.time)[:FLYING_MAX]:
                 if (
@@ -227,53 +229,53 @@ class Questions(Component):
                     or not kept.statement
                     or kept.statement.asked < kept.asked.time
                 ):
-                    self._send(turn, kept)
+                    self._send(effects, kept)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Resend to other peers the queries that a disconnected peer left unanswered."""
         self._sending = {key: raw for key, raw in self._sending.items() if key[0] != peer}
         for number, (asker, county) in list(self._passed.items()):
             if peer in (asker, county):
                 del self._passed[number]
                 if peer == county and asker in self._links:
-                    turn.send(asker, AnswerPiece(number, 0, 0, b""), control=False)
+                    effects.send(asker, AnswerPiece(number, 0, 0, b""), control=False)
         for number, flying in list(self._flying.items()):
             is_asked = flying.peers[0] == peer
             flying.peers = [each for each in flying.peers if each != peer]
             if is_asked:
-                self._ask_next(turn, self._flying.pop(number))
+                self._ask_next(effects, self._flying.pop(number))
 
-    def take_piece(self, turn: StepEffects, peer: bytes, piece: AnswerPiece) -> None:
+    def take_piece(self, effects: StepEffects, peer: bytes, piece: AnswerPiece) -> None:
         """Collect an answer, or pass it back to the neighbour that asked."""
         asker, county = self._passed.get(piece.number, (b"", b""))
         if county == peer:
-            turn.send(asker, piece, control=False)
+            effects.send(asker, piece, control=False)
             return
         flying = self._flying.get(piece.number)
         if flying is None or flying.peers[0] != peer:
             return
         flying.got += piece.data
         if piece.data and len(flying.got) < piece.size:
-            flying.due = self._due(turn, peer)
-            turn.send(peer, AskCounty(piece.number, None, len(flying.got), False), control=False)
+            flying.due = self._due(effects, peer)
+            effects.send(peer, AskCounty(piece.number, None, len(flying.got), False), control=False)
             return
         del self._flying[piece.number]
         try:
-            if piece.data and self._take_whole(turn, bytes(flying.got)):
+            if piece.data and self._take_whole(effects, bytes(flying.got)):
                 return
         except DecodeError as error:
-            turn.drop(peer, str(error))
+            effects.drop(peer, str(error))
         del flying.peers[0]
-        self._ask_next(turn, flying)
+        self._ask_next(effects, flying)
 
-    def _take_whole(self, turn: StepEffects, raw: bytes) -> bool:
+    def _take_whole(self, effects: StepEffects, raw: bytes) -> bool:
         answer = codec.decode(raw, Answer, limit=signed_answers.ANSWER_BYTES_MAX)
-        kept = self.take(turn, answer)
+        kept = self.take(effects, answer)
         if kept is not None and kept.lacking and answer.entries:
-            self._send(turn, kept)
+            self._send(effects, kept)
         return kept is not None
 
-    def take(self, turn: StepEffects, answer: Answer) -> Kept | None:
+    def take(self, effects: StepEffects, answer: Answer) -> Kept | None:
         """Keep an answer to an open question. Raises ``DecodeError`` if no county signed it."""
         signer, by, payload = signed_answers.opened(
             answer.signed, answer.chain, signed_answers.DOMAIN, self._network, self._trust
@@ -283,7 +285,7 @@ class Questions(Component):
         if self._trust.is_revoked(signer, answer.chain):
             return None
         statement = codec.decode(payload, Statement)
-        self.note_county(turn)
+        self.note_county(effects)
         kept = self._kept_answers.asking(statement.question)
         if kept is None or not self.has_room or statement.ledger not in self._watches:
             return None
@@ -291,21 +293,21 @@ class Questions(Component):
             return None
         if kept.asked.topic == verdicts.TOPIC:
             self._county_verdicts.take(kept.content)
-        turn.staged = True
+        effects.staged = True
         return kept
 
     # --- answering --------------------------------------------------------------------------
 
-    def serve(self, turn: StepEffects, peer: bytes, ask: AskCounty) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, ask: AskCounty) -> None:
         """Answer a peer's query if this node is a synced county server, or else forward it."""
         if ask.question is not None and ask.question.topic == LOG_ENDS:
             if self.log_ends.take(ask.question, peer) and not ask.is_passed_on:
-                self._tell(turn, ask.question, self._counties(), is_last_hop=True)
+                self._tell(effects, ask.question, self._counties(), is_last_hop=True)
             return
         if (
             not self.answering.can_answer
             and not ask.is_passed_on
-            and self._pass_on(turn, peer, ask)
+            and self._pass_on(effects, peer, ask)
         ):
             return
         raw = self._sending.pop((peer, ask.number), b"")
@@ -317,14 +319,14 @@ class Questions(Component):
             if len(self._sending) >= SENDING_MAX:
                 del self._sending[next(iter(self._sending))]
             self._sending[peer, ask.number] = raw
-        turn.send(peer, AnswerPiece(ask.number, len(raw), ask.offset, data), control=False)
+        effects.send(peer, AnswerPiece(ask.number, len(raw), ask.offset, data), control=False)
 
-    def _pass_on(self, turn: StepEffects, peer: bytes, ask: AskCounty) -> bool:
+    def _pass_on(self, effects: StepEffects, peer: bytes, ask: AskCounty) -> bool:
         if ask.question is not None and (counties := self._counties()):
             if len(self._passed) >= FLYING_MAX:
                 del self._passed[next(iter(self._passed))]
             self._passed.setdefault(ask.number, (peer, counties[0]))
         asker, county = self._passed.get(ask.number, (b"", b""))
         if asker == peer:
-            turn.send(county, msgspec.structs.replace(ask, is_passed_on=True), control=False)
+            effects.send(county, msgspec.structs.replace(ask, is_passed_on=True), control=False)
         return asker == peer

@@ -81,21 +81,21 @@ class VisitorRights(Component):
         may, _ = self._shared_logs.readers(state, asked.subject)
         return any(place_covers(self._scope.own_place, place) for place in may)
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """On reconnecting, check whether access to visiting patients' records has been revoked."""
         if self._kept_answers.kept:
-            self._begin(turn)
+            self._begin(effects)
 
-    def _begin(self, turn: StepEffects) -> None:
-        self._due, self._pause_ms, self._left = turn.now, PAUSE_MS_MIN, []
+    def _begin(self, effects: StepEffects) -> None:
+        self._due, self._pause_ms, self._left = effects.now, PAUSE_MS_MIN, []
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Query the county again about access to the next few visiting patients' records."""
         kept = self._kept_answers.kept
         if self._urgent.came != self._urgent_seen:
             self._urgent_seen = self._urgent.came
-            self._begin(turn)
-        if not turn.due(self._due):
+            self._begin(effects)
+        if not effects.due(self._due):
             return
         self._left = self._left or [slot for slot, each in kept.items() if each.asked.is_lasting]
         if not self._left or not self._links or self._is_placing():
@@ -105,7 +105,7 @@ class VisitorRights(Component):
             if self._left and self._questions.may_send:
                 found = kept.get(self._left.pop())
                 if found and not self._questions.is_flying(found.slot) and self.is_open(found):
-                    self._questions.ask_again(turn, found)
-        self._due = Instant(turn.now + (STEP_MS if self._left else self._pause_ms))
+                    self._questions.ask_again(effects, found)
+        self._due = Instant(effects.now + (STEP_MS if self._left else self._pause_ms))
         if not self._left:
             self._pause_ms = min(4 * self._pause_ms, PAUSE_MS_MAX)

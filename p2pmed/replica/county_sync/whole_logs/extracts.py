@@ -75,20 +75,20 @@ class ExtractServer(Component):
         self._asks: dict[bytes, ExtractAsk] = {}
         """By peer: its question, to which there is no answer yet."""
 
-    def receive(self, turn: StepEffects, peer: bytes, ask: ExtractAsk) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, ask: ExtractAsk) -> None:
         """Answer now, or when there is something to tell."""
         self._asks[peer] = ask
         with suppress(OutOfReach):
             if found := self._next(ask):
                 del self._asks[peer]
-                turn.send(peer, Extracts(found), control=False)
+                effects.send(peer, Extracts(found), control=False)
 
-    def tell(self, turn: StepEffects) -> None:
+    def tell(self, effects: StepEffects) -> None:
         """A block with entries of an accounts log is durable: answer whoever waits."""
         for peer, ask in list(self._asks.items()):
-            self.receive(turn, peer, ask)
+            self.receive(effects, peer, ask)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It asks again on its next channel."""
         self._asks.pop(peer, None)
 
@@ -144,9 +144,9 @@ class ExtractClient(Component):
         self._round = 0
         """Which of the connected county devices is asked."""
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Ask if no question is open; after a while again, and another device."""
-        if turn.due(self.deadline):
+        if effects.due(self.deadline):
             self.deadline = None
             self._round += 1
         if self.deadline is not None or not self._filter_client.neighbours:
@@ -163,21 +163,23 @@ class ExtractClient(Component):
             place = hold if place_covers(hold, me.place) else me.place
             self._asked = peers[self._round % len(peers)], place
             self._known = extracted(self._ledgers.overlay.state(), place)
-            self._ask(turn)
+            self._ask(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The question ended with the channel."""
         if self._asked is not None and self._asked[0] == peer:
             self._asked = self.deadline = None
 
-    def _ask(self, turn: StepEffects) -> None:
+    def _ask(self, effects: StepEffects) -> None:
         assert self._asked is not None
         held = {log.key: WHOLE for log in self._logs if is_accounts_log(log.key)}
         known = [ExtractsFrom(*log, number) for log, number in (self._known | held).items()]
-        turn.send(self._asked[0], ExtractAsk(self._asked[1], tuple(known[:LOGS_MAX])), control=True)
-        self.deadline = Instant(turn.now + self._filter_client.patience_ms(ASK_MS))
+        effects.send(
+            self._asked[0], ExtractAsk(self._asked[1], tuple(known[:LOGS_MAX])), control=True
+        )
+        self.deadline = Instant(effects.now + self._filter_client.patience_ms(ASK_MS))
 
-    def receive(self, turn: StepEffects, peer: bytes, answer: Extracts) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, answer: Extracts) -> None:
         """Write what is new into the own log, and ask on."""
         if self._asked is None or not self._filter_client.is_county(peer):
             return
@@ -185,8 +187,8 @@ class ExtractClient(Component):
         try:
             is_whole = all(self._take(each, self._asked[1], drafts) for each in answer.extracts)
         except DecodeError as error:
-            self._trust.shun(turn, peer)
-            turn.drop(peer, str(error))
+            self._trust.shun(effects, peer)
+            effects.drop(peer, str(error))
         if (
             self._local_log.frozen
             or getattr(self._disk, "low", False)
@@ -194,11 +196,11 @@ class ExtractClient(Component):
         ):
             is_whole = False
         elif drafts:
-            self._admission.write(turn, tuple(drafts))
+            self._admission.write(effects, tuple(drafts))
         if not is_whole:
-            self.deadline = Instant(turn.now + AGAIN_MS)
+            self.deadline = Instant(effects.now + AGAIN_MS)
         elif peer == self._asked[0]:
-            self._ask(turn)
+            self._ask(effects)
 
     def lacking(self, place: str) -> tuple[ExtractsFrom, ...]:
         """For a drive: from where the place lacks extracts."""
@@ -208,7 +210,7 @@ class ExtractClient(Component):
         held = {log.key: WHOLE for log in self._logs if is_accounts_log(log.key)}
         return extracted(self._ledgers.overlay.state(), place) | held
 
-    def take_all(self, turn: StepEffects, place: str, extracts: Iterable[Extract]) -> None:
+    def take_all(self, effects: StepEffects, place: str, extracts: Iterable[Extract]) -> None:
         """Write what is new of a drive's into the own log. Raises ``DecodeError``."""
         if (
             place == self._scope.own_place
@@ -219,7 +221,7 @@ class ExtractClient(Component):
             for each in extracts:
                 drafts: list[Draft] = []
                 if self._take(each, place, drafts) and drafts:
-                    self._admission.write(turn, tuple(drafts))
+                    self._admission.write(effects, tuple(drafts))
 
     def _take(self, given: Extract, place: str, drafts: list[Draft]) -> bool:
         """Add its draft if it is new; ``False`` if it has to wait. Raises ``DecodeError``."""

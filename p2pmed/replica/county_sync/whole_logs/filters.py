@@ -182,7 +182,7 @@ class FilterClient(Component):
         )
         return tuple(dict.fromkeys(filter(None, named)))[:NAMED_MAX]
 
-    def peer_up(self, turn: StepEffects, up: LinkUp) -> None:
+    def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask before anything else is said on the channel."""
         if not self.place:
             return
@@ -194,17 +194,17 @@ class FilterClient(Component):
             lacks_lists = is_other and up.version < NEIGHBOURS_LIST
             self.neighbours[up.peer] = Neighbour(is_county, is_county or is_far, lacks_lists)
             if is_other and not lacks_lists:
-                self._copy_client().set_source(turn, up.peer, is_listing=True, is_county=False)
-            self.renew(turn)
+                self._copy_client().set_source(effects, up.peer, is_listing=True, is_county=False)
+            self.renew(effects)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The channel is gone, and what was asked with it."""
         for table in (self.neighbours, self._asked, self._unheard):
             table.pop(peer, None)
         if self._is_listing.pop(peer, False):
-            self._look_at_scope(turn)
+            self._look_at_scope(effects)
 
-    def renew(self, turn: StepEffects) -> None:
+    def renew(self, effects: StepEffects) -> None:
         """Tell peers outside what has changed. A seat of the home ledger tells everything."""
         home, seats = self._ledgers.home, self._ledgers.validators.seats
         is_village = home is None or home.ledger not in self._watches
@@ -212,26 +212,26 @@ class FilterClient(Component):
         self._could_copy = self._by_need().is_possible
         for peer, neighbour in self.neighbours.items():
             narrows = neighbour.is_county or (neighbour.is_outside and self._scope.has_county)
-            self._ask(turn, peer, own if narrows and peer not in seats else _EVERYTHING)
+            self._ask(effects, peer, own if narrows and peer not in seats else _EVERYTHING)
 
-    def _ask(self, turn: StepEffects, peer: bytes, wish: OnlyPlace) -> None:
+    def _ask(self, effects: StepEffects, peer: bytes, wish: OnlyPlace) -> None:
         if wish.place and self.neighbours[peer].is_county and self._could_copy:
             wish = OnlyNeeded(wish.place, wish.ledgers)
         if wish == (before := self._asked.get(peer, _EVERYTHING)):
             return
         self._asked[peer] = wish
-        turn.send(peer, wish, control=True)
+        effects.send(peer, wish, control=True)
         if not before.place:
             self._unheard[peer] = None
         if type(wish) is not type(before) and self.neighbours[peer].is_county:
             self._is_listing.pop(peer, None)
-            self._copy_client().set_source(turn, peer, is_listing=False)
-            self._look_at_scope(turn)
+            self._copy_client().set_source(effects, peer, is_listing=False)
+            self._look_at_scope(effects)
 
-    def renew_if_changed(self, turn: StepEffects) -> None:
+    def renew_if_changed(self, effects: StepEffects) -> None:
         """Ask again if the ledger has become able to take copies, or unable."""
         if self.neighbours and self._could_copy != self._by_need().is_possible:
-            self.renew(turn)
+            self.renew(effects)
 
     def listing_counties(self) -> list[bool]:
         """For each connected county device: whether it lists, or has yet to say that it cannot."""
@@ -241,10 +241,10 @@ class FilterClient(Component):
             if each.is_county
         ]
 
-    def _look_at_scope(self, turn: StepEffects) -> None:
+    def _look_at_scope(self, effects: StepEffects) -> None:
         gossip = self._gossip
         gossip.scopes.stir()
-        gossip.hasten((log.key for log in self._logs), turn.now)
+        gossip.hasten((log.key for log in self._logs), effects.now)
 
     def is_county(self, peer: bytes) -> bool:
         """Whether ``peer`` speaks for a county or hospital, and was asked for the own part."""
@@ -269,29 +269,29 @@ class FilterClient(Component):
         """Whether ``peer`` was asked to leave the others out."""
         return bool(self._asked.get(peer, _EVERYTHING).place)
 
-    def confirm(self, turn: StepEffects, peer: bytes, message: OnlyPlaceHeard) -> None:
+    def confirm(self, effects: StepEffects, peer: bytes, message: OnlyPlaceHeard) -> None:
         """The peer applies the filter from here on."""
         self._unheard.pop(peer, None)
 
-    def confirm_need(self, turn: StepEffects, peer: bytes, message: OnlyNeededHeard) -> None:
+    def confirm_need(self, effects: StepEffects, peer: bytes, message: OnlyNeededHeard) -> None:
         """The peer applies the filter from here on, and says whether it lists."""
         self._unheard.pop(peer, None)
         if not isinstance(self._asked.get(peer), OnlyNeeded):
             return
         if self._is_listing.get(peer) != message.is_listing:
             self._is_listing[peer] = message.is_listing
-            self._copy_client().set_source(turn, peer, is_listing=message.is_listing)
-            self._look_at_scope(turn)
+            self._copy_client().set_source(effects, peer, is_listing=message.is_listing)
+            self._look_at_scope(effects)
         if message.is_listing:
-            self._by_need().begin(turn)
-            self._by_need().connected_at = turn.now
+            self._by_need().begin(effects)
+            self._by_need().connected_at = effects.now
 
-    def passes_over(self, turn: StepEffects, peer: bytes, message: object) -> bool:
+    def passes_over(self, effects: StepEffects, peer: bytes, message: object) -> bool:
         """Whether ``message`` is to be forgotten: it left before the request had arrived."""
         if peer not in self._unheard:
             return False
         if isinstance(message, Ping):
-            turn.send(peer, self._asked[peer], control=True)
+            effects.send(peer, self._asked[peer], control=True)
         return isinstance(message, _NEWS)
 
 
@@ -349,26 +349,26 @@ class FilterServer(Component):
     def __contains__(self, peer: bytes) -> bool:
         return peer in self._villages
 
-    def receive(self, turn: StepEffects, peer: bytes, asked: OnlyPlace) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, asked: OnlyPlace) -> None:
         """Begin to leave out the others, or end it."""
         before = self._villages.pop(peer, None)
         is_by_need = self._can_list(asked)
         heard = OnlyNeededHeard(is_by_need) if isinstance(asked, OnlyNeeded) else OnlyPlaceHeard()
-        turn.send(peer, heard, control=True)
+        effects.send(peer, heard, control=True)
         if not asked.place:
-            self._spread(turn, Show(peer, None))
+            self._spread(effects, Show(peer, None))
             return
         village = self._villages[peer] = _Village(asked, is_by_need=is_by_need)
         own = self._own_logs(village)
         ordered = (log_key for ledger in asked.ledgers for log_key in self.ordered_by(ledger))
-        self.show(turn, peer, (*own, *(() if is_by_need else self.of_counties()), *ordered))
+        self.show(effects, peer, (*own, *(() if is_by_need else self.of_counties()), *ordered))
         if is_by_need:
-            self._copy_server().begin(turn)
-            self.list_soon(turn)
-            self._shared_logs.end(turn, peer)
+            self._copy_server().begin(effects)
+            self.list_soon(effects)
+            self._shared_logs.end(effects, peer)
         elif before is None or before.is_by_need:
-            self._shared_logs.begin(turn, peer)
-        self._urgent.announce(turn, peer)
+            self._shared_logs.begin(effects, peer)
+        self._urgent.announce(effects, peer)
 
     def _can_list(self, asked: OnlyPlace) -> bool:
         return isinstance(asked, OnlyNeeded) and bool(asked.place) and self._can_serve
@@ -377,13 +377,13 @@ class FilterServer(Component):
     def _can_serve(self) -> bool:
         return self._copy_server().can_serve
 
-    def on_final(self, turn: StepEffects, final: FinalBlock) -> None:
+    def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """The county's ledger may have begun, or have taken the rules that lists need."""
         if self._villages and self._could_serve != (can_serve := self._can_serve):
             self._could_serve = can_serve
             for peer, village in list(self._villages.items()):
                 if village.is_by_need != self._can_list(village.asked):
-                    self.receive(turn, peer, village.asked)
+                    self.receive(effects, peer, village.asked)
 
     def is_by_need(self, peer: bytes) -> bool:
         """Whether a peer is sent single entries in place of other places' logs."""
@@ -404,14 +404,14 @@ class FilterServer(Component):
         village.devices = dict.fromkeys(log_key.author for log_key in own)
         return own
 
-    def forget_places(self, turn: StepEffects) -> None:
+    def forget_places(self, effects: StepEffects) -> None:
         """Sort the logs by place again, after a device has joined or left a clinic."""
         self._logs_at = None
-        self.list_soon(turn)
+        self.list_soon(effects)
         for peer, village in self._villages.items():
-            self.show(turn, peer, self._own_logs(village))
+            self.show(effects, peer, self._own_logs(village))
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Its next channel asks again."""
         self._villages.pop(peer, None)
 
@@ -422,7 +422,7 @@ class FilterServer(Component):
         if peer in self._villages:
             self._spread(turn, Show(peer, tuple(author_logs)))
 
-    def grew(self, turn: StepEffects, grown: Iterable[Grew]) -> None:
+    def grew(self, effects: StepEffects, grown: Iterable[Grew]) -> None:
         """Entries are durable, and gossip is about to tell of them: place the new logs."""
         if self._logs_at is None:
             return
@@ -435,16 +435,16 @@ class FilterServer(Component):
                 if _is_in(village.asked, place):
                     village.devices[log_key.author] = None
                 if (is_general and not village.is_by_need) or _is_in(village.asked, place):
-                    self.show(turn, peer, (log_key,))
+                    self.show(effects, peer, (log_key,))
 
-    def verified(self, turn: StepEffects, ledger: bytes, blocks: Sequence[StoredBlock]) -> None:
+    def verified(self, effects: StepEffects, ledger: bytes, blocks: Sequence[StoredBlock]) -> None:
         """Blocks of a carried ledger have come: whoever lives in it needs what they order."""
         for peer, village in self._villages.items():
             if ledger in village.asked.ledgers:
                 bodies = (
                     decode_body(b.block.content, limit=BLOCK_CONTENT_BYTES_MAX) for b in blocks
                 )
-                self.show(turn, peer, (tip.log_key for body in bodies for tip in body.tips))
+                self.show(effects, peer, (tip.log_key for body in bodies for tip in body.tips))
 
     def logs_at(self, places: Iterable[str]) -> list[LogKey]:
         """The logs of these places, but for those that go everywhere."""
@@ -459,19 +459,19 @@ class FilterServer(Component):
         home = self._shared_logs.home
         return [*self.places(), *(home(log_key.author) for log_key in self._index().get(None, ()))]
 
-    def list_soon(self, turn: StepEffects) -> None:
+    def list_soon(self, effects: StepEffects) -> None:
         """A device has come, gone or moved."""
         if any(each.is_by_need for each in self._villages.values()):
-            self.deadline = earliest(self.deadline, Instant(turn.now + LIST_SOON_MS))
+            self.deadline = earliest(self.deadline, Instant(effects.now + LIST_SOON_MS))
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Write what has changed in the list of places."""
-        if turn.due(self.deadline):
+        if effects.due(self.deadline):
             is_needed = any(each.is_by_need for each in self._villages.values())
-            self.deadline = Instant(turn.now + LIST_MS) if is_needed else None
-            self.list_places(turn)
+            self.deadline = Instant(effects.now + LIST_MS) if is_needed else None
+            self.list_places(effects)
 
-    def list_places(self, turn: StepEffects) -> None:
+    def list_places(self, effects: StepEffects) -> None:
         """At a seat of a county: write what has changed in its list of places."""
         home = self._ledgers.home
         if home is None or home.engine is None or self._local_log.frozen or not self._is_county():
@@ -484,7 +484,7 @@ class FilterServer(Component):
                 state, self._records.facility_key, lambda e: is_invited(self._logs, e), self._logs
             )
             for body in changes(before, now):
-                self._admission.write(turn, (Draft(body=body),))
+                self._admission.write(effects, (Draft(body=body),))
 
     def _index(self) -> dict[str | None, list[LogKey]]:
         if self._logs_at is None:
@@ -566,12 +566,12 @@ class FilterServer(Component):
         merged = (closed_into(chains.epoch(each)) for each in line)
         return [each for each in (*line, *merged) if each and chains.founding(each)]
 
-    def answers(self, turn: StepEffects, peer: bytes, ask: ChainAsk) -> bool:
+    def answers(self, effects: StepEffects, peer: bytes, ask: ChainAsk) -> bool:
         """Give such a peer a county's founding without its blocks; whether that was asked."""
         founding = self._chains.founding(ask.ledger)
         if peer not in self._villages or ask.ledger not in self._watches or not founding:
             return False
-        turn.send(peer, ChainBlocks(ask.ledger, codec.encode(founding), ()), control=False)
+        effects.send(peer, ChainBlocks(ask.ledger, codec.encode(founding), ()), control=False)
         return True
 
     def concerns(self, peer: bytes, name: bytes) -> bool:

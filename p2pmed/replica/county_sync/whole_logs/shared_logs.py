@@ -213,26 +213,26 @@ class SharedLogs(Component):
 
     # --- what happens -----------------------------------------------------------------------
 
-    def leaves_out(self, turn: StepEffects, told: LeavesOut) -> None:
+    def leaves_out(self, effects: StepEffects, told: LeavesOut) -> None:
         """A peer says what it follows."""
         if told.peer is not None and (told.authors or told.peer in self._told):
-            self.begin(turn, told.peer)
+            self.begin(effects, told.peer)
 
-    def begin(self, turn: StepEffects, peer: bytes) -> None:
+    def begin(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` from now on which other logs concern it."""
         if self._filter_server().is_by_need(peer):
             return
         self._told.setdefault(peer, {})
-        self._walk_at = self._walk_at or turn.now
-        self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
+        self._walk_at = self._walk_at or effects.now
+        self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
 
-    def end(self, turn: StepEffects, peer: bytes) -> None:
+    def end(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` of no further logs: it is sent single entries."""
         if self._told.get(peer):
-            turn.send(peer, opened_page({}), control=True)
-        self.peer_down(turn, peer)
+            effects.send(peer, opened_page({}), control=True)
+        self.peer_down(effects, peer)
 
-    def peer_down(self, turn: StepEffects, peer: bytes) -> None:
+    def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Its next channel starts from nothing."""
         self._told.pop(peer, None)
         if (
@@ -240,20 +240,20 @@ class SharedLogs(Component):
         ):  # nothing is noted from here on, so the next peer needs a first walk
             self._walked, self._walk_at = 0, None
 
-    def grew(self, turn: StepEffects, grown: Iterable[Grew]) -> None:
+    def grew(self, effects: StepEffects, grown: Iterable[Grew]) -> None:
         """Entries are durable: look again at the patients that they are about."""
         for grew in grown:
             for log_key, seq, _ in grew.entries:
                 entry = self._logs.entry(log_key, seq)
-                self._moved_devices.stored(turn, entry)
+                self._moved_devices.stored(effects, entry)
                 if entry is not None and entry.kind in self._registry.calling:
-                    self._note_call(turn, entry)
+                    self._note_call(effects, entry)
                 if entry is not None and entry.kind == ASK and log_key.author in self._links:
-                    self.begin(turn, log_key.author)  # it may not have left anything out yet
+                    self.begin(effects, log_key.author)  # it may not have left anything out yet
                 if seq == 0 or (entry and entry.kind in (_REVOKE, ADMIT)):  # the list of places
-                    self._list_at, self._listed_keys = turn.now, {}
-                    self._filter_server().list_soon(turn)
-                    self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
+                    self._list_at, self._listed_keys = effects.now, {}
+                    self._filter_server().list_soon(effects)
+                    self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
                 if entry is not None and entry.kind in _OF_KEYS and self._is_needed:
                     self._note(self._opened, is_awaited=False)
                 if entry is None or not entry.envelope.subject or not self._is_needed:
@@ -264,45 +264,45 @@ class SharedLogs(Component):
                     if self._changed is not None and len(self._changed) < PATIENTS_MAX:
                         self._changed[entry.envelope.subject] = None
         if self._look:
-            self._look_at = self._look_at or Instant(turn.now + LOOK_MS)
-        self.settle(turn)
+            self._look_at = self._look_at or Instant(effects.now + LOOK_MS)
+        self.settle(effects)
 
-    def forget_places(self, turn: StepEffects) -> None:
+    def forget_places(self, effects: StepEffects) -> None:
         """Work out again who needs which logs, after a device has joined or left a clinic."""
         self._homes, self._homes_of = {}, 0
-        self._list_at, self._listed_keys = turn.now, {}
+        self._list_at, self._listed_keys = effects.now, {}
         self._note(list(self._opened), is_awaited=True)
         if self._changed is not None:
             self._changed |= dict.fromkeys(islice(self._opened, PATIENTS_MAX - len(self._changed)))
-        self._look_at = self._tell_at = turn.now
+        self._look_at = self._tell_at = effects.now
 
-    def settle(self, turn: StepEffects) -> None:
+    def settle(self, effects: StepEffects) -> None:
         """Logs or a peer's marks have come: note which asks are answered, and pass that on."""
         for peer, marks in self._gossip.scopes.opened.items() if self._scope.limited else ():
-            if self._scope.settle(turn, self._moved_devices.peer(peer), marks):
-                self._tell_at = turn.now
+            if self._scope.settle(effects, self._moved_devices.peer(peer), marks):
+                self._tell_at = effects.now
 
-    def on_deadline(self, turn: StepEffects) -> None:
+    def on_deadline(self, effects: StepEffects) -> None:
         """Walk, look and tell, a little of each."""
         if not self._is_needed:
             return
-        if turn.due(self._walk_at):
-            self._walk(turn)
-        if turn.due(self._look_at):
+        if effects.due(self._walk_at):
+            self._walk(effects)
+        if effects.due(self._look_at):
             for patient in list(self._look)[:LOOK_PATIENTS]:
                 del self._look[patient]
                 if self._consider(patient):
-                    self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
-            self._look_at = Instant(turn.now + LOOK_MS) if self._look else None
-        if turn.due(self._tell_at):
-            self._tell_at = Instant(turn.now + RETELL_MS)
+                    self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
+            self._look_at = Instant(effects.now + LOOK_MS) if self._look else None
+        if effects.due(self._tell_at):
+            self._tell_at = Instant(effects.now + RETELL_MS)
             if self._told:
-                self._tell_all(turn)
-            if turn.due(self._list_at):
-                self._list_at = Instant(turn.now + RETELL_MS)
-                self._filter_server().list_places(turn)
+                self._tell_all(effects)
+            if effects.due(self._list_at):
+                self._list_at = Instant(effects.now + RETELL_MS)
+                self._filter_server().list_places(effects)
 
-    def _walk(self, turn: StepEffects) -> None:
+    def _walk(self, effects: StepEffects) -> None:
         """Look at a 256th of the patients."""
         is_first = self._walked < 256
         for _ in range(FIRST_WALK_STEPS if is_first else 1):
@@ -311,9 +311,9 @@ class SharedLogs(Component):
             if len(self._look) >= LOOK_PATIENTS or self._walked == 256:
                 break
         pause = LOOK_MS if is_first else WALK_MS
-        self._walk_at = Instant(turn.now + (pause if self._walked % 256 else WALK_PAUSE_MS))
+        self._walk_at = Instant(effects.now + (pause if self._walked % 256 else WALK_PAUSE_MS))
         if self._look:
-            self._look_at = self._look_at or turn.now
+            self._look_at = self._look_at or effects.now
 
     def _share(self, first: bytes) -> list[bytes]:
         """The patients that may concern another place, of those that begin with ``first``."""
@@ -353,35 +353,35 @@ class SharedLogs(Component):
         """The patients that are or were open to these places."""
         return set().union(*(each for at in wanted for each in _within(at, self._opened_to)))
 
-    def note_for_drive(self, turn: StepEffects, present: Iterable[str]) -> None:
+    def note_for_drive(self, effects: StepEffects, present: Iterable[str]) -> None:
         """Do now what a line waits for: note late sources, and write the list of places."""
         state = self._ledgers.overlay.state()
-        self.note_late_sources(turn)
+        self.note_late_sources(effects)
         keys = {
             at: self._records.facility_key(state, at) for at in (self._scope.own_place, *present)
         }
         if not keys.items() <= self._listed_keys.items():
-            self._filter_server().list_places(turn)
+            self._filter_server().list_places(effects)
             self._listed_keys |= keys
 
     # --- entries that are addressed to a place ----------------------------------------------
 
-    def _note_call(self, turn: StepEffects, entry: Entry) -> None:
+    def _note_call(self, effects: StepEffects, entry: Entry) -> None:
         """Keep the day on which the entry's author, and those before it, addressed that place."""
         start, to = entry.id, self._registry.addressee(entry)
         day = max(0, entry.envelope.wall) // DAY_MS
-        self._note_joint(turn, entry, day)
+        self._note_joint(effects, entry, day)
         if isinstance(to, bytes) and (place := self._one_way_to(entry, to)):
-            self._note_day(turn, ONE_WAY + entry.author + place.encode(), day)
+            self._note_day(effects, ONE_WAY + entry.author + place.encode(), day)
             return
         if isinstance(to, bytes):  # an entry or an unknown device hears of the author
             self._filter_server().answered(entry.author, to)
             place = self._opened_at(to)
             start, to = (start, place) if place else (to, self._opened_at(entry.author))
         if to:
-            self._note_sources(turn, start, to, day)
+            self._note_sources(effects, start, to, day)
 
-    def _note_joint(self, turn: StepEffects, entry: Entry, day: int) -> None:
+    def _note_joint(self, effects: StepEffects, entry: Entry, day: int) -> None:
         """Each place that has a part in a joint step needs the logs that the step rests on."""
         registry = self._registry
         if entry.kind not in registry.joint:
@@ -390,7 +390,7 @@ class SharedLogs(Component):
         steps = [step for _, step in named if step is not None]
         places = {*(self._opened_at(e.author) for e in steps), *map(registry.called, steps)}
         for place in sorted(places - {""}):
-            self._note_sources(turn, entry.id, place, day)
+            self._note_sources(effects, entry.id, place, day)
 
     def _one_way_to(self, entry: Entry, answered: bytes) -> str:
         """The place of an entry that the author knew only by the county's answer; or empty."""
@@ -401,13 +401,13 @@ class SharedLogs(Component):
         at = self._logs.place(answered) if is_one_way else None
         return self._opened_at(at[0].author) if at else ""
 
-    def contradicted(self, turn: StepEffects, pairs: Iterable[tuple[bytes, ...]]) -> None:
+    def contradicted(self, effects: StepEffects, pairs: Iterable[tuple[bytes, ...]]) -> None:
         """Two entries contradict each other: the place of each gets what the other rests on."""
         for pair in pairs:
             found = [self._logs.place(name) for name in pair]
             places = [self._opened_at(each[0].author) if each else "" for each in found]
             for name, place in zip(pair, reversed(places), strict=True) if _apart(*places) else ():
-                self._note_sources(turn, name, place, self._now // DAY_MS)
+                self._note_sources(effects, name, place, self._now // DAY_MS)
 
     def _opened_at(self, device: bytes) -> str:
         """The place of a device, without working out the state; or empty."""
@@ -431,25 +431,25 @@ class SharedLogs(Component):
             yield name, entry
             names += [ref for ref in entry.envelope.refs if ref not in names] if entry else ()
 
-    def _note_sources(self, turn: StepEffects, start: bytes, place: str, day: int) -> None:
+    def _note_sources(self, effects: StepEffects, start: bytes, place: str, day: int) -> None:
         """Note that ``place`` needs the logs of an entry and of what it rests on."""
         for source in self._rests_on([start]):
-            self._note_day(turn, CALLED + source + place.encode(), day)
+            self._note_day(effects, CALLED + source + place.encode(), day)
 
-    def _note_day(self, turn: StepEffects, key: bytes, day: int) -> None:
+    def _note_day(self, effects: StepEffects, key: bytes, day: int) -> None:
         if day.to_bytes(8) > (self._disk.get(Space.LOCAL, key) or b""):
             self._disk.stage(Space.LOCAL, key, day.to_bytes(8))
-            turn.staged = True
-            self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
+            effects.staged = True
+            self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
 
-    def note_late_sources(self, turn: StepEffects) -> None:
+    def note_late_sources(self, effects: StepEffects) -> None:
         """Go on from the entries that were rested on before they came."""
         for key, day in list(rows_under(self._disk, Space.LOCAL, CALLED)):
             with suppress(OutOfReach):
                 if self._logs.find(key[:32]) is not None:
                     self._disk.stage(Space.LOCAL, CALLED + key, None)
-                    self._note_sources(turn, key[:32], key[32:].decode(), int.from_bytes(day))
-                    turn.staged = True
+                    self._note_sources(effects, key[:32], key[32:].decode(), int.from_bytes(day))
+                    effects.staged = True
 
     def _calls(self, wanted: Collection[str] | None) -> Iterator[tuple[str, str]]:
         """Each place, with another whose logs it needs because of a call within a year."""
@@ -710,12 +710,12 @@ class SharedLogs(Component):
             marks |= {log_key: mark for log_key in marks if self.home(log_key.author) == own}
         return marks
 
-    def _tell_all(self, turn: StepEffects) -> None:
+    def _tell_all(self, effects: StepEffects) -> None:
         """Tell each peer the logs that concern it, if they are not what it was told."""
-        self.note_late_sources(turn)
+        self.note_late_sources(effects)
         concerns = self.concerns()
         if self._walked < 256 or any(self._look.values()):
-            concerns.is_whole, self._tell_at = False, Instant(turn.now + TELL_MS)
+            concerns.is_whole, self._tell_at = False, Instant(effects.now + TELL_MS)
         epochs = filter(None, map(self._chains.epoch, self._county_ledgers()))
         seats = {seat for epoch in epochs for seat in nodes_of(epoch)}
         for peer, before in self._told.items():
@@ -726,10 +726,10 @@ class SharedLogs(Component):
             now = self._marks_for(peer, device.place, concerns, is_seat=peer in seats)
             # A page can be lost, so one that is not acted on is said again each minute.
             is_behind = (has(log_key) < self._logs.next_seq(log_key) for log_key in now)
-            if now != before or (turn.due(self._list_at) and any(is_behind)):
+            if now != before or (effects.due(self._list_at) and any(is_behind)):
                 self._told[peer] = now
-                turn.send(peer, opened_page(now), control=True)
-                self._filter_server().show(turn, peer, now)
+                effects.send(peer, opened_page(now), control=True)
+                self._filter_server().show(effects, peer, now)
 
 
 def _extend(ends: dict[LogKey, int], more: Iterable[tuple[LogKey, int]]) -> None:

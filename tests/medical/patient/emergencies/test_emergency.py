@@ -133,7 +133,7 @@ async def test_keys_turn_after_it_and_old_ones_open_nothing_new(
     await night.emergency.close(event.opening)
     await meet(desk, night)
     assert desk.emergency.due() == [patient]
-    assert await desk.emergency.turn_keys(patient) is not None
+    assert await desk.emergency.rotate_read_keys(patient) is not None
     assert desk.emergency.due() == []
     later = await desk.patients.add(NOTE, patient=patient)
     await meet(desk, night)
@@ -423,7 +423,7 @@ async def test_a_hospital_that_never_saw_the_patient_asks_where_she_is_at_home(
     with pytest.raises(Denied):
         hospital.opener.ring(patient)
     await meet(desk, hospital)
-    assert desk.consent.turning.due() == [patient]  # what was lent opens nothing written later
+    assert desk.consent.key_rotator.due() == [patient]  # what was lent opens nothing written later
 
 
 @pytest.mark.parametrize("has_key", [False, True])
@@ -497,7 +497,7 @@ async def test_the_keys_turn_after_an_agreement_that_nobody_used(
     assert desk.emergency.due() == []
     later = desk.desk.clock.wall_ms() + EMERGENCY_MS_MAX
     monkeypatch.setattr(type(desk.desk.clock), "wall_ms", lambda _: later)
-    assert await desk.emergency.turn_keys(patient)
+    assert await desk.emergency.rotate_read_keys(patient)
     assert desk.emergency.due() == []
 
 

@@ -261,7 +261,7 @@ def move(
     return reminders(new)
 
 
-async def check_in_turn(
+async def check_in_order(
     node: VisitsContext, patient: bytes, orders: Sequence[Unsigned], opened: OpenedChart | None
 ) -> list[CheckedMedicine]:
     """Check each order against the chart and the orders before it, as signing them will."""
