@@ -8,7 +8,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_act
+from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
 from p2pmed.cli.destination import add_same_disk, destination
 from p2pmed.cli.session import (
     add_flag,
@@ -68,10 +68,10 @@ def _backup(parsed: argparse.Namespace) -> int:
     if parsed.daily:
         from p2pmed.app.backup.daily_backup import begin_daily
 
-        return show_act(parsed, begin_daily(home, Path(parsed.file), copy))
+        return show_operation(parsed, begin_daily(home, Path(parsed.file), copy))
     path, same_disk = destination(parsed, SUFFIX)
     more = {"same_disk": same_disk, "sealed": not open_passphrase(home)}
-    return show_act(parsed, copy(path) | more)
+    return show_operation(parsed, copy(path) | more)
 
 
 def _restore(parsed: argparse.Namespace) -> int:

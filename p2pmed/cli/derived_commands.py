@@ -39,53 +39,53 @@ _ASKED_APART: Final = ("card", "secret", "people")
 def add_function(commands: Any, row: Mapping[str, Any]) -> Any:
     """Declare a function's commands; where more can be declared beside them."""
     verbs: Any = None
-    if not all(act["alone"] for act in row["acts"]):
+    if not all(operation["alone"] for operation in row["acts"]):
         verbs = group(commands, row["name"], row["help"])
-    for act in row["acts"]:
-        if act["alone"]:
-            add_act(commands, act)
+    for operation in row["acts"]:
+        if operation["alone"]:
+            add_operation(commands, operation)
         else:
-            add_act(verbs, act, f"{row['name']} ")
+            add_operation(verbs, operation, f"{row['name']} ")
     return verbs
 
 
-def add_act(
-    commands: Any, act: Mapping[str, Any], beneath: str = "", *, is_installed: bool = False
+def add_operation(
+    commands: Any, operation: Mapping[str, Any], beneath: str = "", *, is_installed: bool = False
 ) -> None:
     """Declare one command, ``beneath`` another if it has one.
 
     An installed application's arguments keep their names. A flag of p2pmed's that has the same
     becomes ``--p2pmed-NAME``.
     """
-    example = f"--home clinic-a {act['example']}"
-    parser = command(commands, act["name"], run_act, example, help=act["help"])
-    act = {**act, "is_installed": is_installed}
+    example = f"--home clinic-a {operation['example']}"
+    parser = command(commands, operation["name"], run_operation, example, help=operation["help"])
+    operation = {**operation, "is_installed": is_installed}
     if is_installed and isinstance(parser, Parser):
-        parser.yield_flags(flag for row in act["parameters"] for flag in _flags(row))
+        parser.yield_flags(flag for row in operation["parameters"] for flag in _flags(row))
     add_home(parser)
-    for parameter in act["parameters"]:
-        _add(parser, parameter, _place(act, parameter))
-    if any(map(_is_table, act["parameters"])) and not _has_encoding(act):
+    for parameter in operation["parameters"]:
+        _add(parser, parameter, _place(operation, parameter))
+    if any(map(_is_table, operation["parameters"])) and not _has_encoding(operation):
         told = "the table's encoding, such as GBK, if it was misread"
         parser.add_argument("--encoding", dest=_ENCODING, default="", metavar="NAME", help=told)
-    if public := ", ".join(act.get("public", ())):
+    if public := ", ".join(operation.get("public", ())):
         parser.add_argument_group(description=say("every member can read: {0}", public))
-    if "confirm" in act:
+    if "confirm" in operation:
         parser.add_argument("--yes", action="store_true", help="do not ask at a terminal")
-    if act["writes"]:
+    if operation["writes"]:
         parser.add_argument("--wait", type=int, default=0, metavar="S", help="wait for finality")
-    if act["writes"] or "changes" in act:
+    if operation["writes"] or "changes" in operation:
         parser.add_argument("--once", metavar="KEY", help="write nothing if KEY has written before")
-    parser.set_defaults(act=act, operation=act["operation"])
+    parser.set_defaults(act=operation, operation=operation["operation"])
 
 
 def _is_table(row: Mapping[str, Any]) -> bool:
     return row.get("form") == "table" or "sheet" in row
 
 
-def _has_encoding(act: Mapping[str, Any]) -> bool:
+def _has_encoding(operation: Mapping[str, Any]) -> bool:
     """Whether the operation itself takes and names its table's encoding."""
-    return any(row["name"] == "encoding" for row in act["parameters"])
+    return any(row["name"] == "encoding" for row in operation["parameters"])
 
 
 def _add(parser: argparse.ArgumentParser, row: Mapping[str, Any], place: str) -> None:
@@ -146,34 +146,34 @@ def _help(row: Mapping[str, Any]) -> str | None:
     return "; ".join(told) or None
 
 
-def _place(act: Mapping[str, Any], row: Mapping[str, Any]) -> str:
+def _place(operation: Mapping[str, Any], row: Mapping[str, Any]) -> str:
     """Where the parser keeps an argument: ``file`` for an act's only file, else by its name."""
     name: str = row["name"]
     files = [
         each["name"]
-        for each in act["parameters"]
+        for each in operation["parameters"]
         if "form" in each and "option" not in each and each["form"] not in _ASKED_APART
     ]
     place = "file" if files == [name] else name
-    return OWN_PLACE + place if act.get("is_installed") else place
+    return OWN_PLACE + place if operation.get("is_installed") else place
 
 
-def run_act(parsed: argparse.Namespace) -> int:
+def run_operation(parsed: argparse.Namespace) -> int:
     """Do what was typed, and show the answer."""
-    return show_act(parsed, ask_act(parsed))
+    return show_operation(parsed, ask_act(parsed))
 
 
 def ask_act(parsed: argparse.Namespace, **known: Any) -> dict[str, Any]:
     """The answer to what was typed; ``known`` are arguments that are brought already."""
-    act = parsed.act
-    if "confirm" in act:  # before a passphrase is typed
-        _confirm(parsed, act["confirm"])
+    operation = parsed.act
+    if "confirm" in operation:  # before a passphrase is typed
+        _confirm(parsed, operation["confirm"])
     values = values_of(parsed, **known)
-    with progress_bar(quiet=parsed.json or not act["progress"]) as report:
+    with progress_bar(quiet=parsed.json or not operation["progress"]) as report:
         asking = partial(ask_node, parsed, parsed.operation, report=report)
         forms = {
             row["name"]: row["form"]
-            for row in act["parameters"]
+            for row in operation["parameters"]
             if row.get("form") in ("path", "new") and values.get(row["name"])
         }
         if not forms:
@@ -187,8 +187,8 @@ def values_of(
     parsed: argparse.Namespace, only: Collection[str] = (), **known: Any
 ) -> dict[str, Any]:
     """What was typed, as the act's arguments: all, or ``only`` some."""
-    act, values = parsed.act, known
-    for row in act["parameters"]:
+    operation, values = parsed.act, known
+    for row in operation["parameters"]:
         if row["name"] in values or (only and row["name"] not in only):
             continue
         match row.get("form"):
@@ -208,7 +208,7 @@ def values_of(
             case _:
                 values[row["name"]] = _given(parsed, row)
     values |= _encoding_value(parsed)
-    if act["writes"] and not only:
+    if operation["writes"] and not only:
         values.setdefault("wait_s", parsed.wait)
     if not only and (key := getattr(parsed, "once", None)):
         values.setdefault("once_key", key)
@@ -221,17 +221,17 @@ def _encoding_value(parsed: argparse.Namespace) -> dict[str, str]:
     return {"encoding": files[-1].encoding} if files else {}
 
 
-def show_act(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int:
+def show_operation(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int:
     """Show what an act answered; its exit status."""
-    act = parsed.act
-    words, refusal = _lines(act["words"]), _lines(act["refusal"])
-    if answer and not _has_encoding(act):
+    operation = parsed.act
+    words, refusal = _lines(operation["words"]), _lines(operation["refusal"])
+    if answer and not _has_encoding(operation):
         answer = _with_encoding(parsed, answer)
-    if act["writes"] and "verdict" in answer:
+    if operation["writes"] and "verdict" in answer:
         return show_written(parsed, answer, lines=words, refusal=refusal)
     answer = answer or {}  # an application's operation may return None
     print_answer(parsed, answer, lines=words)
-    return 0 if answer.get(act["good"], True) else 1
+    return 0 if answer.get(operation["good"], True) else 1
 
 
 def _with_encoding(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> Mapping[str, Any]:

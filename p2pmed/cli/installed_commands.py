@@ -31,8 +31,10 @@ def claims(rows: Sequence[Mapping[str, Any]], words: Sequence[str]) -> bool:
     return any(
         list(words[: len(typed)]) == typed
         for row in rows
-        for act in row["acts"]
-        for typed in [[act["name"]] if act["alone"] else [row["name"], act["name"]]]
+        for operation in row["acts"]
+        for typed in [
+            [operation["name"]] if operation["alone"] else [row["name"], operation["name"]]
+        ]
     )
 
 
@@ -43,37 +45,39 @@ def add_installed(commands: Any, rows: Sequence[Mapping[str, Any]]) -> None:
     groups: dict[str, Any] = {}
     for row in rows:
         name = row["name"]
-        for act in row["acts"]:
-            top = act["name"] if act["alone"] else name
-            if top in commands.choices and (act["alone"] or name not in groups):
-                typed = top if act["alone"] else f"{name} {act['name']}"
+        for operation in row["acts"]:
+            top = operation["name"] if operation["alone"] else name
+            if top in commands.choices and (operation["alone"] or name not in groups):
+                typed = top if operation["alone"] else f"{name} {operation['name']}"
                 parser = commands.choices[top]
-                parser.epilog = f"{parser.epilog or ''}\np2pmed {typed}: {act['help']}.".lstrip()
+                parser.epilog = (
+                    f"{parser.epilog or ''}\np2pmed {typed}: {operation['help']}.".lstrip()
+                )
                 continue
-            if not act["alone"] and name not in groups:
+            if not operation["alone"] and name not in groups:
                 groups[name] = group(commands, name, row["help"])
-            _add_contained(commands if act["alone"] else groups[name], act)
+            _add_contained(commands if operation["alone"] else groups[name], operation)
 
 
-def _add_contained(commands: Any, act: Mapping[str, Any]) -> None:
+def _add_contained(commands: Any, operation: Mapping[str, Any]) -> None:
     """An operation that cannot be declared says so when it is typed, and harms no other."""
-    from p2pmed.cli.derived_commands import add_act
+    from p2pmed.cli.derived_commands import add_operation
     from p2pmed.errors import ConfigError
     from p2pmed.sentences import say
 
-    if not (said := act.get("fault")):
+    if not (said := operation.get("fault")):
         try:
-            add_act(commands, act, is_installed=True)
+            add_operation(commands, operation, is_installed=True)
             return
         except Exception as error:
-            said = say("{0} is no command: {1}", act["operation"], str(error))
+            said = say("{0} is no command: {1}", operation["operation"], str(error))
 
     def refuse(*_: object) -> None:
         raise ConfigError(said)
 
-    parser = commands.choices.get(act["name"])
+    parser = commands.choices.get(operation["name"])
     if parser is None:
-        parser = commands.add_parser(act["name"], help=said.replace("%", "%%"))
+        parser = commands.add_parser(operation["name"], help=said.replace("%", "%%"))
     # Whatever follows the command, it is the fault that is told.
     parser.parse_known_args = lambda *_: (Namespace(run=refuse, json="--json" in sys.argv), [])
 

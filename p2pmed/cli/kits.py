@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_act
+from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
 from p2pmed.cli.network import cheap_keystores, show_enrolled
 from p2pmed.cli.session import (
     add_file,
@@ -56,7 +56,7 @@ def _make(parsed: argparse.Namespace) -> int:
 
         slips = [Slip(**each) for each in answer["slips"]]
         write_new(parsed.slips, slips_file(slips).encode(), force=True)
-    return show_act(parsed, answer)
+    return show_operation(parsed, answer)
 
 
 def _start(parsed: argparse.Namespace) -> int:

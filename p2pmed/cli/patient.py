@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from p2pmed.cli.codes import ask_pin, check_label, check_output, write_code
-from p2pmed.cli.derived_commands import add_function, ask_act, show_act, values_of
+from p2pmed.cli.derived_commands import add_function, ask_act, show_operation, values_of
 from p2pmed.cli.parser import machine_words
 from p2pmed.cli.recovery import NOT_TOLD
 from p2pmed.cli.session import add_file, add_flag, ask_node, can_be_asked, confirmed, show_written
@@ -43,7 +43,7 @@ def _register(parsed: argparse.Namespace) -> int:
     if parsed.card is not None:
         return _enrol(parsed, values)
     answer = ask_node(parsed, parsed.operation, values)
-    status = show_act(parsed, answer)
+    status = show_operation(parsed, answer)
     if not answer["recoverable"] and not parsed.json:
         print(NOT_TOLD)
     return status
@@ -104,7 +104,7 @@ def _name(values: Mapping[str, Any]) -> str:
 
 def _passphrase(parsed: argparse.Namespace) -> int:
     words = "" if parsed.remove else ask_pin("the patient's passphrase: ", new=not parsed.open)
-    status = show_act(parsed, ask_act(parsed, words=words))
+    status = show_operation(parsed, ask_act(parsed, words=words))
     if parsed.remove and not parsed.json:
         print("what was written under it stays closed: --open, with the old passphrase")
     return status
@@ -154,7 +154,7 @@ def _make(parsed: argparse.Namespace) -> int:
         write_code(parsed.qr, str(answer["code"]), label)
     if parsed.ips or parsed.pdf or parsed.qr:
         answer = {name: value for name, value in answer.items() if name != "document"}
-    return show_act(parsed, answer)
+    return show_operation(parsed, answer)
 
 
 def _sheet(answer: Mapping[str, Any], font: Path | None, paper: str) -> bytes:

@@ -10,7 +10,7 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from p2pmed.cli.derived_commands import add_function, ask_act, run_act, show_act
+from p2pmed.cli.derived_commands import add_function, ask_act, run_operation, show_operation
 from p2pmed.cli.session import add_home, command, home_of, passphrase_of, print_answer, read_secret
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
@@ -41,12 +41,12 @@ def _unlock(parsed: argparse.Namespace) -> int:
         if parsed.by_pin
         else passphrase_of(parsed, person=parsed.name)
     )
-    return show_act(parsed, ask_act(parsed, words=words))
+    return show_operation(parsed, ask_act(parsed, words=words))
 
 
 def _lock(parsed: argparse.Namespace) -> int:
     _must_run(parsed)
-    return run_act(parsed)
+    return run_operation(parsed)
 
 
 def _must_run(parsed: argparse.Namespace) -> None:
@@ -60,7 +60,7 @@ def _passwd(parsed: argparse.Namespace) -> int:
     """Change it, and say what keeps the old one."""
     from p2pmed.app.provisioning.system_service import Start, start_of
 
-    status = run_act(parsed)
+    status = run_operation(parsed)
     if parsed.json:
         return status
     if not parsed.start:
@@ -72,7 +72,7 @@ def _passwd(parsed: argparse.Namespace) -> int:
 
 def _pin(parsed: argparse.Namespace) -> int:
     known = {"words": ""} if parsed.off else {}
-    return show_act(parsed, ask_act(parsed, **known))
+    return show_operation(parsed, ask_act(parsed, **known))
 
 
 def _regain(parsed: argparse.Namespace) -> int:

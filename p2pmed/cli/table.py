@@ -59,7 +59,7 @@ def names() -> dict[str, Any]:
 
 def names_of(row: Mapping[str, Any]) -> tuple[str, ...]:
     """Commands that a function has at the top: its own, and those that stand beside it."""
-    beneath = not all(act["alone"] for act in row["acts"])
+    beneath = not all(operation["alone"] for operation in row["acts"])
     return (*([row["name"]] if beneath else []), *(a["name"] for a in row["acts"] if a["alone"]))
 
 
@@ -78,16 +78,16 @@ def table() -> dict[str, Any]:
 
 def row_of(function: Function) -> dict[str, Any]:
     """One function's commands."""
-    acts = {act.name: _act(act) for act in function.acts()}
-    for act in function.acts():
-        if act.confirm:
-            first = acts[act.confirm]
-            acts[act.name]["confirm"] = {
+    operations = {declared.name: _operation_row(declared) for declared in function.acts()}
+    for declared in function.acts():
+        if declared.confirm:
+            first = operations[declared.confirm]
+            operations[declared.name]["confirm"] = {
                 "operation": first["operation"],
                 "words": first["words"],
                 "asks": [each["name"] for each in first["parameters"]],
             }
-    typed = [acts[act.name] for act in function.acts() if act.typed]
+    typed = [operations[declared.name] for declared in function.acts() if declared.typed]
     for operation, (marked, why) in function.faulty_acts().items():
         name = marked.command or operation.partition(".")[2]
         typed += [{"name": name, "alone": marked.alone, "help": why, "fault": why}] * marked.typed
@@ -95,21 +95,21 @@ def row_of(function: Function) -> dict[str, Any]:
     return {"name": function.name, "help": function.help, "places": places, "acts": typed}
 
 
-def _act(act: DeclaredOperation) -> dict[str, Any]:
+def _operation_row(operation: DeclaredOperation) -> dict[str, Any]:
     return {
-        "name": act.command,
-        "operation": act.operation,
-        "help": act.help,
-        "example": act.example,
-        "writes": act.writes,
-        **({"changes": True} if act.does and not act.writes else {}),
-        "words": _place(act.words),
-        "refusal": _place(act.refusal),
-        "good": act.good,
-        "alone": act.alone,
-        "progress": bool(act.progress),
-        **({"public": [each.name for each in act.public]} if act.public else {}),
-        "parameters": [_parameter(each) for each in act.parameters],
+        "name": operation.command,
+        "operation": operation.operation,
+        "help": operation.help,
+        "example": operation.example,
+        "writes": operation.writes,
+        **({"changes": True} if operation.does and not operation.writes else {}),
+        "words": _place(operation.words),
+        "refusal": _place(operation.refusal),
+        "good": operation.good,
+        "alone": operation.alone,
+        "progress": bool(operation.progress),
+        **({"public": [each.name for each in operation.public]} if operation.public else {}),
+        "parameters": [_parameter(each) for each in operation.parameters],
     }
 
 

@@ -451,20 +451,22 @@ class Function(Value, kw_only=True):
 
     def acts(self) -> Sequence[DeclaredOperation]:
         """The function's operations in the order of their declaration, base classes first."""
-        return _acts(self)[0]
+        return _declared_operations(self)[0]
 
     def faulty_acts(self) -> Mapping[str, tuple[act, str]]:
         """An application's operations that cannot be declared: each one's mark, and why not."""
-        return _acts(self)[1]
+        return _declared_operations(self)[1]
 
 
 @cache  # reading all signatures takes longer than most answers
-def _acts(function: Function) -> tuple[Sequence[DeclaredOperation], Mapping[str, tuple[act, str]]]:
+def _declared_operations(
+    function: Function,
+) -> tuple[Sequence[DeclaredOperation], Mapping[str, tuple[act, str]]]:
     methods: dict[str, Any] = {}
     for each in reversed(function.load().__mro__):
         methods |= vars(each)
     marks: dict[str, Any] = {method: mark_of(value) for method, value in methods.items()}
-    acts, faulty = list[DeclaredOperation](), dict[str, tuple[act, str]]()
+    operations, faulty = list[DeclaredOperation](), dict[str, tuple[act, str]]()
 
     def refuse(name: str, marked: act, why: str) -> None:
         operation = f"{function.name}.{name}"
@@ -472,17 +474,17 @@ def _acts(function: Function) -> tuple[Sequence[DeclaredOperation], Mapping[str,
 
     for method, marked in ((name, each) for name, each in marks.items() if each is not None):
         try:
-            acts.append(_declared(function, method, methods[method], marked))
+            operations.append(_declared(function, method, methods[method], marked))
         except Exception as error:
             if function.service.startswith("p2pmed."):
                 raise
             why = f"{error} has no annotation" if isinstance(error, KeyError) else repr(error)
             refuse(marked.name or method, marked, why)
-    confirmable = {"", *(one.name for one in acts)}
-    for one in [one for one in acts if one.confirm not in confirmable]:
-        acts.remove(one)
+    confirmable = {"", *(one.name for one in operations)}
+    for one in [one for one in operations if one.confirm not in confirmable]:
+        operations.remove(one)
         refuse(one.name, marks[one.method], f"`confirm` names no operation: {one.confirm!r}")
-    return tuple(acts), faulty
+    return tuple(operations), faulty
 
 
 async def _taken(wanted: Parameter, desk: Desk, arguments: Arguments, given: dict[str, Any]) -> Any:

@@ -47,7 +47,7 @@ class PublishedTable(Table[RowT]):
         row: type[RowT],
         prefix: bytes,
         may: Callable[[Member, bytes], bool] = oversees,
-        changed: Callable[[Act[Any], View], None] = lambda act, view: None,
+        changed: Callable[[Act[Any], View], None] = lambda action, view: None,
         since: int = 0,
     ) -> None:
         super().__init__(name, row, prefix)

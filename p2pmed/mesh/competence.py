@@ -52,12 +52,12 @@ def flags(view: Readable) -> Iterator[tuple[bytes, Flag]]:
     return FLAGS.scan(view)
 
 
-def refuse_act(kind: Kind[Any], act: Act[Any], view: Readable) -> Rejection | None:
+def refuse_unqualified(kind: Kind[Any], act: Act[Any], view: Readable) -> Rejection | None:
     """Why an ordered act is refused for its actor's lack of a qualification."""
     return _unfit(act, view, kind.scope) if kind.ordered and kind.scope else None
 
 
-def flag_act(kind: Kind[Any], act: Act[Any], view: View) -> None:
+def flag_transaction(kind: Kind[Any], act: Act[Any], view: View) -> None:
     """Note at a mergeable act that was applied that its actor was not qualified."""
     if not kind.scope or kind.ordered:
         return

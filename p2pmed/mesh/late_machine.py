@@ -68,8 +68,8 @@ class EntryResume(Wire):
 RESUME_KIND: Final = Kind(
     name=RESUME,
     body=EntryResume,
-    check=lambda act, view: None,
-    apply=lambda act, view: None,
+    check=lambda action, view: None,
+    apply=lambda action, view: None,
     local=True,
     since=postponed_steps.JOINT_SINCE,
     rules="Written by a seat for entries that wait. One that does not wait is left alone.",

@@ -36,7 +36,7 @@ from p2pmed.ledger import enclosed_types
 from p2pmed.ledger.state import APPLIED, BlockContext, Verdict, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.colleagues import has_lent_role
-from p2pmed.mesh.competence import flag_act, refuse_act
+from p2pmed.mesh.competence import flag_transaction, refuse_unqualified
 from p2pmed.mesh.departures import (
     MOVING_POINTS,
     POINT,
@@ -151,10 +151,10 @@ class MedicalMachine:
             note_lapsed(view, entry, context)
         if unheard is not None:
             return _REFUSED[unheard]
-        act = Act(body=body, entry=entry, member=member, context=context, edition=self.edition)
-        no = refuse_act(kind, act, view) or self._execute(kind, act, view)
+        action = Act(body=body, entry=entry, member=member, context=context, edition=self.edition)
+        no = refuse_unqualified(kind, action, view) or self._execute(kind, action, view)
         if no is None:
-            flag_act(kind, act, view)
+            flag_transaction(kind, action, view)
             return _APPLIED
         if isinstance(no, Refusal):
             record_discrepancy(view, no.reason.value, no.other, entry.id, context.time_ms)

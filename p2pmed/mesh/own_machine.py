@@ -552,7 +552,7 @@ class Rules:
         self.decided: Kind[answers.Decided] = Kind(
             name=f"{self.name}.calls.decided",
             body=self._body("decided", answers.Decided),
-            check=lambda act, view: None,
+            check=lambda action, view: None,
             apply=partial(conflicts.apply_decided, self.prefix),
             ordered=False,
             roles=villages.COUNTY_ROLES,
@@ -596,7 +596,7 @@ class Rules:
             self.answered,
             name=f"{self.name}.calls.first",
             body=self._body("first", conflicts.FirstRun),
-            check=lambda act, view: None,
+            check=lambda action, view: None,
             apply=partial(conflicts.apply_first_run, self.prefix),
             needs=conflicts.SINCE,
         )
@@ -638,7 +638,7 @@ class Rules:
             name=f"{self.name}.{name}",
             body=self._body(name, Call),
             check=partial(_check, each),
-            apply=partial(self._apply, name) if each else lambda act, view: None,
+            apply=partial(self._apply, name) if each else lambda action, view: None,
             since=since,
             skippable=each is not None,
             prunable=True,

@@ -39,8 +39,8 @@ def message_id(transaction: bytes, place: int) -> bytes:
 POST: Final = Kind(
     name="topic.post",
     body=Post,
-    check=lambda act, view: None,
-    apply=lambda act, view: None,
+    check=lambda action, view: None,
+    apply=lambda action, view: None,
     ordered=False,
     prunable=True,
     rules="Any member may post. It changes no row.",

@@ -44,8 +44,8 @@ class EntryReclaim(Wire):
 RECLAIM_KIND: Final = Kind(
     name=RECLAIM,
     body=EntryReclaim,
-    check=lambda act, view: None,
-    apply=lambda act, view: None,
+    check=lambda action, view: None,
+    apply=lambda action, view: None,
     local=True,
     since=10,
     rules="Written by a restored device for what it spent in an earlier ledger, also while its "

@@ -783,7 +783,7 @@ class NodeDesk:
         return WriteLocks()
 
     def turn_of(
-        self, act: DeclaredOperation, method: str, given: Mapping[str, Any], *, shared: bool
+        self, operation: DeclaredOperation, method: str, given: Mapping[str, Any], *, shared: bool
     ) -> AbstractAsyncContextManager[None]:
         """Internal: return the turn for a call of an operation that changes something."""
         return self.turns.turn()
@@ -958,7 +958,7 @@ class NodeDesk:
         """Raise ``NotFound`` if nobody has this pseudonym, as far as this device can tell."""
 
     def noting(
-        self, act: DeclaredOperation | None, call: OperationCall
+        self, operation: DeclaredOperation | None, call: OperationCall
     ) -> AbstractContextManager[None]:
         """Return a context manager that adds warnings to an operation's or a request's result."""
         return nullcontext()

@@ -88,7 +88,7 @@ def all_functions(*, medicine: bool = True) -> Iterator[Function]:
         yield from (each for each in (*OWN, *AT_HOME) if each.attribute in ENGINE)
 
 
-def act_named(
+def operation_named(
     operation: str, among: Iterable[Function]
 ) -> tuple[Function, DeclaredOperation] | None:
     """The operation ``function.act`` with its function; other functions' services stay unloaded.
@@ -97,9 +97,9 @@ def act_named(
     """
     for function in among:
         if function.name == operation.partition(".")[0]:
-            for act in function.acts():
-                if act.operation == operation:
-                    return function, act
+            for declared in function.acts():
+                if declared.operation == operation:
+                    return function, declared
             if faulty := function.faulty_acts().get(operation):
                 raise ConfigError(faulty[1])
     return None

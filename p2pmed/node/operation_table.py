@@ -37,8 +37,8 @@ def listed_operations() -> Mapping[str, ListedOperation]:
 def operations_text() -> str:
     """What the file must hold, an operation on each line."""
     rows = (
-        {act.operation: {"typed_as": act.typed_as, "roles": sorted(act.roles)}}
+        {operation.operation: {"typed_as": operation.typed_as, "roles": sorted(operation.roles)}}
         for function in all_functions()
-        for act in function.acts()
+        for operation in function.acts()
     )
     return "{\n" + ",\n".join(f" {json.dumps(row)[1:-1]}" for row in rows) + "\n}\n"

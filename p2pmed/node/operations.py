@@ -21,7 +21,7 @@ from p2pmed.functions.answers import Written, notes_of, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import DeclaredOperation, Function
 from p2pmed.ledger.partly import partly
-from p2pmed.node.functions import act_named, all_functions, no_medicine
+from p2pmed.node.functions import all_functions, no_medicine, operation_named
 from p2pmed.node.node import Node
 from p2pmed.node.requests import around_operation, leaves_rows, only_once
 from p2pmed.node.roles import WITHOUT_ROLE, require_role, require_some_role
@@ -46,7 +46,9 @@ def operations() -> Mapping[str, Operation]:
 
 def operation_of(node: Node, name: str) -> Operation:
     """What ``name`` means at this node. Raises ``ConfigError`` if it means nothing."""
-    if found := act_named(name, (*node.functions, *all_functions(medicine=node.has_medicine))):
+    if found := operation_named(
+        name, (*node.functions, *all_functions(medicine=node.has_medicine))
+    ):
         return partial(carry_out, *found)
     if not node.has_medicine:
         raise no_medicine()
@@ -57,49 +59,57 @@ def operation_of(node: Node, name: str) -> Operation:
 
 def operations_of(function: Function) -> Iterator[tuple[str, Operation]]:
     """Each act of a function, by its name."""
-    for act in function.acts():
-        yield act.operation, partial(carry_out, function, act)
+    for operation in function.acts():
+        yield operation.operation, partial(carry_out, function, operation)
 
 
-def _require_rights(function: Function, act: DeclaredOperation, node: Node) -> None:
-    require_role(node.sessions, act.roles)
-    if act.operation not in WITHOUT_ROLE:
+def _require_rights(function: Function, operation: DeclaredOperation, node: Node) -> None:
+    require_role(node.sessions, operation.roles)
+    if operation.operation not in WITHOUT_ROLE:
         require_some_role(node.sessions)
-    if function.name != "session" and act.operation not in ("staff.passwd", "staff.list"):
+    if function.name != "session" and operation.operation not in ("staff.passwd", "staff.list"):
         node.sessions._device_staff.refuse_given(node.sessions.person)
 
 
 async def carry_out(
-    function: Function, act: DeclaredOperation, node: Node, arguments: Arguments, report: Report
+    function: Function,
+    operation: DeclaredOperation,
+    node: Node,
+    arguments: Arguments,
+    report: Report,
 ) -> dict[str, Any]:
     """Do one operation as it was asked; its answer as JSON values.
 
     It works for a page's or a token's person, or else for whoever has unlocked the terminal.
     """
     with nullcontext() if current_request().token else node.sessions._serving():
-        return await _carry_out(function, act, node, arguments, report)
+        return await _carry_out(function, operation, node, arguments, report)
 
 
 async def _carry_out(
-    function: Function, act: DeclaredOperation, node: Node, arguments: Arguments, report: Report
+    function: Function,
+    operation: DeclaredOperation,
+    node: Node,
+    arguments: Arguments,
+    report: Report,
 ) -> dict[str, Any]:
     service = node.services.serving(function)
     if node.has_medicine:  # else it has no staff
-        _require_rights(function, act, node)
-    is_own = any(each.name == "once_key" for each in act.parameters)  # an application's
+        _require_rights(function, operation, node)
+    is_own = any(each.name == "once_key" for each in operation.parameters)  # an application's
     once = "" if is_own else arguments.text("once_key", "", limit=255)
     # The request opens before the arguments are parsed: finding a name is a reading too.
     with (
         nullcontext() if way_in() is PAGE else opening(OpenRequest(way=COMMAND)),
         calling(is_built_in=function not in node.functions) as call,
     ):
-        is_change = bool(act.does) and not act.writes
-        call.must_flush = leaves_rows(function, act) or (is_change and bool(once))
+        is_change = bool(operation.does) and not operation.writes
+        call.must_flush = leaves_rows(function, operation) or (is_change and bool(once))
         async with (
-            only_once(node, act.operation, once) if once else nullcontext(),
-            around_operation(node, act, call),
+            only_once(node, operation.operation, once) if once else nullcontext(),
+            around_operation(node, operation, call),
         ):
-            answer = await _answer(node, act, service, arguments, report, call.notes)
+            answer = await _answer(node, operation, service, arguments, report, call.notes)
             if is_change:
                 note_change(node)
     notes = call.notes
@@ -114,7 +124,7 @@ async def _carry_out(
 
 async def _answer(
     node: Node,
-    act: DeclaredOperation,
+    operation: DeclaredOperation,
     service: Any,
     arguments: Arguments,
     report: Report,
@@ -122,11 +132,11 @@ async def _answer(
 ) -> Any:
     """Parse the arguments and call the method, after asking the county about what it shows."""
     desk, asking = node.desk, node.desk.asking
-    thing = act.thing_shown(desk, arguments) if desk.counties or asking.has_county else None
+    thing = operation.thing_shown(desk, arguments) if desk.counties or asking.has_county else None
     if thing is not None:
         await asking.ask(thing, force=True)
     with asking.reading(thing) as as_of, partly() as reach:
-        answer = await act.call(service, desk, arguments, report)
+        answer = await operation.call(service, desk, arguments, report)
     if thing is not None and isinstance(answer, Value) and not hasattr(answer, "as_of"):
         notes |= notes_of(as_of)
     if reach.is_partial:

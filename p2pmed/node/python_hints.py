@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from p2pmed.errors import P2pmedError
-from p2pmed.node.functions import act_named, all_functions, bundled_attributes
+from p2pmed.node.functions import all_functions, bundled_attributes, operation_named
 from p2pmed.request import PYTHON, way_in
 
 _COMMAND: Final = re.compile(r"`(?:p2pmed )?([a-z][a-z-]*)(?: ([a-z][a-z-]*))?(?: [^`]*)?`")
@@ -47,7 +47,7 @@ def _call_of(command: re.Match[str]) -> str:
     name = ".".join(filter(None, command.groups()))
     if name in _OWN_CALLS:
         return f"`{_OWN_CALLS[name]}`"
-    found = command[2] and act_named(name.replace("-", "_"), all_functions())
+    found = command[2] and operation_named(name.replace("-", "_"), all_functions())
     if not found:
         return command[0]
     function, operation = found

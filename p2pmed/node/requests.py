@@ -30,7 +30,7 @@ from p2pmed.functions.notes import RequestNotes
 from p2pmed.functions.partly_saved import naming_what_is_saved
 from p2pmed.functions.roles import ANYBODY, CARE, StaffRoles
 from p2pmed.node.python_hints import python_hints
-from p2pmed.node.roles import built_in_act, has_role, require_role
+from p2pmed.node.roles import built_in_operation, has_role, require_role
 from p2pmed.node.sessions import SignedIn, must_be_sign_in
 from p2pmed.node.writing.repeats import Repeats, note_change
 from p2pmed.request import (
@@ -83,7 +83,7 @@ async def counting_as(node: Node, operation: str) -> AsyncIterator[None]:
 
     It is for a server's write that is equivalent to that operation.
     """
-    found = None if running_call() else built_in_act(operation)
+    found = None if running_call() else built_in_operation(operation)
     if found is None:
         yield
         return

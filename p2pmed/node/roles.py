@@ -17,7 +17,7 @@ from p2pmed.functions.roles import (
     StaffRole,
     StaffRoles,
 )
-from p2pmed.node.functions import act_named, all_functions
+from p2pmed.node.functions import all_functions, operation_named
 from p2pmed.node.operation_table import listed_operations
 from p2pmed.sentences import join_sentences, say, say_code
 
@@ -33,19 +33,19 @@ WITHOUT_ROLE: Final = frozenset(
 
 def allowed(operation: str, applications: Iterable[Function] = ()) -> StaffRoles:
     """The roles that an operation declares; one that does not exist is the administrator's."""
-    if found := act_named(operation, applications):
+    if found := operation_named(operation, applications):
         return found[1].roles
     listed = listed_operations().get(operation)
     return listed.roles if listed else ADMINISTRATOR
 
 
 @lru_cache(maxsize=1024)
-def built_in_act(operation: str) -> tuple[Function, DeclaredOperation] | None:
+def built_in_operation(operation: str) -> tuple[Function, DeclaredOperation] | None:
     """Look up the definitions of a built-in service and its operation by their dotted name.
 
     The name has the form ``function.act``.
     """
-    return act_named(operation, all_functions())
+    return operation_named(operation, all_functions())
 
 
 def own_roles(sessions: Sessions) -> HeldRoles:

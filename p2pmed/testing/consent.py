@@ -208,30 +208,34 @@ def _heal(world: ConsentWorld, dice: Random) -> None:
     world.cuts.clear()
 
 
-ACTS: Final[Mapping[str, tuple[Callable[[ConsentWorld, Random], None], int]]] = MappingProxyType(
-    {
-        "grant": (_grant, 8),
-        "revoke": (_revoke, 7),
-        "delegate": (_delegate, 3),
-        "grant under": (_grant_under, 4),
-        "open emergency": (_open_emergency, 4),
-        "close emergency": (_close_emergency, 3),
-        "begin reading": (_begin_reading, 22),
-        "open records": (_open_records, 30),
-        "end reading": (_end_reading, 6),
-        "flush": (_flush, 34),
-        "meet": (_meet, 24),
-        "crash": (_crash, 8),
-        "cut": (_cut, 8),
-        "heal": (_heal, 7),
-    }
+CONSENT_STEPS: Final[Mapping[str, tuple[Callable[[ConsentWorld, Random], None], int]]] = (
+    MappingProxyType(
+        {
+            "grant": (_grant, 8),
+            "revoke": (_revoke, 7),
+            "delegate": (_delegate, 3),
+            "grant under": (_grant_under, 4),
+            "open emergency": (_open_emergency, 4),
+            "close emergency": (_close_emergency, 3),
+            "begin reading": (_begin_reading, 22),
+            "open records": (_open_records, 30),
+            "end reading": (_end_reading, 6),
+            "flush": (_flush, 34),
+            "meet": (_meet, 24),
+            "crash": (_crash, 8),
+            "cut": (_cut, 8),
+            "heal": (_heal, 7),
+        }
+    )
 )
 """Each with its weight."""
 
 
 def _story(seed: int) -> tuple[Step, ...]:
     rng = Random(f"consent {seed}")
-    names = rng.choices(list(ACTS), weights=[weight for _, weight in ACTS.values()], k=STEPS)
+    names = rng.choices(
+        list(CONSENT_STEPS), weights=[weight for _, weight in CONSENT_STEPS.values()], k=STEPS
+    )
     return tuple(
         {"do": name, "dice": rng.getrandbits(32), "after": rng.choice((20, 400, 2_000, 9_000))}
         for name in names
@@ -252,7 +256,7 @@ def play(seed: int, options: SeedOptions) -> SeedReport:
         world = ConsentWorld(seed)
         for step in story:
             world.now += step["after"]
-            ACTS[step["do"]][0](world, Random(step["dice"]))
+            CONSENT_STEPS[step["do"]][0](world, Random(step["dice"]))
             if step["do"] in FAULTS:
                 faults[step["do"]] = faults.get(step["do"], 0) + 1
     return SeedReport(

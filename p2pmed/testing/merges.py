@@ -147,19 +147,19 @@ class Story(Value, kw_only=True):
         """A story by chance."""
         sizes = [dice.choice((1, 1, 2, 3)), dice.choice((1, 2, 2))]
         sizes += [1] if dice.random() < 0.2 else []
-        act = dice.choice(("", "", "lie", "move", "close"))
-        lying = dice.randrange(2) if act == "lie" else None
+        action = dice.choice(("", "", "lie", "move", "close"))
+        lying = dice.randrange(2) if action == "lie" else None
         if lying is not None:
             sizes[:2] = [4, 1] if lying == 0 else [1, 4]
-        elif act:
+        elif action:
             sizes[:2] = [dice.choice((1, 1, 2)), dice.choice((2, 2, 3))]
         return cls(
             sizes=tuple(sizes),
             lying=lying,
-            county=act == "close" or dice.random() < (0.2 if act else 0.6),
+            county=action == "close" or dice.random() < (0.2 if action else 0.6),
             updates=dice.random() < 0.4,
-            moves=act == "move",
-            closes=act == "close",
+            moves=action == "move",
+            closes=action == "close",
         )
 
 

@@ -528,10 +528,10 @@ class Simulation:
                 return
             node.wake_at = None
             due = node.replica.deadline
-            acts = due is not None and due <= self.agenda.now
-            if acts:
+            operations = due is not None and due <= self.agenda.now
+            if operations:
                 self._step(node, DeadlineReached())
-            if not acts or self.agenda.now < node.paused_until:
+            if not operations or self.agenda.now < node.paused_until:
                 self._arm(node)  # else the step did
 
         due_at = max(deadline, node.paused_until)

@@ -83,12 +83,12 @@ class Workload:
     def write_at(self, node: SimNode) -> None:
         """Something at ``node``, which must be on."""
         self.writes += 1
-        act = self._dice.choices(
+        action = self._dice.choices(
             (self._record, self._register, self._dispense, self._commission, self._ship,
              self._receive, self._grant, self._recall, self._refer),
             weights=(8, 4, 5, 3, 2, 2, 1, 1, 1),
         )[0]  # fmt: skip
-        act(node)
+        action(node)
 
     # --- patients ---------------------------------------------------------------------------
 

@@ -98,7 +98,7 @@ def all_news_is_of_now(patch):
 
 @planted(332)
 def a_suspension_is_ignored(patch):
-    patch.setattr(machine, "refuse_act", lambda kind, act, view: None)
+    patch.setattr(machine, "refuse_unqualified", lambda kind, act, view: None)
 
 
 @planted(285)

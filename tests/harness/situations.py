@@ -34,7 +34,7 @@ from p2pmed.cli.codes import PIN_VARIABLE
 from p2pmed.cli.table import read_table
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.arguments import Arguments
-from p2pmed.node.functions import act_named, all_functions
+from p2pmed.node.functions import all_functions, operation_named
 
 PASSPHRASE = "six plain words open this home"
 
@@ -85,7 +85,7 @@ class Situation:
 
 
 def _operation(name):
-    return act_named(name, all_functions())
+    return operation_named(name, all_functions())
 
 
 async def _as_python(node, act, values):

@@ -12,7 +12,7 @@ from p2pmed.functions import Function, LocalTable, Patient, act
 from p2pmed.functions.function import admitting
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.record.erasure_rules import ShredReason
-from p2pmed.node.functions import act_named
+from p2pmed.node.functions import operation_named
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.node.writing.repeats import Repeated
 from p2pmed.values import Value
@@ -69,7 +69,9 @@ def opened(home, service="Kitchen"):
 
 
 async def run(node, operation, **values):
-    return await carry_out(*act_named(operation, node.offered()), node, Arguments(values), print)
+    return await carry_out(
+        *operation_named(operation, node.offered()), node, Arguments(values), print
+    )
 
 
 async def test_an_operation_must_say_whether_it_changes_rows(make_home):

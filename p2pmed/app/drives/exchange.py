@@ -59,7 +59,7 @@ async def exchange(
             report(0, 0, what="waiting")
             await _answered(home)
         try:
-            await _act_on_answers(home, own)
+            await _apply_answers(home, own)
             await _finish(arrivals)
         except REFUSED:
             damaged = Arrival(home, own.with_suffix(ANSWERS), is_own=False)
@@ -82,7 +82,7 @@ def _anchored(node: FilesOperatorPort) -> int:
     return max((each.village_height(home.ledger) for each in counties), default=at_home)
 
 
-async def _act_on_answers(node: OperatorPort, own: Path) -> None:
+async def _apply_answers(node: OperatorPort, own: Path) -> None:
     if await take_answers(node, own):
         await _answered(node)  # a visit joins her record now, and this drive takes it home
 

@@ -202,7 +202,7 @@ class Tokens:
             raise Conflict(
                 say("there are {0} tokens", TOKENS_MAX), hint="revoke one that is not used"
             )
-        self._check_acts(may)
+        self._check_operations(may)
         file = staff_files.file_of(self._home, staff)[0] if staff else None
         if file and file.name == staff_files.ENVELOPE:
             raise Denied(
@@ -373,7 +373,7 @@ class Tokens:
         )
         return secret
 
-    def _check_acts(self, may: tuple[str, ...]) -> None:
+    def _check_operations(self, may: tuple[str, ...]) -> None:
         """Refuse a name that allows nothing: mostly a misspelt one."""
         known = {
             EVENTS,
@@ -383,9 +383,9 @@ class Tokens:
             EPCIS_WRITE,
             *COUNTY,
             *(
-                act.operation
+                action.operation
                 for each in (*functions(), *self._node.functions)
-                for act in each.acts()
+                for action in each.acts()
             ),
         }
         for name in may:

@@ -31,7 +31,7 @@ from p2pmed.functions.arguments import read_values
 from p2pmed.functions.function import DeclaredOperation
 from p2pmed.ledger.state import APPLIED, Verdict
 from p2pmed.node.control.long_json import json_bytes
-from p2pmed.node.functions import act_named, functions
+from p2pmed.node.functions import functions, operation_named
 from p2pmed.node.node import Happening, Node
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.sentences import say
@@ -62,7 +62,7 @@ def add_api(app: web.Application, node: Node) -> None:
         return _json_body(described[1])
 
     async def act(request: web.Request) -> web.StreamResponse:
-        return await _act(node, request, once)
+        return await _call_operation(node, request, once)
 
     async def events(request: web.Request) -> web.StreamResponse:
         return await _events(node, request)
@@ -85,7 +85,7 @@ def _token(node: Node, request: web.Request, operation: str) -> Token | web.Resp
     return token
 
 
-async def _act(node: Node, request: web.Request, once: Idempotent) -> web.StreamResponse:
+async def _call_operation(node: Node, request: web.Request, once: Idempotent) -> web.StreamResponse:
     operation = request.match_info["operation"]
     token = _token(node, request, operation)
     if isinstance(token, web.Response):
@@ -95,7 +95,7 @@ async def _act(node: Node, request: web.Request, once: Idempotent) -> web.Stream
     try:
         values = read_values(await request.read())
         with node.tokens.using(token):
-            found = act_named(operation, (*node.functions, *functions()))
+            found = operation_named(operation, (*node.functions, *functions()))
             if found is None:
                 return problem(404, f"no act is called {operation}", "see /v1/openapi.json")
             _refuse_unknown(found[1], values)
@@ -122,14 +122,14 @@ def _refusal(answer: dict[str, Any]) -> web.Response:
     return problem(409, answer["meaning"] or answer["verdict"], code="refused", **told)
 
 
-def _refuse_unknown(act: DeclaredOperation, values: dict[str, Any]) -> None:
+def _refuse_unknown(operation: DeclaredOperation, values: dict[str, Any]) -> None:
     """Raise ``Invalid`` for an argument that the act does not have: a misspelt one would be
     left out in silence, and the act done without it.
     """
-    known = {*act.request()["properties"], WAIT}
+    known = {*operation.request()["properties"], WAIT}
     if strange := values.keys() - known:
         raise Invalid(
-            say("no argument of {0} is called {1}", act.operation, min(strange)[:64]),
+            say("no argument of {0} is called {1}", operation.operation, min(strange)[:64]),
             hint=say("there are: {0}", ", ".join(sorted(known))),
             code="unknown-argument",
         )

@@ -58,19 +58,19 @@ _WAIT: Final = {
 
 def openapi(functions: Iterable[Function], server: str) -> dict[str, Any]:
     """The whole interface of a node with these functions."""
-    acts = [(function, act) for function in functions for act in function.acts()]
+    operations = [(function, operation) for function in functions for operation in function.acts()]
     named: dict[str, Any] = {"Problem": _PROBLEM}
     tags: dict[str, str] = {}
-    for function, _ in acts:  # those of one name share a tag; the first says what it is
+    for function, _ in operations:  # those of one name share a tag; the first says what it is
         tags.setdefault(function.name, function.help)
     paths = {}
-    for function, act in acts:
+    for function, operation in operations:
         try:
-            paths[f"/v1/{act.operation}"] = {"post": _operation(act)}
+            paths[f"/v1/{operation.operation}"] = {"post": _operation(operation)}
         except Exception as error:  # an application's type without a schema hides no other
             if function.service.startswith("p2pmed."):
                 raise
-            logging.getLogger(__name__).warning("%s has no schema: %r", act.operation, error)
+            logging.getLogger(__name__).warning("%s has no schema: %r", operation.operation, error)
     return {
         "openapi": "3.1.0",
         "info": {
@@ -105,12 +105,12 @@ def _by_name(part: Any, named: dict[str, Any]) -> Any:
     return part
 
 
-def _operation(act: DeclaredOperation) -> dict[str, Any]:
-    asked, public = act.request(), ", ".join(each.name for each in act.public)
-    text = f"{act.text}\n\nPublic: {public}." if public else act.text
-    if local := ", ".join(each.name for each in act.parameters if each.is_local):
+def _operation(operation: DeclaredOperation) -> dict[str, Any]:
+    asked, public = operation.request(), ", ".join(each.name for each in operation.public)
+    text = f"{operation.text}\n\nPublic: {public}." if public else operation.text
+    if local := ", ".join(each.name for each in operation.parameters if each.is_local):
         text += f"\n\nRefused over HTTP, because they name files on the node: {local}."
-    if act.writes:
+    if operation.writes:
         asked["properties"]["wait_s"] = _WAIT
     problem = {"schema": {"$ref": "#/components/schemas/Problem"}}
     faults = {
@@ -118,16 +118,16 @@ def _operation(act: DeclaredOperation) -> dict[str, Any]:
         for status, words in _FAULTS.items()
     }
     return {
-        "operationId": act.operation.replace(".", "_"),
-        "tags": [act.function],
-        "summary": act.help,
+        "operationId": operation.operation.replace(".", "_"),
+        "tags": [operation.function],
+        "summary": operation.help,
         "description": text,
-        **({"parameters": [_IDEMPOTENCY]} if act.writes or act.does else {}),
+        **({"parameters": [_IDEMPOTENCY]} if operation.writes or operation.does else {}),
         "requestBody": {"required": True, "content": {"application/json": {"schema": asked}}},
         "responses": {
             "200": {
                 "description": "done; of a transaction, `verdict` says whether the rules allow it",
-                "content": {"application/json": {"schema": act.response()}},
+                "content": {"application/json": {"schema": operation.response()}},
             },
             **faults,
         },

@@ -64,7 +64,7 @@ def may_be_any_test(catalogue: Catalogue, text: str, codes: Iterable[str] = ()) 
     return bool(_MEASURED.search(text)) or may_mean(catalogue, _SPECIMEN.sub("", text), codes)
 
 
-def acts_at_once(row: ConceptRow) -> bool:
+def is_fast_acting(row: ConceptRow) -> bool:
     """Whether choosing a row notifies an illness, restricts an entry, or changes a pregnancy."""
     return bool(row.notify or row.secret) or row.code.startswith(OF_PREGNANCY)
 
@@ -75,13 +75,13 @@ def explains_itself(catalogue: Catalogue, reason: str) -> bool:
     A follow-up of an illness that is notifiable or restricted needs its code.
     """
     if services := catalogue.called(reason, ["service"]):
-        return not any(map(acts_at_once, services))
+        return not any(map(is_fast_acting, services))
     rows, _ = names_and_rest(catalogue, reason)
     # A proposal leaves out an illness that is denied, or is a relative's.
     is_follow_up = any(row.id == "follow-up" for row in rows) and any(
         row.kind == "illness" for row in proposed_problems(catalogue, reason)
     )
-    return is_follow_up and not any(map(acts_at_once, rows))
+    return is_follow_up and not any(map(is_fast_acting, rows))
 
 
 def can_wait(catalogue: Catalogue, kind: str, text: str) -> bool:
@@ -91,6 +91,6 @@ def can_wait(catalogue: Catalogue, kind: str, text: str) -> bool:
     if kind not in ("diagnosis", "reason"):  # every safety check reads allergies and medicines
         return False
     rows, _ = names_and_rest(catalogue, text)
-    if any(map(acts_at_once, rows)):
+    if any(map(is_fast_acting, rows)):
         return False
     return any(row.kind == "illness" for row in rows) or not may_mean(catalogue, text, ())

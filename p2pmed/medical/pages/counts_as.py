@@ -14,7 +14,7 @@ from p2pmed.medical.catalogue import Catalogue, Certainty, Diagnosis, shipped_ca
 from p2pmed.medical.catalogue.choices import OFFERED, Option, chosen, meaning_of, typed
 from p2pmed.medical.catalogue.suggestions import has_every_word
 from p2pmed.medical.catalogue.suitability import Who
-from p2pmed.medical.catalogue.topics import acts_at_once, may_be_any_test
+from p2pmed.medical.catalogue.topics import is_fast_acting, may_be_any_test
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.record.typed.fields import ICD_10
 
@@ -32,7 +32,7 @@ def _matters(catalogue: Catalogue, kind: str, words: str, options: Sequence[Opti
     if kind == "test":
         is_offered = any(not each.pick.startswith("other-test") for each in options)
         return is_offered and may_be_any_test(catalogue, words)
-    return any(acts_at_once(catalogue.rows[e.pick]) for e in options if e.pick in catalogue.rows)
+    return any(is_fast_acting(catalogue.rows[e.pick]) for e in options if e.pick in catalogue.rows)
 
 
 async def box(

@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 from aiohttp import web
 
-from p2pmed.app.web.pages.operation_forms import add_acts
+from p2pmed.app.web.pages.operation_forms import add_operation_forms
 from p2pmed.app.web.pages.site import SIGNED_IN, ListedPage
 from p2pmed.functions.hooks import load
 from p2pmed.medical.pages.desks import desks_of
@@ -54,7 +54,7 @@ def add_pages(site: Site) -> None:
             site.add_on_demand(hook, listed[hook])
         else:
             load(hook)(site)
-    add_acts(site)
+    add_operation_forms(site)
     add_smart(site, site.app)
 
     async def first(request: web.Request) -> web.StreamResponse:

@@ -137,13 +137,15 @@ class ClinicFrame(Frame):
         found = [first + rest for rest, _ in PATIENTS.scan(self.site.node.state(), first)]
         return found[0] if len(found) == 1 else b""
 
-    def options(self, act: DeclaredOperation, parameter: Parameter) -> Sequence[tuple[str, str]]:
-        return pickers.options(self.site.node, act, parameter)
+    def options(
+        self, operation: DeclaredOperation, parameter: Parameter
+    ) -> Sequence[tuple[str, str]]:
+        return pickers.options(self.site.node, operation, parameter)
 
     def suggestions(
-        self, act: DeclaredOperation, parameter: Parameter
+        self, operation: DeclaredOperation, parameter: Parameter
     ) -> Sequence[tuple[str, str]]:
-        return pickers.suggestions(self.site.node, act, parameter)
+        return pickers.suggestions(self.site.node, operation, parameter)
 
     async def candidates(self, typed: str, chosen: str) -> Sequence[Any]:
         return await pickers.patients_for(self.site, typed, chosen)

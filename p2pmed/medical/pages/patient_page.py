@@ -151,13 +151,13 @@ def add_own(site: Site) -> None:
         hand = table.hand(browser)
         try:
             form = dict(await posted(request, "photographed"))
-            act = form.get("act")
+            action = form.get("act")
             scanned = form.get("photographed") or form.get("card") or form.get("pack", "")
-            if act == "done":
+            if action == "done":
                 table.take(browser)
-            elif act == "open":
+            elif action == "open":
                 table.put(browser, await opened_card(site.node, scanned, form.get("pin", "")))
-            elif act == "pack" and hand is not None:
+            elif action == "pack" and hand is not None:
                 await site.node.drugs.ask_county(scanned, "", None, hand)
                 checked = site.node.drugs.verify(scanned, card=hand)
                 return await _record(site, request, hand, checked=checked, scanned=scanned)

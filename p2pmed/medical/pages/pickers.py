@@ -163,16 +163,24 @@ ANYWHERE: Final = frozenset({"certificate", "vaccines"})
 """Functions whose ``place`` is any place on earth."""
 
 
-def options(node: Node, act: DeclaredOperation, parameter: Parameter) -> list[tuple[str, str]]:
+def options(
+    node: Node, operation: DeclaredOperation, parameter: Parameter
+) -> list[tuple[str, str]]:
     """All that a field can be, by name; empty for a field that is typed."""
-    found = BY_FIELD.get(f"{act.operation}.{parameter.name}") or BY_TYPE.get(parameter.says.find)
+    found = BY_FIELD.get(f"{operation.operation}.{parameter.name}") or BY_TYPE.get(
+        parameter.says.find
+    )
     return sorted(found(node), key=lambda each: each[1]) if found else []
 
 
-def suggestions(node: Node, act: DeclaredOperation, parameter: Parameter) -> list[tuple[str, str]]:
+def suggestions(
+    node: Node, operation: DeclaredOperation, parameter: Parameter
+) -> list[tuple[str, str]]:
     """What a field for typing offers."""
-    found = SUGGESTED.get(f"{act.operation}.{parameter.name}") or SUGGESTED.get(parameter.name)
-    if found is None or (found is _places and act.function in ANYWHERE):
+    found = SUGGESTED.get(f"{operation.operation}.{parameter.name}") or SUGGESTED.get(
+        parameter.name
+    )
+    if found is None or (found is _places and operation.function in ANYWHERE):
         return []
     return sorted(dict(found(node)).items(), key=lambda each: each[1])[:OPTIONS_MAX]
 

@@ -118,9 +118,9 @@ async def _change_staff(page: FormPage) -> None:
         _must_have_own_staff(page)
     if _looked_up(page, staff):
         return
-    typed, name, act = page.typed, page.typed["name"], page.typed["act"]
+    typed, name, action = page.typed, page.typed["name"], page.typed["act"]
     roles = _chosen_roles(staff, typed)
-    match act:
+    match action:
         case "add":
             await _add(page, staff, roles)
             return
@@ -139,7 +139,7 @@ async def _change_staff(page: FormPage) -> None:
         case _:
             raise Invalid("choose one of the answers")
     _leave_if_locked(page)
-    page.done(done=act, name=name)
+    page.done(done=action, name=name)
 
 
 def _is_further(typed: Fields) -> bool:
@@ -149,13 +149,13 @@ def _is_further(typed: Fields) -> bool:
 
 def _looked_up(page: FormPage, staff: Staff) -> bool:
     """Answer a button that changes nothing yet; whether it was one."""
-    name, act = page.typed["name"], page.typed["act"]
-    if act in ("reset", "remove") and not page.typed["sure"]:
+    name, action = page.typed["name"], page.typed["act"]
+    if action in ("reset", "remove") and not page.typed["sure"]:
         page.results["asks"] = staff.safeguards(name).safeguards
-    elif act == "code":
+    elif action == "code":
         device = page.node.desk.device(page.typed["device"])
         page.results["code"] = staff.code(page.node.sessions.name, device).code
-    return bool(page.results) or act == "choose"
+    return bool(page.results) or action == "choose"
 
 
 async def _add(page: FormPage, staff: Staff, roles: tuple[StaffRole, ...]) -> None:

@@ -21,7 +21,7 @@ from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.supply.stockbook import UnfitLot
-from p2pmed.node.functions import act_named
+from p2pmed.node.functions import operation_named
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.sentences import say, values_of
 from p2pmed.values import Redacted, replace
@@ -77,11 +77,11 @@ class OperationButton:
         self._fixed, self._fields, self._between = fixed or {}, fields, between
 
     async def _dispatch(self, site: Site, typed: StoreroomForm) -> ButtonResult:
-        found = act_named(self.operation, site.functions)
+        found = operation_named(self.operation, site.functions)
         assert found, self.operation
-        function, act = found
+        function, action = found
         values = dict(self._fixed)
-        for each in act.parameters:
+        for each in action.parameters:
             if text := typed[self._fields.get(each.name, each.name)]:
                 is_handle = each.says.find is not None and text in site.handles
                 text = site.handles.patient(text).hex() if is_handle else text
@@ -89,12 +89,12 @@ class OperationButton:
                     text = "\n".join(re.split(self._between, text))
                 values.setdefault(each.name, value_of(each, text, MultiDict()))
         arguments = Arguments(values, local=False)
-        answer = await carry_out(function, act, site.node, arguments, lambda progress: None)
-        if not act.writes:
+        answer = await carry_out(function, action, site.node, arguments, lambda progress: None)
+        if not action.writes:
             return ButtonResult(done=True)
-        if not act.is_good(answer):
+        if not action.is_good(answer):
             return ButtonResult(lines=(say(answer["meaning"]),))
-        return ButtonResult(done=True, lines=_for_people(act.lines(answer), answer))
+        return ButtonResult(done=True, lines=_for_people(action.lines(answer), answer))
 
 
 def add_storeroom_page(

@@ -286,7 +286,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         name="record.shred",
         concerns=Concerns(is_counted=True, ends=True, erases=True),
         body=RecordShred,
-        check=lambda act, view: _check_shred(act, view) or _check_people(act, view),
+        check=lambda action, view: _check_shred(action, view) or _check_people(action, view),
         apply=_apply_shred,
         ordered=False,
         since=2,

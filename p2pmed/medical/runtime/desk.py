@@ -48,9 +48,9 @@ class MedicalDesk(NodeDesk):
     turn_takers = ("p2pmed.medical.",)
 
     def turn_of(
-        self, act: DeclaredOperation, method: str, given: Mapping[str, Any], *, shared: bool
+        self, operation: DeclaredOperation, method: str, given: Mapping[str, Any], *, shared: bool
     ) -> AbstractAsyncContextManager[None]:
-        return turn_of(self._node, act, method, given, shared=shared)
+        return turn_of(self._node, operation, method, given, shared=shared)
 
     def ring(self, patient: bytes) -> KeyRing:
         return self._node.patients._ring(patient)
@@ -166,9 +166,9 @@ class MedicalDesk(NodeDesk):
         must_be_known(self._node, patient)
 
     def noting(
-        self, act: DeclaredOperation | None, call: OperationCall
+        self, operation: DeclaredOperation | None, call: OperationCall
     ) -> AbstractContextManager[None]:
-        return noting(self._node, act, call)
+        return noting(self._node, operation, call)
 
     async def prepare_preview(self, patient: bytes) -> None:
         await self._node.restricted.words(patient)

@@ -25,15 +25,21 @@ LONG_FILE: Final = 4_096
 
 
 def turn_of(
-    node: Records, act: DeclaredOperation, method: str, given: Mapping[str, Any], *, shared: bool
+    node: Records,
+    operation: DeclaredOperation,
+    method: str,
+    given: Mapping[str, Any],
+    *,
+    shared: bool,
 ) -> AbstractAsyncContextManager[None]:
-    """Return the context in which a call of ``method`` runs, which is or counts as ``act``."""
+    """Return the context in which a call of ``method`` runs, which is or counts as
+    ``operation``."""
     desk = node.desk
-    name, patient = f"{act.function}.{method}", _patient_of(desk, given)
-    has_path = any(each.is_path and given.get(each.argument) for each in act.parameters)
+    name, patient = f"{operation.function}.{method}", _patient_of(desk, given)
+    has_path = any(each.is_path and given.get(each.argument) for each in operation.parameters)
     if has_path:
         return nullcontext()
-    if _has_long_file(act, given):
+    if _has_long_file(operation, given):
         return desk.turns.long_work((name, given.get("kind"), patient))
     if not (patient and isinstance(patient, bytes)):  # a table of goods has an empty one
         return desk.turns.turn()
@@ -65,8 +71,8 @@ def _patient_of(desk: NodeDesk, given: Mapping[str, Any]) -> object:
     return entry.envelope.subject if (entry := desk.find(record)) else None
 
 
-def _has_long_file(act: DeclaredOperation, given: Mapping[str, Any]) -> bool:
-    names = (e.argument for e in act.parameters if e.says.form in ("table", "json", "text"))
+def _has_long_file(operation: DeclaredOperation, given: Mapping[str, Any]) -> bool:
+    names = (e.argument for e in operation.parameters if e.says.form in ("table", "json", "text"))
     files = map(given.get, (*names, "raw"))
     return any(_is_long(each) for each in files)
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def noting(node: Any, act: DeclaredOperation | None, call: OperationCall) -> Iterator[None]:
+def noting(node: Any, operation: DeclaredOperation | None, call: OperationCall) -> Iterator[None]:
     """Log an API call's patient record accesses, and warn if a record may be incomplete."""
     from p2pmed.medical.patient.search.patient_lookup import telling_whom
 
@@ -32,65 +32,77 @@ def noting(node: Any, act: DeclaredOperation | None, call: OperationCall) -> Ite
     may_be_partial = desk.counties or desk.scope.held or desk.lacks_keys or desk.asking.has_lost
     with (
         # A program's block is no operation: each call in it is guarded by itself.
-        node.reader.operation() if act else nullcontext(),
-        telling_whom() if act and act.reads and way.finds_names else nullcontext() as found,
+        node.reader.operation() if operation else nullcontext(),
+        telling_whom()
+        if operation and operation.reads and way.finds_names
+        else nullcontext() as found,
         desk.watching(note_opened) if may_be_partial else nullcontext(),
     ):
         yield
-    opened |= dict.fromkeys(_awaited_patients(node, act, call) if may_be_partial else ())
-    if _needs_dates(act, opened):
-        _note_completeness(node, act, list(opened), call)
-    _date_report(node, act, call)
-    _note_awaited_records(node, act, call, has_opened=bool(opened))
+    opened |= dict.fromkeys(_awaited_patients(node, operation, call) if may_be_partial else ())
+    if _needs_dates(operation, opened):
+        _note_completeness(node, operation, list(opened), call)
+    _date_report(node, operation, call)
+    _note_awaited_records(node, operation, call, has_opened=bool(opened))
     if found:
         call.notes["found"] = found
 
 
-def _awaited_patients(node: Any, act: DeclaredOperation | None, call: OperationCall) -> list[bytes]:
+def _awaited_patients(
+    node: Any, operation: DeclaredOperation | None, call: OperationCall
+) -> list[bytes]:
     """The patient whom an operation reads about, if the county may know more of her.
 
     It may have decrypted nothing: her record has not come, or an earlier reading was kept.
     """
-    if not act or act.changes or not (call.patient and node.sessions.unlocked):
+    if not operation or operation.changes or not (call.patient and node.sessions.unlocked):
         return []
-    is_its_own = any(each.argument == "patient" for each in act.parameters)
+    is_its_own = any(each.argument == "patient" for each in operation.parameters)
     return [call.patient] if is_its_own and node.timelines.is_behind(call.patient) else []
 
 
-def _needs_dates(act: DeclaredOperation | None, opened: dict[bytes, None]) -> bool:
+def _needs_dates(operation: DeclaredOperation | None, opened: dict[bytes, None]) -> bool:
     """Whether an operation has opened records, and not only to index them."""
-    return bool(opened) and not (act and act.operation in ("find.index", "find.expel"))
+    return bool(opened) and not (operation and operation.operation in ("find.index", "find.expel"))
 
 
-def _date_report(node: Any, act: DeclaredOperation | None, call: OperationCall) -> None:
+def _date_report(node: Any, operation: DeclaredOperation | None, call: OperationCall) -> None:
     """A report has the date of the county's last news, whichever records it had to open."""
-    if act and act.operation == "reports.show" and "as_of" not in call.notes:
+    if operation and operation.operation == "reports.show" and "as_of" not in call.notes:
         call.as_of = as_of = node.desk.asking.as_of_own()
         call.notes |= notes_of(as_of)
 
 
 def _note_awaited_records(
-    node: Any, act: DeclaredOperation | None, call: OperationCall, *, has_opened: bool
+    node: Any, operation: DeclaredOperation | None, call: OperationCall, *, has_opened: bool
 ) -> None:
     """A replacement's lists lack patients, and anybody whom it registers may have a record."""
-    if (has_opened or (act and act.reads_to == "list")) and node.desk.asking.awaits_records:
+    if (
+        has_opened or (operation and operation.reads_to == "list")
+    ) and node.desk.asking.awaits_records:
         call.notes["record_incomplete"] = True
 
 
 def _note_completeness(
-    node: Any, act: DeclaredOperation | None, patients: Sequence[bytes], call: OperationCall
+    node: Any, operation: DeclaredOperation | None, patients: Sequence[bytes], call: OperationCall
 ) -> None:
     """Note what an answer that read these patients may lack, and of which date it is.
 
     A list that all staff may see only names people. It does not rest on their records at other
     places, so it is as new as the county's last news.
     """
-    answer, timelines = act and act.answer, node.timelines
+    answer, timelines = operation and operation.answer, node.timelines
     is_one = {*patients} <= {patients[0], *node.linking.person(patients[0])}
     # Going through the names of everybody on a list would take long.
     awaited = [*filter(timelines.is_awaited if is_one else timelines.is_behind, patients)]
     as_of, asking = None, node.desk.asking
-    if awaited and asking.has_county and act and act.reads_to == "list" and act.roles == ANYBODY:
+    if (
+        awaited
+        and asking.has_county
+        and operation
+        and operation.reads_to == "list"
+        and operation.roles == ANYBODY
+    ):
         awaited, as_of = [], _as_of_list(node, awaited)
     if as_of is None and (dated := patients[:1] if is_one else awaited):
         as_of = reduce(AsOf.with_other, map(timelines.as_of, dated))

@@ -403,7 +403,7 @@ class _Execution:
         *,
         is_shadow: bool = False,
     ) -> None:
-        self._act, self._view, self._own_prefix = act, view, rules.prefix
+        self._context, self._view, self._own_prefix = act, view, rules.prefix
         self._agreed = agreed_schema(view, rules.prefix)
         self._calls, self._is_shadow, (village, ledger) = calls, is_shadow, table
         epoch, written_for = epoch_of(view), act.context.ledger
@@ -434,7 +434,7 @@ class _Execution:
 
     def run(self) -> bool:
         """Returns whether this code could run every call that was due."""
-        entry, calls = self._act.entry, self._calls
+        entry, calls = self._context.entry, self._calls
         outcomes = self._outcomes()
         due = len(calls if self._size < self._size_max else outcomes)  # the rest was sent again
         is_whole = len(outcomes) == due and self._can_follow
@@ -446,12 +446,14 @@ class _Execution:
             failed = due - sum(each.startswith(RETURNED) for each in outcomes)
             failed += failed_again(self._view, self._prefix)
             self._view.put(self._prefix + b"f", failed.to_bytes(8, "big"))
-            if self._act.edition >= answers.SINCE and has_commands(calls):
+            if self._context.edition >= answers.SINCE and has_commands(calls):
                 again = of_commands(calls, outcomes)
                 names = [name for name, _, _ in calls[: len(outcomes)]]
                 prefix = self._own_prefix
                 answers.keep_rerun(self._view, prefix, entry.author, entry.id, again, names)
-        self._history.save(self._view, self._stamp, keeps_new=self._act.edition >= origins.SINCE)
+        self._history.save(
+            self._view, self._stamp, keeps_new=self._context.edition >= origins.SINCE
+        )
         if self._is_foreign and self._stamp and self._village is None:
             _keep_displaced(self._view, self._prefix, entry.author, entry.id)
         row = entry.id + msgspec.msgpack.encode(outcomes)
@@ -467,7 +469,7 @@ class _Execution:
         Call it once no table needs the reports any more.
         """
         for name in self._kept:
-            conflicts.close_kept(view, self._own_prefix, name, self._act.entry.id)
+            conflicts.close_kept(view, self._own_prefix, name, self._context.entry.id)
 
     def _outcomes(self) -> list[bytes]:
         """Run the calls, by the shortest way that their group allows."""
@@ -494,13 +496,13 @@ class _Execution:
         """Whether a Raft leader's effects are all that counts, so that no call reads the rows."""
         if not (self._given and self._effects.is_binding):
             return False
-        is_watched = self._rules.is_watched(self._act.entry.author)
+        is_watched = self._rules.is_watched(self._context.entry.author)
         return not is_watched and RAISED not in {each[0][:1] for each in self._given}
 
     def _only_leads(self) -> bool:
         """Whether this code runs every command of its own ledger's group, as a proposer does."""
         is_first = self._given is None and not self._effects.omits and not self._is_foreign
-        return is_first and self._quotes and self._act.body.version == self._rules.version
+        return is_first and self._quotes and self._context.body.version == self._rules.version
 
     def _lead(self) -> list[bytes]:
         """As ``_run_each``, but the number of rows and the history are stored once."""
@@ -563,7 +565,7 @@ class _Execution:
             return built_in(arguments)
         if not key:
             return self._command(place, name, arguments)
-        call, key = [key[:8], key[8:16], self._act.body.version.to_bytes(2)], key[16:]
+        call, key = [key[:8], key[8:16], self._context.body.version.to_bytes(2)], key[16:]
         if (before := self._view.get(self._prefix + b"k/" + key)) is not None:
             *first, remembered = _OUTCOMES.decode(before)
             if first[0] == call[0] or first[1] == call[1]:
@@ -584,18 +586,18 @@ class _Execution:
             SETTLE: (origins.SINCE, partial(self._decide, merge_settlement.settled_writes)),
             PURGE: (origins.SINCE, self._purge),
         }
-        return known[name][1] if name in known and known[name][0] <= self._act.edition else None
+        return known[name][1] if name in known and known[name][0] <= self._context.edition else None
 
     def _purge(self, arguments: bytes) -> bytes:
         if not self._is_foreign:  # another ledger's purge says nothing of what is kept here
-            time_ms = self._act.context.time_ms
+            time_ms = self._context.context.time_ms
             purge.purge(self._view, self._prefix, self._history, arguments, time_ms)
         return RETURNED
 
     def _decide(self, choose: _Chooser, discrepancy: bytes) -> bytes:
         """Decide a report by the writes that ``choose`` gives for it."""
         view, found = self._view, None
-        if len(discrepancy) == len(self._act.entry.id):
+        if len(discrepancy) == len(self._context.entry.id):
             found = choose(view, self._own_prefix, self._prefix, discrepancy)
             if self._village and conflicts.is_lacking(view, self._own_prefix, discrepancy):
                 self._can_follow = False
@@ -638,7 +640,7 @@ class _Execution:
         """What a command does: by this node's code, or by the proposer's word."""
         sent = next(self._next_given, None)
         given = None if sent is None else _unquoted(sent, arguments)
-        rules, act = self._rules, self._act
+        rules, act = self._rules, self._context
         is_other_class = self._agreed != rules.schema_json
         if given is None and self._effects.omits:
             return None
@@ -656,17 +658,19 @@ class _Execution:
     def _may_have_gone_wrong(self, given: Step) -> bool:
         """Whether a leader's effect may hide an exception, a dropped field or a change in place."""
         is_other_class = self._agreed != self._rules.schema_json
-        is_watched = self._rules.is_watched(self._act.entry.author)
+        is_watched = self._rules.is_watched(self._context.entry.author)
         return is_other_class or is_watched or given.outcome.startswith(RAISED)
 
     def _is_agreed(self, name: str) -> bool:
         """Whether the class that the ledger has agreed on can run this command."""
         agreed = read_schema(self._agreed) if self._agreed else None
-        return bool(agreed and agreed.version == self._act.body.version and name in agreed.commands)
+        return bool(
+            agreed and agreed.version == self._context.body.version and name in agreed.commands
+        )
 
     def _can_run(self, name: str) -> bool:
         rules, agreed = self._rules, self._agreed
-        if agreed is None or self._act.body.version != rules.version:
+        if agreed is None or self._context.body.version != rules.version:
             return False
         if agreed == rules.schema_json:
             return name in rules.commands
@@ -681,36 +685,36 @@ class _Execution:
         outcome, writes, count, found, unread = effect
         reads: Reads = {}
         if self._is_foreign:
-            reads = rows.keys_of(found, unread if self._act.edition >= origins.SINCE else ())
+            reads = rows.keys_of(found, unread if self._context.edition >= origins.SINCE else ())
         return Step(outcome, writes, count, rows.checksum_of(found), reads)
 
     def _announce(self, raw: bytes) -> bytes:
         """Note the caller's schema. It is agreed if it is the first, or if every seat has it."""
         if ENCODER.encode(msgspec.json.decode(raw, type=Schema)) != raw:
             return _MALFORMED
-        if self._is_foreign and self._act.edition >= answers.SINCE:
+        if self._is_foreign and self._context.edition >= answers.SINCE:
             answers.note_schema(self._view, self._own_prefix, raw)
         if self._village is not None and self._agreed is not None:
             self._can_follow &= can_follow(self._agreed, raw)
             return RETURNED  # a county runs its villages' calls by its own class
         view, prefix = self._view, self._own_prefix
-        view.put(prefix + b"s/" + self._act.entry.author, schema_hash(raw))
+        view.put(prefix + b"s/" + self._context.entry.author, schema_hash(raw))
         if self._agreed is None or not seats_without(view, prefix, raw):
             self._agreed = raw
             view.put(prefix + b"s", raw)
         return RETURNED
 
     def _lease(self, raw: bytes) -> bytes:
-        entry = self._act.entry
+        entry = self._context.entry
         answer = leases.grant(
             self._view,
             self._prefix,
             msgspec.msgpack.decode(raw, type=leases.Request),
             device=entry.author,
-            time_ms=self._act.context.time_ms,
+            time_ms=self._context.context.time_ms,
             called_ms=entry.envelope.wall,
             is_foreign=self._is_foreign,
-            is_timed=self._act.edition >= answers.SINCE,
+            is_timed=self._context.edition >= answers.SINCE,
             new_token=lambda: self._history.add({}),
         )
         return RETURNED + ENCODER.encode(answer)

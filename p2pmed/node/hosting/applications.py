@@ -126,9 +126,12 @@ def _faults(function: Function, services: Mapping[str, Function]) -> Iterator[tu
             if hook is not None and not _is_plain(hook):
                 yield field, f"{name} must be a function, without `async`"
     service = _loaded(function, "service", function.service)
-    for act in function.acts() if function.local else ():
-        if not (act.changes or act.reads):
-            yield "local", f"give {act.method} `does=...` if it changes rows, else `reads=True`"
+    for operation in function.acts() if function.local else ():
+        if not (operation.changes or operation.reads):
+            yield (
+                "local",
+                f"give {operation.method} `does=...` if it changes rows, else `reads=True`",
+            )
     for field in ("tasks", "hears"):
         for name in getattr(function, field):
             try:

@@ -391,7 +391,7 @@ class Admission(Component):
             copies.durable_next = max(copies.durable_next, end)
             later.notify(events.EntriesStored(tuple(entries), None))
             self.urgent.stored(later, entries, None)
-            self._act_on(later, entries, None)
+            self._handle_verdict(later, entries, None)
 
         effects.when_durable(then)
 
@@ -402,7 +402,9 @@ class Admission(Component):
             self._ledgers.overlay.reconsider()
         self._note(effects, entries)
 
-    def _act_on(self, effects: StepEffects, entries: list[Entry], source: bytes | None) -> None:
+    def _handle_verdict(
+        self, effects: StepEffects, entries: list[Entry], source: bytes | None
+    ) -> None:
         """Carry out the revocations, reports and erasures among durable entries."""
         self._trust.enforce(effects, entries, self._links)
         for entry, device in self._revocation_cutoffs.revoked_by(entries):
@@ -444,7 +446,7 @@ class Admission(Component):
             later.grown.append(gossip.Grew(tuple(tips.items()), stored, source, can_wait))
             later.parts.update((e.log_key, e.seq) for e in entries if e.kind == "record.part")
             later.work = True
-            self._act_on(later, entries, source)
+            self._handle_verdict(later, entries, source)
             self._anchoring.advance(later)
 
         home = self._ledgers.home

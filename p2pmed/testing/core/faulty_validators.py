@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 KEPT: Final = 40
 """Blocks, certificates and messages that a liar remembers."""
-ACT_MS: Final = (20, 160)
+MISBEHAVE_MS: Final = (20, 160)
 
 
 class Liar(Member):
@@ -77,12 +77,12 @@ class Liar(Member):
         self._remember(said)
         if isinstance(said, Vote | Proposal) and not self._acting:
             self._acting = True
-            self.world.after(self.world.dice.randint(*ACT_MS), self._act)
+            self.world.after(self.world.dice.randint(*MISBEHAVE_MS), self._misbehave)
         if self.up:
             self.hear(sender, said)
             super().receive(sender, message)
 
-    def _act(self) -> None:
+    def _misbehave(self) -> None:
         self._acting = False
         if self.up:
             self.act()

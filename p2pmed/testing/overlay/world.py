@@ -159,7 +159,7 @@ class World:
             contacts = [(other.key, str(other.number)) for other in known]
             effects = node.engine.overlay.learn(contacts, Instant(self.now))
             node.due = node.engine.deadline
-            self._act(node, effects)
+            self._apply_effects(node, effects)
             self._arm(node)
 
     def stop(self, node: LightNode) -> None:
@@ -295,7 +295,7 @@ class World:
         self.steps += 1
         effects = node.engine.step(event, Instant(self.now))
         node.due = node.engine.deadline
-        self._act(node, effects)
+        self._apply_effects(node, effects)
         if self.steps & 1023 == 0:
             self.trace.update(f"{self.now} {node.number} {type(event).__name__}".encode())
         if self.steps % BOUNDS_EVERY_STEPS == 0:
@@ -306,7 +306,7 @@ class World:
         for words in overgrown((node.engine, node.book)):
             self.violations.append(f"at {self.now} ms: bounded: node {node.number}: {words}")
 
-    def _act(self, node: LightNode, effects: Iterable[events.GossipEffect]) -> None:
+    def _apply_effects(self, node: LightNode, effects: Iterable[events.GossipEffect]) -> None:
         for effect in effects:
             match effect:
                 case events.SendMessage(peer, message):

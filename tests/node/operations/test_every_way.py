@@ -18,7 +18,7 @@ from p2pmed.functions import Desk, Function, NotedAnswer, act
 from p2pmed.functions.function import admitting
 from p2pmed.functions.local import LocalTable
 from p2pmed.medical import Demographics, Encounter, PatientName
-from p2pmed.node.functions import act_named, all_functions
+from p2pmed.node.functions import all_functions, operation_named
 from p2pmed.request import WAYS, WayIn
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
@@ -204,7 +204,7 @@ async def test_a_program_is_told_what_a_command_is_and_repeats_nothing(opened, m
 
 
 def test_a_form_that_says_false_has_not_ticked():
-    _, give = act_named("medicines.give", all_functions())
+    _, give = operation_named("medicines.give", all_functions())
     [happened] = (each for each in give.parameters if each.name == "happened")
     ticks = [value_of(happened, each, {}) for each in ("", "false", "No", "on", "1")]
     assert ticks == [False, False, False, True, True]

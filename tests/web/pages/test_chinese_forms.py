@@ -8,7 +8,7 @@ from p2pmed.app.web.pages.field_labels import called, with_labels
 from p2pmed.errors import Invalid
 from p2pmed.functions.arguments import Arguments
 from p2pmed.medical.clinic_time import today
-from p2pmed.node.functions import act_named, functions
+from p2pmed.node.functions import functions, operation_named
 from p2pmed.sentences import say
 from tests.web.pages.test_no_english import CHINESE, IBUPROFEN, english_in
 
@@ -27,7 +27,7 @@ def test_an_empty_field_is_called_by_its_label():
 
 
 def test_an_error_about_a_field_begins_with_its_label():
-    _, act = act_named("visits.call", functions())
+    _, act = operation_named("visits.call", functions())
     label = CHINESE.field("will come on")
     said = alert(Invalid.of("until", "that date is in the past").with_hint, act)
     assert said == f"{label}：已经过去。"

@@ -20,7 +20,7 @@ from p2pmed.cli.demo.village import village_in
 from p2pmed.cli.demo.year import Year
 from p2pmed.errors import Locked
 from p2pmed.medical.countries import countries
-from p2pmed.node.functions import act_named, functions
+from p2pmed.node.functions import functions, operation_named
 from p2pmed.node.node import open_node
 from tests.web.pages.test_every_button import stick, walk  # noqa: F401
 from tests.web.pages.test_no_english import answer_in_chinese, english_in
@@ -118,7 +118,7 @@ async def test_every_chart_report_and_list_shows_something(tmp_path, country):
                 raise asyncio.CancelledError  # Ctrl-C, and the same command again
             answers.append(await practice._ask(node, operation, **values))
             if country == "cn" and not operation.startswith(("bundle.", "stock.item")):
-                told.add(answer_in_chinese(act_named(operation, functions())[1], answers[-1]))
+                told.add(answer_in_chinese(operation_named(operation, functions())[1], answers[-1]))
             return answers[-1]
 
         office = partial(practice._office, home)

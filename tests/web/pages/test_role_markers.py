@@ -13,7 +13,7 @@ from p2pmed.errors import P2pmedError
 from p2pmed.functions.roles import EVERY_ROLE, StaffRole
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.pages.first import listed_pages
-from p2pmed.node.functions import act_named
+from p2pmed.node.functions import operation_named
 from p2pmed.node.roles import allowed
 
 MARKER = re.compile("mark[a-z]{3,10}?end")
@@ -36,7 +36,7 @@ async def marked_patient(node, folder):
     await node.visits.record(patient, **texts, note="marknoteend", weight="60")
     order = {"medicine": "markorderend", "dose": 1, "times": 1, "days": 3}
     visit = {"procedures": ["markprocedureend"], "orders": [order]}
-    save = act_named("visits.save", node.offered())
+    save = operation_named("visits.save", node.offered())
     await by_command(node, *save, {"patient": patient.hex(), "visit": visit})
     await node.visits.arrive(patient, reasons="markreasonend")
     await node.visits.question(patient, "markquestionend")

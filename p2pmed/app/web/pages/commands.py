@@ -10,7 +10,7 @@ from typing import Final
 from markupsafe import Markup, escape
 
 from p2pmed.functions.function import DeclaredOperation
-from p2pmed.node.functions import act_named, functions
+from p2pmed.node.functions import functions, operation_named
 from p2pmed.node.operation_table import listed_operations
 from p2pmed.sentences import say
 
@@ -83,29 +83,29 @@ def linked(said: str, told: Callable[[str], str]) -> str:
     """
 
     def link(found: re.Match[str]) -> str:
-        act = _act_typed_as(" ".join(found[1].split()[:2]))
-        if act is None and (page := ON_A_PAGE.get(" ".join(found[1].split()[:2]))):
+        operation = _operation_typed_as(" ".join(found[1].split()[:2]))
+        if operation is None and (page := ON_A_PAGE.get(" ".join(found[1].split()[:2]))):
             return Markup('<a class="act" href="{}">{}</a>').format(page[0], told(page[1]))
-        if act is None:
+        if operation is None:
             return f'<code dir="ltr" class="command">{found[0][1:-1]}</code>'
-        path = PAGES.get(found[1].split()[0], f"/acts/{act.operation}")
-        path = "/me" if act.operation in ("staff.pin", "staff.passwd") else path
-        return Markup('<a class="act" href="{}">{}</a>').format(path, _label(act, told))
+        path = PAGES.get(found[1].split()[0], f"/acts/{operation.operation}")
+        path = "/me" if operation.operation in ("staff.pin", "staff.passwd") else path
+        return Markup('<a class="act" href="{}">{}</a>').format(path, _label(operation, told))
 
     if not COMMAND.search(said):
         return said
     return Markup(COMMAND.sub(link, str(escape(said))))  # noqa: S704
 
 
-def _label(act: DeclaredOperation, told: Callable[[str], str]) -> str:
-    if act.typed_as in LABELS:
-        return told(LABELS[act.typed_as])
-    if len(act.help.split()) <= LABEL_WORDS_MAX:
-        return told(act.help)
-    return told(say("Open the form") if act.changes else say("Details"))
+def _label(operation: DeclaredOperation, told: Callable[[str], str]) -> str:
+    if operation.typed_as in LABELS:
+        return told(LABELS[operation.typed_as])
+    if len(operation.help.split()) <= LABEL_WORDS_MAX:
+        return told(operation.help)
+    return told(say("Open the form") if operation.changes else say("Details"))
 
 
 @lru_cache(256)
-def _act_typed_as(words: str) -> DeclaredOperation | None:
+def _operation_typed_as(words: str) -> DeclaredOperation | None:
     named = (name for name, each in listed_operations().items() if each.typed_as == words)
-    return next((found[1] for name in named if (found := act_named(name, functions()))), None)
+    return next((found[1] for name in named if (found := operation_named(name, functions()))), None)

@@ -154,18 +154,18 @@ ALIKE: Final = {
 """In every other field."""
 
 
-def called(act: DeclaredOperation, parameter: Parameter) -> str:
+def called(operation: DeclaredOperation, parameter: Parameter) -> str:
     """What a field is called above it."""
     name = parameter.name.replace("_", " ")
-    here = parameter.says.label or HERE.get(f"{act.operation}.{parameter.name}")
+    here = parameter.says.label or HERE.get(f"{operation.operation}.{parameter.name}")
     return here or CALLED.get((name, parameter.type)) or SPELT.get(name) or LABELS.get(name, name)
 
 
-def with_labels(fault: str, act: DeclaredOperation, language: Language) -> str:
+def with_labels(fault: str, operation: DeclaredOperation, language: Language) -> str:
     """Translate an error, with each argument that it names called as its field is on the form."""
     labels = {
-        name: language.field(called(act, each))
-        for each in act.parameters
+        name: language.field(called(operation, each))
+        for each in operation.parameters
         for name in (each.name, each.name.replace("_", " "))
     }
     said = language.told(with_values(fault, lambda value: labels.get(value, value)))
@@ -174,17 +174,17 @@ def with_labels(fault: str, act: DeclaredOperation, language: Language) -> str:
     return say("{0}", said)
 
 
-def asked(act: DeclaredOperation, parameter: Parameter) -> bool:
+def asked(operation: DeclaredOperation, parameter: Parameter) -> bool:
     """Whether a form chooses nothing beforehand."""
-    return ASKED.get(f"{act.operation}.{parameter.name}") == ""
+    return ASKED.get(f"{operation.operation}.{parameter.name}") == ""
 
 
-def passed_over(act: DeclaredOperation, given: Mapping[str, Any]) -> bool:
+def passed_over(operation: DeclaredOperation, given: Mapping[str, Any]) -> bool:
     """Whether somebody left out such a choice."""
     return any(
         not given.get(each.name) and (not beside or given.get(beside))
-        for each in act.parameters
-        if (beside := ASKED.get(f"{act.operation}.{each.name}")) is not None
+        for each in operation.parameters
+        if (beside := ASKED.get(f"{operation.operation}.{each.name}")) is not None
     )
 
 

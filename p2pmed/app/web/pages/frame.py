@@ -84,12 +84,14 @@ class Frame:
         """The one subject whose number begins with these hex digits; else empty."""
         return b""
 
-    def options(self, act: DeclaredOperation, parameter: Parameter) -> Sequence[tuple[str, str]]:
+    def options(
+        self, operation: DeclaredOperation, parameter: Parameter
+    ) -> Sequence[tuple[str, str]]:
         """Every value that a field can have, with its label; empty for a field that is typed."""
         return ()
 
     def suggestions(
-        self, act: DeclaredOperation, parameter: Parameter
+        self, operation: DeclaredOperation, parameter: Parameter
     ) -> Sequence[tuple[str, str]]:
         """What a field for typing offers."""
         return ()

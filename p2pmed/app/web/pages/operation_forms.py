@@ -34,7 +34,7 @@ from p2pmed.functions.function import DeclaredOperation, Function, Parameter
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.saved_tables import json_or_sheet, loaded_as, read_json
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.node.functions import act_named
+from p2pmed.node.functions import operation_named
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.node.roles import require_role
@@ -45,7 +45,7 @@ CHOSEN: Final = "{} chosen"
 """The field of the patient who was picked, beside the one for typing."""
 
 
-def add_acts(site: Site[Node]) -> None:
+def add_operation_forms(site: Site[Node]) -> None:
     """The search for tasks at ``/acts``, and a form for each act."""
 
     async def listed(request: web.Request) -> web.StreamResponse:
@@ -55,19 +55,23 @@ def add_acts(site: Site[Node]) -> None:
         return site.show(request, "acts.html", look=words, tasks=found)
 
     async def form(request: web.Request) -> web.StreamResponse:
-        function, act = _act(site, request)
+        function, operation = _requested_operation(site, request)
         usual: dict[str, Any] = {
             each.name: each.usual
-            for each in act.parameters
-            if each.usual is not None and not asked(act, each)
+            for each in operation.parameters
+            if each.usual is not None and not asked(operation, each)
         }
-        usual |= {e.name: e.says.begins(site.node.desk) for e in act.parameters if e.says.begins}
-        patients = (CHOSEN.format(each.name) for each in filter(is_patient, act.parameters))
+        usual |= {
+            e.name: e.says.begins(site.node.desk) for e in operation.parameters if e.says.begins
+        }
+        patients = (CHOSEN.format(each.name) for each in filter(is_patient, operation.parameters))
         usual.update(zip(patients, request.query.getall("for", ("",)), strict=False))
-        return await _form(site, request, function, act, usual, "")
+        return await _form(site, request, function, operation, usual, "")
 
     async def done(request: web.Request) -> web.StreamResponse:
-        is_ours = _act(site, request)[0].service.startswith("p2pmed.")  # others may call open()
+        is_ours = _requested_operation(site, request)[0].service.startswith(
+            "p2pmed."
+        )  # others may call open()
         async with sent(request, real_files=not is_ours) as form:
             return await _done(site, request, form)
 
@@ -75,9 +79,11 @@ def add_acts(site: Site[Node]) -> None:
     site.add("/acts/{operation}", form, changes=done, does="", readers=SIGNED_IN)
 
 
-def _act(site: Site[Node], request: web.Request) -> tuple[Function, DeclaredOperation]:
+def _requested_operation(
+    site: Site[Node], request: web.Request
+) -> tuple[Function, DeclaredOperation]:
     among = *site.node.functions, *site.functions
-    if not (found := act_named(request.match_info["operation"], among)):
+    if not (found := operation_named(request.match_info["operation"], among)):
         raise web.HTTPNotFound
     site.node.services.serving(found[0])  # raises where it is not offered
     require_role(site.node.sessions, found[1].roles)
@@ -88,7 +94,7 @@ async def _form(
     site: Site[Node],
     request: web.Request,
     function: Function,
-    act: DeclaredOperation,
+    operation: DeclaredOperation,
     given: Mapping[str, Any],
     fault: str,
     asks: Sequence[str] = (),
@@ -96,7 +102,7 @@ async def _form(
     is_unclear: bool = False,
 ) -> web.StreamResponse:
     given, patients = dict(given), {}
-    for each in filter(is_patient, act.parameters):
+    for each in filter(is_patient, operation.parameters):
         chosen, typed = CHOSEN.format(each.name), given.get(each.name, "").strip()
         patients[each.name] = await site.frame.candidates(
             typed if is_unclear else "", "" if typed else given.get(chosen, "")
@@ -105,39 +111,43 @@ async def _form(
             given |= {each.name: "", chosen: ""}
             fault = say("which of these is it?")
     if fault:
-        fault = with_labels(fault, act, site.words(request))
+        fault = with_labels(fault, operation, site.words(request))
     return site.show(
         request,
         "act.html",
         400 if fault else 200,
         function=function,
-        act=act,
+        act=operation,
         given=given,
         fault=fault,
         asks=asks,
         kind=_kind,
-        writes_words=function.context == "records" and _takes_free_text(act),
+        writes_words=function.context == "records" and _takes_free_text(operation),
         audience=_audience(site, given.get(CHOSEN.format("patient"), "")),
         patients=patients,
-        options=partial(site.frame.options, act),
-        suggestions=partial(site.frame.suggestions, act),
-        fields=sorted(act.parameters, key=lambda each: each.is_document and not each.needed),
-        called=partial(called, act),
+        options=partial(site.frame.options, operation),
+        suggestions=partial(site.frame.suggestions, operation),
+        fields=sorted(operation.parameters, key=lambda each: each.is_document and not each.needed),
+        called=partial(called, operation),
         offered=offered,
         asked=asked,
         is_for_terminals=any(
             _kind(each) == "terminal" and (each.needed or each.says.roles is not None)
-            for each in act.parameters
+            for each in operation.parameters
         ),
     )
 
 
-def _takes_free_text(act: DeclaredOperation) -> bool:
+def _takes_free_text(operation: DeclaredOperation) -> bool:
     """Whether the form should say who will read what is typed into it."""
-    if act.writes_words or act.previews or any(e.name == "leave_open" for e in act.parameters):
+    if (
+        operation.writes_words
+        or operation.previews
+        or any(e.name == "leave_open" for e in operation.parameters)
+    ):
         return True
-    has_words = any(each.type is str or each.says.form == "text" for each in act.parameters)
-    return act.writes and has_words and act.roles <= CARE
+    has_words = any(each.type is str or each.says.form == "text" for each in operation.parameters)
+    return operation.writes and has_words and operation.roles <= CARE
 
 
 def _audience(site: Site[Node], handle: str) -> Callable[[], Any] | None:
@@ -164,8 +174,8 @@ def _kind(parameter: Parameter) -> str:
 
 
 async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.StreamResponse:
-    function, act = _act(site, request)
-    shown = [each for each in act.parameters if _kind(each) != "terminal"]
+    function, operation = _requested_operation(site, request)
+    shown = [each for each in operation.parameters if _kind(each) != "terminal"]
     given: dict[str, Any] = {
         each.name: form.texts.getall(each.name, [])
         if _kind(each) == "choices"
@@ -182,9 +192,9 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
             if each.is_document and each.name in form.files:
                 given[each.name], said = await in_thread(_document, each, form.files[each.name])
                 decoded += filter(None, [said])
-            if f"{act.operation}.{each.name}" in PAGE_LANGUAGE:
+            if f"{operation.operation}.{each.name}" in PAGE_LANGUAGE:
                 given[each.name] = given[each.name] or site.language(request)
-        if passed_over(act, given):
+        if passed_over(operation, given):
             raise Invalid("choose one of the answers")
         values = {each.name: value_of(each, given[each.name], form.files) for each in shown}
         for name, field in picked.items():
@@ -193,19 +203,21 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
         pins = [each.pin for each in shown if each.says.form == "card"]
         values |= {name: form.texts.get(name, "") for name in pins}  # never shown again
         given |= {each.name: "" for each in shown if _kind(each) == "secret"}
-        asks = await _asked_first(site, function, act, values)
+        asks = await _asked_first(site, function, operation, values)
         if asks and form.texts.get("agreed", "") != "; ".join(asks):  # or it was changed since
-            return await _form(site, request, function, act, given, "", asks)
+            return await _form(site, request, function, operation, given, "", asks)
         arguments = Arguments(values)  # its only paths are those of files that came along
-        answer = await carry_out(function, act, site.node, arguments, lambda progress: None)
+        answer = await carry_out(function, operation, site.node, arguments, lambda progress: None)
     except P2pmedError as error:
         [fault] = await with_patient_names(site, [error.with_hint])
         return await _form(
-            site, request, function, act, given, fault, is_unclear=bool(error.patients)
+            site, request, function, operation, given, fault, is_unclear=bool(error.patients)
         )
-    told = await outcome(site, act, answer)
+    told = await outcome(site, operation, answer)
     told["lines"] += decoded
-    return site.show(request, "answer.html", function=function, act=act, answer=answer, **told)
+    return site.show(
+        request, "answer.html", function=function, act=operation, answer=answer, **told
+    )
 
 
 def _document(parameter: Parameter, file: Any) -> tuple[str, str]:
@@ -217,16 +229,16 @@ def _document(parameter: Parameter, file: Any) -> tuple[str, str]:
 
 
 async def _asked_first(
-    site: Site[Node], function: Function, act: DeclaredOperation, values: Mapping[str, Any]
+    site: Site[Node], function: Function, operation: DeclaredOperation, values: Mapping[str, Any]
 ) -> list[str]:
     """What somebody must confirm: what another act tells of it, and whose records are deleted."""
-    if act.confirm:
-        first = next(each for each in function.acts() if each.name == act.confirm)
+    if operation.confirm:
+        first = next(each for each in function.acts() if each.name == operation.confirm)
         known = {each.name: values[each.name] for each in first.parameters if each.name in values}
         told = await carry_out(function, first, site.node, Arguments(known), lambda progress: None)
         return first.lines(told)
-    warning = [sentence for name, sentence in act.warns if values.get(name)][:1]
-    if not ((act.deletes or warning) and values.get("patient")):
+    warning = [sentence for name, sentence in operation.warns if values.get(name)][:1]
+    if not ((operation.deletes or warning) and values.get("patient")):
         return warning
     patient = await site.node.desk.patient(str(values["patient"]))
     people = await site.frame.people([patient])

@@ -31,15 +31,17 @@ DIGITS_MIN: Final = 8
 """Answers shorten a number to no less; a shorter value may be a count."""
 
 
-async def outcome(site: Site, act: DeclaredOperation, answer: Mapping[str, Any]) -> dict[str, Any]:
+async def outcome(
+    site: Site, operation: DeclaredOperation, answer: Mapping[str, Any]
+) -> dict[str, Any]:
     """What ``answer.html`` needs."""
-    good, lines = told(act, answer or {})
+    good, lines = told(operation, answer or {})
     people = await site.frame.people(islice(_unnamed(answer), PEOPLE_MAX))
     names = {each.hex(): person.name for each, person in people.items()}
     lines = [with_values(each, partial(_named, names)) for each in lines]
-    references = _references({} if is_technical(act) else answer)
+    references = _references({} if is_technical(operation) else answer)
     lines = [references.marked(each) for each in lines]
-    if act.operation == "import.fhir":  # other forms for programs show ids on purpose
+    if operation.operation == "import.fhir":  # other forms for programs show ids on purpose
         lines = await with_patient_names(site, lines)
     plain, warnings = _parted(lines) if good else (lines, [])
     return {
@@ -52,19 +54,19 @@ async def outcome(site: Site, act: DeclaredOperation, answer: Mapping[str, Any])
     }
 
 
-def told(act: DeclaredOperation, answer: Mapping[str, Any]) -> tuple[bool, list[str]]:
+def told(operation: DeclaredOperation, answer: Mapping[str, Any]) -> tuple[bool, list[str]]:
     """Whether it is as hoped for, and lines without the receipt: the page says that itself."""
-    good, answer = act.is_good(answer), with_terms(answer, act.response())
-    if not act.writes:
-        return good, act.lines(answer)
+    good, answer = operation.is_good(answer), with_terms(answer, operation.response())
+    if not operation.writes:
+        return good, operation.lines(answer)
     usual = verdict_lines(answer)
     if not good:
-        more = [line for line in act.lines(answer) if line not in usual]
+        more = [line for line in operation.lines(answer) if line not in usual]
         return good, [say(answer["meaning"]), *more]
-    if act.words in (None, field_lines):
+    if operation.words in (None, field_lines):
         own = {name: each for name, each in answer.items() if _is_for_people(name, each)}
         return good, field_lines(own)
-    return good, [line for line in act.lines(answer) if line not in usual]
+    return good, [line for line in operation.lines(answer) if line not in usual]
 
 
 def _is_for_people(name: str, value: Any) -> bool:

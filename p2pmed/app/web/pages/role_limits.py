@@ -69,8 +69,10 @@ def _request(one: _Element, path: str) -> tuple[str, str | None] | None:
         return (urlsplit(address).path, None) if address.startswith("/") else None
     if one.form.get("method") != "post" or one.has.get("type") == "button":
         return None
-    act = one.has.get("value", "") if one.has.get("name") == "act" else one.form.get("act", "")
-    return urlsplit(one.has.get("formaction") or one.form.get("action", "")).path or path, act
+    operation = (
+        one.has.get("value", "") if one.has.get("name") == "act" else one.form.get("act", "")
+    )
+    return urlsplit(one.has.get("formaction") or one.form.get("action", "")).path or path, operation
 
 
 def limited(page: str, path: str, may: Callable[[str, str | None], bool], why: str) -> str:

@@ -87,11 +87,11 @@ def _offered(site: Site[Node], handle: str, *, has_words: bool) -> Iterator[Tab]
     if has_words and not handle:
         yield from site.frame.pages(ANYONE)
     for function in offered if has_words or handle else ():
-        for act in _forms(site, function, is_searched=has_words):
-            is_about = not handle or any(map(is_patient, act.parameters))
-            if is_about and roles.intersection(act.roles):
-                path = f"/acts/{act.operation}{handle and '?for='}{handle}"
-                yield Tab(path, act.help, about=function.help)
+        for operation in _forms(site, function, is_searched=has_words):
+            is_about = not handle or any(map(is_patient, operation.parameters))
+            if is_about and roles.intersection(operation.roles):
+                path = f"/acts/{operation.operation}{handle and '?for='}{handle}"
+                yield Tab(path, operation.help, about=function.help)
 
 
 def _forms(site: Site, function: Function, *, is_searched: bool) -> list[DeclaredOperation]:
@@ -147,9 +147,9 @@ def _pairs(run: str, text: str) -> list[bool]:
     ]
 
 
-def is_technical(act: DeclaredOperation) -> bool:
+def is_technical(operation: DeclaredOperation) -> bool:
     """Whether only an administrator's search finds its form."""
-    return act.function in SETTINGS or act.operation in FOR_PROGRAMS
+    return operation.function in SETTINGS or operation.operation in FOR_PROGRAMS
 
 
 def is_patient(parameter: Parameter) -> bool:

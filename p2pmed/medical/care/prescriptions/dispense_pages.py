@@ -64,8 +64,8 @@ async def _press(page: FormPage) -> None:
 
 
 async def _do(page: FormPage) -> Done:
-    prescriptions, code, act = page.node.prescriptions, page.typed["code"], page.typed["act"]
-    if act == "give":
+    prescriptions, code, action = page.node.prescriptions, page.typed["code"], page.typed["act"]
+    if action == "give":
         gave = await prescriptions.give(
             code,
             await _quantity(page),
@@ -78,13 +78,13 @@ async def _do(page: FormPage) -> Done:
             scan=tuple(filter(None, map(str.strip, page.typed["packs"].splitlines()))),
         )
         return _outcome("given", gave)
-    if act == "hold":
+    if action == "hold":
         return _outcome("held", await prescriptions.hold(code))
-    if act == "close":
+    if action == "close":
         return _outcome("closed", await prescriptions.close(code, "not-wanted"))
-    if act in ("release", "undo"):
-        written = prescriptions.release if act == "release" else prescriptions.undo
-        return _outcome(act, Written(receipt=await written(code)))
+    if action in ("release", "undo"):
+        written = prescriptions.release if action == "release" else prescriptions.undo
+        return _outcome(action, Written(receipt=await written(code)))
     return Done()
 
 

@@ -41,11 +41,11 @@ def add_prescribing(site: Site) -> None:
 
 
 async def _press(page: FormPage) -> web.StreamResponse | None:
-    site, request, typed, act = page.site, page.request, page.typed, page.typed["act"]
-    if act == "cancel":
+    site, request, typed, action = page.site, page.request, page.typed, page.typed["act"]
+    if action == "cancel":
         await site.node.prescriptions.cancel(typed["number"], "not-needed")
         raise web.HTTPSeeOther(request.path)
-    if act == "sheet":
+    if action == "sheet":
         return await _sheet(site, request, typed["number"])
     rows = await _rows(request)
     await record_answers(site, page.named(), rows)
@@ -53,7 +53,7 @@ async def _press(page: FormPage) -> web.StreamResponse | None:
         page.results["is_answered"] = True
         # Left ticked, they would be saved again at each press, and nothing ever prescribed.
         return await _form(page, rows | {"allergies": [""], "pregnancy": [""]})
-    if act != "save" or not was_shown(await check_orders(site, request, rows), rows):
+    if action != "save" or not was_shown(await check_orders(site, request, rows), rows):
         return None
     await prescribe_orders(site, request, rows)
     raise web.HTTPSeeOther(f"{request.path}#known")

@@ -542,27 +542,29 @@ async def _omitted(node: Node, referral: Referral, case: ReferralCase) -> dict[s
 async def _answer(site: Site, request: web.Request) -> web.StreamResponse:
     """Accept it, write the answer, or end it. A typed answer is sent before it ends."""
     node, found, form = site.node, _find(site, request), await request.post()
-    words, act = str(form.get("answer", "")).strip(), str(form.get("act", ""))
-    if act in ENDS and form.get("sure") != act:
-        return await _one(site, request, (), words, closing=act)
-    if act == "answer" and not words:
+    words, action = str(form.get("answer", "")).strip(), str(form.get("act", ""))
+    if action in ENDS and form.get("sure") != action:
+        return await _one(site, request, (), words, closing=action)
+    if action == "answer" and not words:
         return await _one(site, request, [say("Write the answer first.")], "", 400)
     try:
-        receipt, unsent = await _act(node, found, act, words)
+        receipt, unsent = await _apply_button(node, found, action, words)
     except InvalidTransaction as error:
         return await _one(site, request, [error.sentence], words, 400)
     lines = [say(receipt.meaning)] if receipt and not receipt.verdict.applied else []
     return await _one(site, request, lines, unsent)
 
 
-async def _act(node: Node, found: Referral, act: str, words: str) -> tuple[Receipt | None, str]:
+async def _apply_button(
+    node: Node, found: Referral, action: str, words: str
+) -> tuple[Receipt | None, str]:
     """Do what a button says: the last receipt, and the typed answer if that was not sent."""
-    receipt = await node.referrals.accept(found.id) if act == "accept" else None
-    if words and act in ("answer", *ENDS):
+    receipt = await node.referrals.accept(found.id) if action == "accept" else None
+    if words and action in ("answer", *ENDS):
         receipt = await node.referrals.return_result(found.id, _report(node, found, words))
         words = "" if receipt.verdict.applied else words
-    if act in ENDS and not words:
-        receipt = await node.referrals.close(found.id, reason=ENDS[act])
+    if action in ENDS and not words:
+        receipt = await node.referrals.close(found.id, reason=ENDS[action])
     return receipt, words
 
 

@@ -95,19 +95,19 @@ async def _plan(page: FormPage) -> None:
 
 async def _write(site: Site, surgery: bytes, form: Mapping[str, str]) -> list[str]:
     """What was pressed; why the ledger refuses it, if it does."""
-    theatre, act = site.node.surgery, form.get("act", "")
-    if act == "note":
+    theatre, action = site.node.surgery, form.get("act", "")
+    if action == "note":
         written: Any = await theatre.note(surgery, form.get("text", ""))
-    elif act == "implant":
+    elif action == "implant":
         scan, name, lot = (form.get(each, "") for each in ("scan", "implant", "lot"))
         is_in = form.get("is_in") == f"{scan}/{lot}"  # the tick holds for one label
         implanted = await theatre.implant(surgery, scan, name=name, lot=lot, happened=is_in)
         return list(implanted.warnings)
-    elif act in STEPS:
-        written = await theatre.event(surgery, act)
-    elif act in ("sign", "close"):
+    elif action in STEPS:
+        written = await theatre.event(surgery, action)
+    elif action in ("sign", "close"):
         outcome = form.get("outcome") or "done"
-        phase = _phase(await theatre.view(surgery)) if act == "sign" else None
+        phase = _phase(await theatre.view(surgery)) if action == "sign" else None
         roles = ROLES[phase] if phase else (TeamRole.SURGEON,)
         async with AsyncExitStack() as stack:
             people = [(await _signer(site, stack, form, role), role) for role in roles]

@@ -104,9 +104,9 @@ def _covers(typed: dict[str, str]) -> tuple[str, ...]:
 
 async def _pressed(page: FormPage) -> None:
     site, consult, typed = page.site, page.named("name"), page.typed
-    node, act = site.node, typed.get("act")
+    node, action = site.node, typed.get("act")
     card, pin = typed.pop("card", ""), typed.pop("pin", "")
-    if act == "consent":
+    if action == "consent":
         years = next((each for each in YEARS if str(each) == typed.get("years")), YEARS[0])
         await node.teaching.consent(
             consult,
@@ -114,11 +114,11 @@ async def _pressed(page: FormPage) -> None:
             pictures="pictures" in typed,
             until_ms=node.desk.now_ms() + years * YEAR_MS if years else 0,
         )
-    elif act == "revoke":
+    elif action == "revoke":
         await node.teaching.revoke(
             consult, card=await opened_card(node, card, pin) if card else None
         )
-    elif act == "publish":
+    elif action == "publish":
         text, covers = typed.get("text", "").replace("\r\n", "\n"), _covers(typed)
         numbers = [each for each in _ticked(typed, "picture") if each.isdecimal()]
         is_same = typed.get("shown") == " ".join(covers)

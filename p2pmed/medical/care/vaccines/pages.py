@@ -93,10 +93,10 @@ def add_vaccines(site: Site) -> None:
 
 
 async def _press(page: FormPage) -> web.StreamResponse | None:
-    if (act := ACTS.get(page.typed["act"])) is None:
+    if (action := BUTTONS.get(page.typed["act"])) is None:
         raise Invalid("nothing was chosen", hint="choose one of the answers")
     patient = page.named() if "handle" in page.request.match_info else b""
-    page.results["told"] = told = await act(page.node, patient, page.typed)
+    page.results["told"] = told = await action(page.node, patient, page.typed)
     return await _card(page, told.paper) if told.paper else None
 
 
@@ -288,7 +288,7 @@ async def _list(node: Node, patient: bytes, typed: Form) -> Told:
     return Told()
 
 
-ACTS: Final[Mapping[str, Callable[[Node, bytes, Form], Awaitable[Told]]]] = {
+BUTTONS: Final[Mapping[str, Callable[[Node, bytes, Form], Awaitable[Told]]]] = {
     "give": _give,
     "elsewhere": _elsewhere,
     "skip": _skip,

@@ -192,7 +192,7 @@ def _source(site: Site, typed: Typed) -> MovementEnd:
 
 async def _given(site: Site, request: web.Request) -> web.StreamResponse:
     typed = {**await typed_form(request), "elsewhere": ()}
-    act = one_of(typed, "act")
+    action = one_of(typed, "act")
     try:
         must_be_complete(typed)
         orders = site.node.medicines.read(_orders(site, typed))
@@ -202,9 +202,9 @@ async def _given(site: Site, request: web.Request) -> web.StreamResponse:
         if not orders:  # each was left out after its skin test
             return await show_orders_alone(site, request, {})
         is_shown = was_shown(await check_orders(site, request, typed), typed)
-        if act not in ("give", "happened", "save") or not is_shown:
+        if action not in ("give", "happened", "save") or not is_shown:
             return await show_orders_alone(site, request, typed)
-        answered = typed | {"seen": ("",)} | ({"happened": ("1",)} if act == "happened" else {})
+        answered = typed | {"seen": ("",)} | ({"happened": ("1",)} if action == "happened" else {})
         async with site.node.desk.turns.turn():  # it checks and writes, and is no operation
             given = await _hand_out(site, request, [e for each in orders for e in each], answered)
     except P2pmedError as error:

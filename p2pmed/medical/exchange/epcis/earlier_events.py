@@ -55,7 +55,7 @@ class EarlierEvents:
         if self._index.known(event_id, declared=True):
             return ()
         known = self._index.known(event_id, declared=False)
-        return [act for each in known for act in self._index.captured(each.n)[1]]
+        return [action for each in known for action in self._index.captured(each.n)[1]]
 
 
 def codes_of(events: Iterable[Event]) -> list[str]:

@@ -87,8 +87,8 @@ def _recorded(event: dict[str, Any] | None, entry: Entry) -> dict[str, Any] | No
 
 def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
     body, event, hlc = desk.body(entry), _read(desk, entry), entry.envelope.hlc
-    for act in body.acts if isinstance(body, Captured) else ():
-        yield "epcis_named", act, entry.author
+    for action in body.acts if isinstance(body, Captured) else ():
+        yield "epcis_named", action, entry.author
     if event is None:
         return
     if event["type"] == MASTER_DATA:

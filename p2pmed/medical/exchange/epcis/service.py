@@ -66,7 +66,7 @@ TOLD_MAX: Final = 50
 CODES_TOLD_MAX: Final = 50_000
 """``events`` lists no further event once it has listed so many codes."""
 A_SLICE: Final = 32
-ACTS_AT_ONCE_MAX: Final = 4_096
+STEPS_AT_ONCE_MAX: Final = 4_096
 """That a node writes together."""
 
 
@@ -192,7 +192,7 @@ class Epcis:
                 if _is_too_long(whole, raw := packed(whole)):
                     raise Fault.of("vocabularyList", "too long; say it in several documents")
                 bodies.append(Captured(event=raw))
-            if len(bodies) > ACTS_AT_ONCE_MAX:
+            if len(bodies) > STEPS_AT_ONCE_MAX:
                 raise Fault.of(
                     "eventList", "it moves too many packs at once", hint="send it in parts"
                 )
@@ -234,8 +234,8 @@ class Epcis:
         movements = await self._movements([events[at][0] for at in order], tally)
         bodies, kept = list[Body](), dict[int, Body]()
         async for at in self._desk.paced(order, A_SLICE):
-            (event, raw), acts = events[at], next(movements)
-            if len(acts) > ACTS_MAX:
+            (event, raw), operations = events[at], next(movements)
+            if len(operations) > ACTS_MAX:
                 raise Fault.of(
                     "eventList",
                     "{0} moves packs of more than {1} shipments or lots",
@@ -244,7 +244,7 @@ class Epcis:
                     hint="say it in several events",
                 )
             start = len(bodies)
-            bodies += acts
+            bodies += operations
             kept[at] = _naming(raw, start, len(bodies))
         return [*bodies, *chain.from_iterable(movements), *map(kept.__getitem__, sorted(kept))]
 

@@ -91,7 +91,7 @@ AGAIN_S: Final = "10"
 CHALLENGE: Final = 'Bearer, Basic realm="p2pmed"'
 WRITES_AS: Final = "import.fhir"
 """The operation under whose name applications' hooks see a FHIR write."""
-ACTS: Final = {
+WRITE_OPERATIONS: Final = {
     "Patient": "patient.register",
     "MedicationRequest": "prescription.issue",
     "MedicationDispense": "prescription.give",
@@ -288,7 +288,7 @@ class Server:
         if not asked.may_write:
             raise RestError(403, f"this token does not allow {FHIR_WRITE}")
         if path[0] != SUBSCRIPTION:
-            require(self._node.sessions, ACTS.get(path[0], "visits.record"))
+            require(self._node.sessions, WRITE_OPERATIONS.get(path[0], "visits.record"))
 
     def _route(
         self, method: str, kind: str, rest: list[str]

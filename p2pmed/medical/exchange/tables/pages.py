@@ -151,10 +151,10 @@ def add_tables(site: Site) -> None:
         forget()
 
     async def listed(request: web.Request) -> web.StreamResponse:
-        acts = [each[0] for each in site.node.tables.kinds().values()]
+        operations = [each[0] for each in site.node.tables.kinds().values()]
         missing = _unpublished(site)
-        acts.sort(key=lambda act: act.operation not in missing)
-        return site.show(request, "tables.html", acts=acts, missing=missing)
+        operations.sort(key=lambda action: action.operation not in missing)
+        return site.show(request, "tables.html", acts=operations, missing=missing)
 
     async def page(request: web.Request) -> web.StreamResponse:
         return await _shown(
@@ -162,7 +162,7 @@ def add_tables(site: Site) -> None:
         )
 
     async def pressed(request: web.Request) -> web.StreamResponse:
-        act, _, patient = _table(site, request)
+        action, _, patient = _table(site, request)
         if not request.content_type.startswith("multipart/"):
             raise Invalid("choose a file")
         sent = [each async for each in parts(request, TABLE_BYTES_MAX)]
@@ -171,18 +171,18 @@ def add_tables(site: Site) -> None:
         work = works.setdefault((site.node.sessions.person, request.path), _Work())
         if work.task is None or work.task.done():
             work.task = asyncio.create_task(
-                work.run(site.node.tables, act.operation, patient, typed, raw)
+                work.run(site.node.tables, action.operation, patient, typed, raw)
             )
         raise web.HTTPSeeOther(request.path)
 
     async def template(request: web.Request) -> web.StreamResponse:
-        (act, table, _), ending = _table(site, request), request.match_info["ending"]
+        (action, table, _), ending = _table(site, request), request.match_info["ending"]
         if ending not in TYPES or table.says.sheet is None:
             raise web.HTTPNotFound
         language, words = site.file_language(request), cast("ClinicLanguage", site.words(request))
         lines = table.says.sheet.filled_at(site.node.desk).template_lines(language, words.row_label)
         return await download(
-            lines, language, f"{act.function}-{act.name}", ending, is_template=True
+            lines, language, f"{action.function}-{action.name}", ending, is_template=True
         )
 
     site.node.sessions._at_lock.append(forget)
@@ -221,27 +221,29 @@ def _table(site: Site, request: web.Request) -> tuple[DeclaredOperation, Paramet
 
 
 async def _shown(site: Site, request: web.Request, work: _Work) -> web.StreamResponse:
-    act, table, patient = _table(site, request)
+    action, table, patient = _table(site, request)
     is_busy = bool(work.task and (await asyncio.wait([work.task], timeout=WAIT_S))[1])
-    kind, done = KINDS.get(act.operation), None if is_busy else work.done
+    kind, done = KINDS.get(action.operation), None if is_busy else work.done
     listed = table.says.sheet.loaded_by if table.says.sheet else kind
     told: dict[str, Any] = {"lines": done.told if done else (), "warnings": ()}
     page = await site.show_long(
         request,
         "table.html",
-        act=act,
+        act=action,
         work=work,
         busy=is_busy,
-        told=await outcome(site, act, done.answer) if done and done.answer else told,
+        told=await outcome(site, action, done.answer) if done and done.answer else told,
         person=await site.person(request, strip=True) if patient else None,
-        fields=[e for e in act.parameters if not (e.says.form or (kind and e.name in AS_CHOICES))],
+        fields=[
+            e for e in action.parameters if not (e.says.form or (kind and e.name in AS_CHOICES))
+        ],
         loads=[
             each for each in site.node.tables.loads(patient=patient).loads if each.kind == listed
         ],
         sheet=table.says.sheet,
         own=table.says.sheet.words(site.language(request)) if table.says.sheet else Vocabulary(),
         encodings=dict.fromkeys(filter(None, (*ENCODINGS, work.encoding))),
-        called=partial(called, act),
+        called=partial(called, action),
         endings=["xlsx", "csv"] if Extra.SHEETS.is_installed else ["csv"],
     )
     if is_busy:

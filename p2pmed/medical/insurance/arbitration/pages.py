@@ -189,10 +189,10 @@ class _Pages:
         raise web.HTTPSeeOther(request.path)
 
     async def _do(self, request: web.Request, form: Mapping[str, str], file: File) -> Any:
-        service, card, act = self.service, self.card(request), form.get("act", "")
+        service, card, action = self.service, self.card(request), form.get("act", "")
         said, amount = form.get("words", ""), form.get("amount", "")
         ticked = tuple(self.named(each[5:]) for each in form if each.startswith("tick "))
-        if act == "open":
+        if action == "open":
             about = {
                 e: self.named(request.query[e]) for e in ("claim", "surgery") if e in request.query
             }
@@ -206,16 +206,16 @@ class _Pages:
                 file=file,
                 card=card,
             )
-        if act == "offer" and not card:
+        if action == "offer" and not card:
             return await service.offer(form.get("name", ""))
-        if act in (CLAIM_SCOPE, OPERATION_SCOPE) and not card:
+        if action in (CLAIM_SCOPE, OPERATION_SCOPE) and not card:
             person, place = self.named(form.get("person", "")), own_place(self.node.desk)
             issuing = self.node.qualifications.issue(
-                person, role="arbiter", scopes=(act,), place=place
+                person, role="arbiter", scopes=(action,), place=place
             )
             return (await issuing).receipt
         name = self.named(request.match_info.get("dispute", ""))
-        match act:
+        match action:
             case "evidence":
                 only = "arbiters_only" in form
                 return await service.evidence(
@@ -224,13 +224,13 @@ class _Pages:
             case "appeal":
                 return await service.appeal(name, words=said, card=card)
             case "accept" | "withdraw" | "paid":
-                return await getattr(service, act)(name, card=card)
+                return await getattr(service, action)(name, card=card)
             case "seat" if not card:
                 return await service.seat(name, arbiters=ticked)
             case "close" if not card:
                 return await service.close(name)
             case "uphold" | "reject" if not card:
-                is_rejected, review = act == "reject", "review" in form
+                is_rejected, review = action == "reject", "review" in form
                 granted = "" if is_rejected else amount
                 return await service.vote(
                     name, reasons=said, amount=granted, reject=is_rejected, review=review

@@ -311,7 +311,7 @@ def _kind(
     return Kind(
         name=f"payments.{name}",
         body=body,
-        check=check or (lambda act, view: None),
+        check=check or (lambda action, view: None),
         apply=apply,
         ordered=False,
         everywhere=True,

@@ -586,7 +586,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         "Its lines and amounts are sealed; its subject is a name that the patient's keys give.",
         scope="claim",
         title="claim on an insurance",
-        check=lambda act, view: None,
+        check=lambda action, view: None,
         concerns=_OF_FAMILY,
         traits=(SealedFor.ADMITTED, Trait.READ_TO_LOOK_BACK),
     ),

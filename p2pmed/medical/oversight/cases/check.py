@@ -126,10 +126,10 @@ def judge(lines: Sequence[Line], network: bytes) -> list[Line]:
         kind = _QUALIFICATIONS.find(line.entry.kind, line.entry.envelope.kind_version)
         if kind is not None:
             if line.verdict == APPLIED:
-                act = _act(line, network)
-                if kind.check(act, view) is not None:
+                action = _transaction_context(line, network)
+                if kind.check(action, view) is not None:
                     raise CredentialError("a qualification that does not follow from the others")
-                kind.apply(act, view)
+                kind.apply(action, view)
             judged[line.entry.id] = line
         else:
             judged[line.entry.id] = replace(line, signers=_signers(line, view, network))
@@ -148,7 +148,7 @@ def _order(line: Line) -> tuple[bool, bytes, int, int, int, bytes]:
     )
 
 
-def _act(line: Line, network: bytes) -> Act[Any]:
+def _transaction_context(line: Line, network: bytes) -> Act[Any]:
     context = BlockContext(
         network=network,
         ledger=line.ledger,

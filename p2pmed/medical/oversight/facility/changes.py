@@ -65,8 +65,8 @@ def decision(node: FacilitiesContext, change: WaitingChange, *, agrees: bool) ->
 
 async def decide(node: FacilitiesContext, change: WaitingChange, *, agrees: bool) -> None:
     """Decide a change, and those that were one act with it."""
-    act = _act_of(node, change)
-    for each in [e for e in open_changes(node) if _act_of(node, e) == act]:
+    action = _context_of(node, change)
+    for each in [e for e in open_changes(node) if _context_of(node, e) == action]:
         row = CHANGES.get(node.state(), each.change)
         if row and (not agrees or may_agree(node.state(), row)):
             await node.submit_drafts([decision(node, each, agrees=agrees)])
@@ -79,7 +79,7 @@ def _body_of(node: FacilitiesContext, change: WaitingChange) -> Any:
     return node.body(entry) if (entry := node.find(change.change)) else None
 
 
-def _act_of(node: FacilitiesContext, change: WaitingChange) -> Hashable:
+def _context_of(node: FacilitiesContext, change: WaitingChange) -> Hashable:
     """A patient's no ends each grant to a place, and half of it would leave her record open."""
     place = _place_of(node, key) if (key := _ended_key(node, change)) else ""
     if not place:
@@ -112,10 +112,10 @@ async def described(
     node: FacilitiesContext, changes: Sequence[WaitingChange]
 ) -> tuple[WaitingChange, ...]:
     """One change of each act; for whoever decides them, the first with patients and entries."""
-    acts: dict[Hashable, WaitingChange] = {}
+    operations: dict[Hashable, WaitingChange] = {}
     for each in changes:
-        acts.setdefault(_act_of(node, each), each)
-    changes = [*acts.values()]
+        operations.setdefault(_context_of(node, each), each)
+    changes = [*operations.values()]
     if not changes or not node.desk.administers():
         return tuple(changes)
     first, people = list(changes[:DESCRIBED_MAX]), dict[bytes, bytes | None]()

@@ -320,7 +320,7 @@ def stopped_by_the_first(node: Records, holder: bytes, scopes: Iterable[str]) ->
     logs = node.desk.logs
     for log_key, end in logs.readable_ends():
         for entry in logs.entries(log_key, max(0, end - ENTRIES_MAX), end):
-            for person, scope in _acts(node.desk, entry, scopes_of):
+            for person, scope in _needed_scopes(node.desk, entry, scopes_of):
                 needed.setdefault(person, set()).add(scope)
                 seen_at[person] = entry.author
     given = frozenset(scopes)
@@ -346,7 +346,9 @@ def stopped_by_the_first(node: Records, holder: bytes, scopes: Iterable[str]) ->
     return sorted(found, key=lambda each: (each.place, each.name, each.holder))
 
 
-def _acts(desk: Desk, entry: Entry, scopes: Mapping[str, str]) -> Iterator[tuple[bytes, str]]:
+def _needed_scopes(
+    desk: Desk, entry: Entry, scopes: Mapping[str, str]
+) -> Iterator[tuple[bytes, str]]:
     """Who needs which scope, as ``entry`` shows."""
     if scope := scopes.get(entry.kind):
         yield entry.envelope.actor or entry.author, scope

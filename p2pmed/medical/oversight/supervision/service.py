@@ -180,8 +180,8 @@ class Supervision:
             if (entry := desk.find(key)) and since <= entry.envelope.hlc >> 16 < until
             if self._is_under(office, entry.author)
         )
-        for (actor, scope), acts in counts.most_common():
-            yield Unqualified(person=self._name(actor), scope=scope, acts=acts)
+        for (actor, scope), operations in counts.most_common():
+            yield Unqualified(person=self._name(actor), scope=scope, acts=operations)
 
     def _late_visits(self, period: str) -> Iterator[LateVisits]:
         reports, late = self._node.reports, ("visits", (), ("late",))

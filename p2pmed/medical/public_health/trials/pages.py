@@ -129,11 +129,11 @@ def _texts(form: Sent) -> dict[str, str]:
 
 async def _pressed(site: Site, form: Sent) -> ButtonResult:
     trials, typed, found = site.node.trials, form.texts, site.handles.patient
-    act, sites = typed.get("act"), tuple(typed.getall("site", ()))
-    if act == "check":
+    action, sites = typed.get("act"), tuple(typed.getall("site", ()))
+    if action == "check":
         checked = await trials.checked(_file(form, "file"))
         return ButtonResult(found=(checked, formatters.verdict(plain(checked))))
-    if act == "register":
+    if action == "register":
         registered = await trials.register(
             title=typed.get("title", ""),
             **_texts(form),
@@ -144,19 +144,19 @@ async def _pressed(site: Site, form: Sent) -> ButtonResult:
             holders=tuple(map(found, typed.getall("holder", ()))),
         )
         return button_result(registered)
-    if act == "forward":
+    if action == "forward":
         return button_result(await trials.forward(found(typed.get("report", ""))))
     trial = found(typed.get("trial", ""))
-    if act == "amend":
+    if action == "amend":
         reason = typed.get("reason", "")
         return button_result(await trials.amend(trial, reason, **_texts(form), sites=sites))
-    if act == "approve":
+    if action == "approve":
         return button_result(await trials.approve(trial, _number(typed.get("version", ""))))
-    if act == "reveal":
+    if action == "reveal":
         await trials.announce(raw := await trials.file(trial))
         return ButtonResult(found=raw)
-    if act in ("hold", "release"):
-        return button_result(await (trials.hold if act == "hold" else trials.release)(trial))
+    if action in ("hold", "release"):
+        return button_result(await (trials.hold if action == "hold" else trials.release)(trial))
     return ButtonResult()
 
 

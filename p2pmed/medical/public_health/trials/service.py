@@ -488,8 +488,8 @@ class Trials:
         erased = {name for name in names if is_erased(state, name)}
         return Board(row, steps, erased, rules.replaced_parties(state, row))
 
-    async def _mine(self, trial: bytes, act: str) -> Board:
-        if act not in trial_answers.may(self._desk, board := await self.board(trial)):
+    async def _mine(self, trial: bytes, action: str) -> Board:
+        if action not in trial_answers.may(self._desk, board := await self.board(trial)):
             raise Denied("in this trial, this device cannot do that now")
         return board
 

@@ -101,11 +101,11 @@ def add_medicines(site: Site) -> None:
 
 
 async def _press(page: FormPage) -> None:
-    act = ACTS.get(page.typed.setdefault("act", "check"), _check)
+    action = BUTTONS.get(page.typed.setdefault("act", "check"), _check)
     if handle := page.request.query.get("for"):
         patient = page.site.handles.patient(handle)
         await save_answers(page, patient)
-    page.results["told"] = await act(page.site, page.request, page.typed)
+    page.results["told"] = await action(page.site, page.request, page.typed)
 
 
 async def _person(site: Site, request: web.Request) -> OpenedPatient | None:
@@ -370,7 +370,7 @@ def _outcome(done: str, answer: Any) -> Told:
     return Told(done=done, lines=tuple(line for line in lines if line.startswith("CAREFUL")))
 
 
-ACTS: Final[Mapping[str, Callable[[Site, web.Request, Form], Awaitable[Told]]]] = {
+BUTTONS: Final[Mapping[str, Callable[[Site, web.Request, Form], Awaitable[Told]]]] = {
     "check": _check,
     "give": _give,
     "happened": _give,

@@ -12,7 +12,7 @@ from p2pmed.medical.supply.stockbook.formatters import stocked
 from p2pmed.medical.supply.stockbook.rules import EndKind
 from p2pmed.medical.supply.stockbook.table import stock_table
 from p2pmed.medical.supply.stockbook.usable import _without_deficits
-from p2pmed.node.functions import act_named, all_functions
+from p2pmed.node.functions import all_functions, operation_named
 
 GTIN, NAME = "09506000134352", "Quinine 300 mg tablet"
 
@@ -119,7 +119,7 @@ async def test_a_recall_of_an_unknown_lot_names_the_lots_in_stock(
         assert receipt.verdict.applied
         assert receipt.request_notes.no_match.endswith("no lot Z8 of this item. It has: Ab-12, Z9")
     answer = await ask(clinic, "medicines.recall", medicine=NAME, lot="Z7", reason="other")
-    _, operation = act_named("medicines.recall", all_functions())
+    _, operation = operation_named("medicines.recall", all_functions())
     for lines in (operation.lines(answer), told(operation, answer)[1]):
         assert lines[0] == "CAREFUL: the stock book has no lot Z7 of this item. It has: Ab-12, Z9"
 
