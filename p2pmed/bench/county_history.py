@@ -24,7 +24,7 @@ from p2pmed.bench.results import BenchResult
 from p2pmed.bench.size import SuiteSize
 from p2pmed.county.database import Database
 from p2pmed.county.history_keeping import LOOK_S as DROP_S
-from p2pmed.county.store_backups import CATALOGUE, SeatBackups, seat_of, store_of
+from p2pmed.county.store_backups import CATALOGUE, ServerBackups, seat_of, store_of
 from p2pmed.county.trial import Trial, trial
 from p2pmed.errors import ConfigError
 from p2pmed.identity.authority import Issuer
@@ -58,11 +58,11 @@ async def history_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchRes
     ):
         if county.store is None:
             raise ConfigError(county.no_store)
-        [seat] = county.seats
-        await seat.stop()
-        settings = read_home(seat.home, HomeFile.CONFIG)
-        write_home(seat.home, HomeFile.CONFIG, b"window_days = 0\n" + settings)
-        manifest, _ = open_manifest(read_home(seat.home, HomeFile.MANIFEST))
+        [validator] = county.seats
+        await validator.stop()
+        settings = read_home(validator.home, HomeFile.CONFIG)
+        write_home(validator.home, HomeFile.CONFIG, b"window_days = 0\n" + settings)
+        manifest, _ = open_manifest(read_home(validator.home, HomeFile.MANIFEST))
         each, day = size.history // size.villages, max(size.history // size.villages // 10, 2 * RUN)
         parts = (each, day, 9 * each - day, day)
         bundles = make_history(practice_issuer(manifest.name), county.folder, size.villages, parts)
@@ -122,10 +122,14 @@ async def _take_in(
     county: Trial, database: Database, bundles: list[Path], blocks: int, villages: int
 ) -> dict[str, float]:
     """Start the seat, let it take in and drop, stop it, back it up, and measure."""
-    [seat], [gateway] = county.seats, county.gateways
-    store, folder, file = store_of(seat.home), seat_of(seat.home), seat.home / DATABASE
+    [validator], [gateway] = county.seats, county.gateways
+    store, folder, file = (
+        store_of(validator.home),
+        seat_of(validator.home),
+        validator.home / DATABASE,
+    )
     before = store.sizes(folder)
-    await seat.start()
+    await validator.start()
     start, paths = time.monotonic(), iter(bundles)
     query = "SELECT transactions, (SELECT sum(anchored) FROM county.villages) FROM county.progress"
     [(first, _)] = await database.rows(query)
@@ -137,11 +141,11 @@ async def _take_in(
     while dropped != (now := count_dropped(file)["entries"]) or count - now > staying:
         dropped = now
         await asyncio.sleep(DROP_S + 1)
-    pages = int(Path(f"/proc/{seat.pid}/statm").read_text(encoding="ascii").split()[1])  # noqa: ASYNC240
-    await seat.stop()
-    await asyncio.to_thread(rotation.add, SeatBackups(store, seat.home))
+    pages = int(Path(f"/proc/{validator.pid}/statm").read_text(encoding="ascii").split()[1])  # noqa: ASYNC240
+    await validator.stop()
+    await asyncio.to_thread(rotation.add, ServerBackups(store, validator.home))
     room, there = measure(file), store.sizes(folder)
-    listed = (seat.home / CATALOGUE).stat().st_size
+    listed = (validator.home / CATALOGUE).stat().st_size
     [(kept,)] = await database.rows("SELECT pg_database_size(current_database())")
     parts = {name: room.spaces.get(space, (0, 0))[1] for name, space in KEPT.items()}
     rows = sum(size for _, size in room.spaces.values())

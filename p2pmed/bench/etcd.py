@@ -16,11 +16,11 @@ async def etcd_rate(folder: Path, seconds: float, in_flight: int) -> float:
     import aetcd
 
     urls = [f"http://127.0.0.1:{port}" for port in free_ports(2 * NODES)]
-    cluster = ",".join(f"{seat}={url}" for seat, url in enumerate(urls[NODES:]))
+    cluster = ",".join(f"{validator}={url}" for validator, url in enumerate(urls[NODES:]))
     async with AsyncExitStack() as stack:
-        for seat, (own, peer) in enumerate(zip(urls[:NODES], urls[NODES:], strict=True)):
+        for validator, (own, peer) in enumerate(zip(urls[:NODES], urls[NODES:], strict=True)):
             words = (
-                *("etcd", f"--name={seat}", f"--data-dir={folder}/etcd-{seat}"),
+                *("etcd", f"--name={validator}", f"--data-dir={folder}/etcd-{validator}"),
                 *(f"--listen-client-urls={own}", f"--advertise-client-urls={own}"),
                 *(f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"),
                 f"--initial-cluster={cluster}",

@@ -57,7 +57,7 @@ async def _cluster(folder: Path, *, synced: bool) -> AsyncIterator[list[Process]
     addresses = [f"127.0.0.1:{port}" for port in free_ports(NODES)]
     common = {"addresses": addresses, "folder": str(folder), "synced": synced}
     processes = await gather_all(
-        start("p2pmed.bench.peer", {"seat": seat, **common}) for seat in range(NODES)
+        start("p2pmed.bench.peer", {"seat": validator, **common}) for validator in range(NODES)
     )
     try:
         yield sorted(processes, key=lambda each: not each.ready["leads"])
@@ -151,10 +151,12 @@ def _sync_appends() -> None:
     FileJournal.add = add
 
 
-class _Seat:
+class _PeerNode:
     """One node of the peer: the commands of our ``Tally``."""
 
-    def __init__(self, seat: int, addresses: list[str], folder: str, synced: bool) -> None:
+    def __init__(
+        self, validator_index: int, addresses: list[str], folder: str, synced: bool
+    ) -> None:
         from pysyncobj import SyncObj, SyncObjConf, replicated
 
         class Log(SyncObj):  # type: ignore[misc]
@@ -173,13 +175,13 @@ class _Seat:
         if synced:
             _sync_appends()
         conf = SyncObjConf(
-            journalFile=str(Path(folder) / f"journal-{seat}"),
+            journalFile=str(Path(folder) / f"journal-{validator_index}"),
             appendEntriesUseBatch=not synced,
             autoTick=not synced,
             connectionRetryTime=0.2,
         )
-        others = addresses[:seat] + addresses[seat + 1 :]
-        self.log = Log(addresses[seat], others, conf)
+        others = addresses[:validator_index] + addresses[validator_index + 1 :]
+        self.log = Log(addresses[validator_index], others, conf)
         if synced:
             threading.Thread(target=self._tick, daemon=True).start()
         end = time.monotonic() + READY_S
@@ -234,12 +236,12 @@ class _Seat:
 def main() -> None:
     """One node, until standard input ends."""
     logging.disable()  # under load it complains of each append that is sent again
-    seat = _Seat(**json.loads(sys.stdin.readline()))
-    leader = seat.log._getLeader()
-    print(json.dumps({"leads": leader == seat.log.selfNode}), flush=True)
+    validator = _PeerNode(**json.loads(sys.stdin.readline()))
+    leader = validator.log._getLeader()
+    print(json.dumps({"leads": leader == validator.log.selfNode}), flush=True)
     for line in sys.stdin:
         question = json.loads(line)
-        print(json.dumps(getattr(seat, question.pop("do"))(**question)), flush=True)
+        print(json.dumps(getattr(validator, question.pop("do"))(**question)), flush=True)
 
 
 if __name__ == "__main__":

@@ -172,27 +172,29 @@ async def _mesh(folder: Path, engine: str, nodes: int) -> AsyncIterator[list[Pro
     """The processes of a new network, once each is a validator."""
     await in_thread(folder.mkdir)
     common = {"invitation": await in_thread(invite, folder / "0"), "engine": engine, "seats": nodes}
-    seats: list[Process] = []
+    validators: list[Process] = []
     try:
         for number in range(nodes):
-            peers = [f"127.0.0.1:{each.ready['port']}" for each in seats]
+            peers = [f"127.0.0.1:{each.ready['port']}" for each in validators]
             own = {"home": str(folder / str(number)), "peers": peers}
-            seats.append(await start(__name__, common | own))
-        await asyncio.gather(*(each.ask("seated", seats=nodes) for each in seats))
-        yield seats
+            validators.append(await start(__name__, common | own))
+        await asyncio.gather(*(each.ask("seated", seats=nodes) for each in validators))
+        yield validators
     finally:
-        await asyncio.gather(*(each.end() for each in seats))
+        await asyncio.gather(*(each.end() for each in validators))
 
 
 async def _called(
     folder: Path, size: SuiteSize, engine: str, nodes: int
 ) -> tuple[list[float], dict[str, list[dict[str, Any]]]]:
     """The times of lone calls at the founder, and everybody's answer under load."""
-    async with _mesh(folder, engine, nodes) as seats:
-        alone = await seats[0].ask("call", seconds=size.load_s / 2, clients=1)
+    async with _mesh(folder, engine, nodes) as validators:
+        alone = await validators[0].ask("call", seconds=size.load_s / 2, clients=1)
         load, works = {"seconds": size.load_s, "clients": size.clients * size.batch}, {}
         for work, name in WORKS.items():
-            works[name] = await asyncio.gather(*(e.ask("call", work=work, **load) for e in seats))
+            works[name] = await asyncio.gather(
+                *(e.ask("call", work=work, **load) for e in validators)
+            )
         return alone["times"], works
 
 
@@ -202,9 +204,9 @@ async def machine_round(folder: Path, size: SuiteSize) -> dict[str, float]:
     Each of the three workloads makes ``size.calls`` calls.
     """
     in_flight = PEER_NODES * size.clients * size.batch
-    async with _mesh(folder / "nodes", "raft", PEER_NODES) as seats:
-        alone, lone_s = await _lone_calls(seats, size.load_s / 4)
-        loads = {work: await _loaded(seats, work, size.calls, in_flight) for work in ROWS}
+    async with _mesh(folder / "nodes", "raft", PEER_NODES) as validators:
+        alone, lone_s = await _lone_calls(validators, size.load_s / 4)
+        loads = {work: await _loaded(validators, work, size.calls, in_flight) for work in ROWS}
     return {work: load["rate"] for work, load in loads.items()} | {
         "time": loads["store"]["time"],
         "written": loads["store"]["written"],
@@ -218,22 +220,24 @@ async def machine_round(folder: Path, size: SuiteSize) -> dict[str, float]:
 async def saturated_round(folder: Path, size: SuiteSize) -> dict[str, float]:
     """The rate and processor time of three new Raft nodes with ``SATURATED`` calls in flight."""
     found: dict[str, float] = {}
-    async with _mesh(folder / "nodes", "raft", PEER_NODES) as seats:
+    async with _mesh(folder / "nodes", "raft", PEER_NODES) as validators:
         for work in SATURATED_WORKS:
-            done = await _loaded(seats, work, size.calls, SATURATED)
+            done = await _loaded(validators, work, size.calls, SATURATED)
             found |= {f"saturated {work}": done["rate"], f"saturated {work} time": done["time"]}
     return found
 
 
-async def _loaded(seats: list[Process], work: str, calls: int, in_flight: int) -> dict[str, float]:
+async def _loaded(
+    validators: list[Process], work: str, calls: int, in_flight: int
+) -> dict[str, float]:
     """A load that the nodes share; ``time`` (µs) and ``written`` (kB) are of all, for a call."""
-    share = {"calls": math.ceil(calls / len(seats)), "clients": in_flight // len(seats)}
-    made = share["calls"] * len(seats)
-    before = [await each.ask("counters") for each in seats]
+    share = {"calls": math.ceil(calls / len(validators)), "clients": in_flight // len(validators)}
+    made = share["calls"] * len(validators)
+    before = [await each.ask("counters") for each in validators]
     done = await asyncio.gather(
-        *(each.ask("load", work=work, seat=at, **share) for at, each in enumerate(seats))
+        *(each.ask("load", work=work, seat=at, **share) for at, each in enumerate(validators))
     )
-    after = [await each.ask("counters") for each in seats]
+    after = [await each.ask("counters") for each in validators]
     cpu_s, written = (
         sum(each[name] for each in after) - sum(each[name] for each in before)
         for name in ("cpu_s", "written")
@@ -247,17 +251,19 @@ async def _loaded(seats: list[Process], work: str, calls: int, in_flight: int) -
     }
 
 
-async def _lone_calls(seats: list[Process], seconds: float) -> tuple[list[float], float]:
+async def _lone_calls(validators: list[Process], seconds: float) -> tuple[list[float], float]:
     """The waits of lone calls at each node in turn, and all nodes' processor time for them."""
-    before = [await each.ask("counters") for each in seats]
-    done = [await each.ask("call", seconds=seconds, clients=1) for each in seats]
-    after = [await each.ask("counters") for each in seats]
+    before = [await each.ask("counters") for each in validators]
+    done = [await each.ask("call", seconds=seconds, clients=1) for each in validators]
+    after = [await each.ask("counters") for each in validators]
     used = sum(each["cpu_s"] for each in after) - sum(each["cpu_s"] for each in before)
     return [wait for each in done for wait in each["times"]], used
 
 
-async def _load(node: Node, work: str, seat: int, calls: int, clients: int) -> dict[str, Any]:
-    tally, numbers = node.machine(Tally), count(seat, PEER_NODES)
+async def _load(
+    node: Node, work: str, validator_index: int, calls: int, clients: int
+) -> dict[str, Any]:
+    tally, numbers = node.machine(Tally), count(validator_index, PEER_NODES)
     command = tally.append if work == "count" else tally.put
     done = await keep_calling(
         lambda _, value: command(key_of(work, next(numbers)), value), math.inf, clients, calls
@@ -273,10 +279,10 @@ async def _counters(node: Node) -> dict[str, Any]:
     return {"term": term, "cpu_s": time.process_time(), "written": _io("write_bytes")}
 
 
-async def _seated(node: Node, seats: int) -> dict[str, Any]:
+async def _wait_for_validators(node: Node, validator_count: int) -> dict[str, Any]:
     """Wait until the ledger has so many seats, and has made a call final."""
-    async with asyncio.timeout(WAIT_S + NODE_S * seats):
-        while not (home := node.inner.core.home) or len(home.epoch.validators) < seats:  # noqa: ASYNC110
+    async with asyncio.timeout(WAIT_S + NODE_S * validator_count):
+        while not (home := node.inner.core.home) or len(home.epoch.validators) < validator_count:  # noqa: ASYNC110
             await asyncio.sleep(LOOK_S)
         return await _call(node, seconds=0, clients=1)
 
@@ -292,7 +298,7 @@ async def _call(node: Node, seconds: float, clients: int, work: str = "count") -
 
 
 _QUESTIONS: Final[dict[str, Any]] = {
-    "seated": _seated,
+    "seated": _wait_for_validators,
     "call": _call,
     "load": _load,
     "counters": _counters,

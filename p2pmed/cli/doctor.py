@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.cli.doctor_county import check_database, check_seats, check_store
+from p2pmed.cli.doctor_county import check_county_servers, check_database, check_store
 from p2pmed.cli.doctor_peers import (
     FAIL,
     OK,
@@ -318,4 +318,4 @@ CHECKS: Final[tuple[Callable[[Patient], Iterator[Line]], ...]] = (
     check_peers,
 )
 """In this order; each knows what those before it found."""
-OF_GATEWAYS: Final = (_home, _keystore, _credential, check_database, check_seats)
+OF_GATEWAYS: Final = (_home, _keystore, _credential, check_database, check_county_servers)

@@ -106,13 +106,13 @@ async def _count_rows(sql: Sql) -> bool:
     return True
 
 
-def check_seats(patient: Patient) -> Iterator[Line]:
+def check_county_servers(patient: Patient) -> Iterator[Line]:
     """Whether each seat serves this gateway: asked as ``/health`` asks, if the keys are open."""
     Extra.POSTGRES.require()
-    from p2pmed.county.gateway import try_seats
+    from p2pmed.county.gateway import try_servers
     from p2pmed.county.relay import NO_RELAYS, UNREACHABLE
 
-    found = run_async(try_seats(patient.home, patient.keys, patient.config))
+    found = run_async(try_servers(patient.home, patient.keys, patient.config))
     level = FAIL if all(found.values()) else WARN
     if not found:
         yield Line("seats", FAIL, "none is named", "put their addresses into the setting `peers`")
@@ -172,19 +172,21 @@ def check_store(patient: Patient) -> Iterator[Line]:
     if (home / OWED).exists():
         do = "let the seat run: it replaces them as soon as it has made a whole one"
         yield Line("store", WARN, "its backups still hold what was erased", do)
-    store, began = seats.store_of(home, patience_s=PATIENCE_S), time.monotonic()
+    store, began = servers.store_of(home, patience_s=PATIENCE_S), time.monotonic()
     store.folders("seats")
     if (took_s := time.monotonic() - began) > SLOW_S:
         do = "look at the server's load, and the way to it"
         yield Line("store", WARN, f"it is slow: a question took {took_s:.1f} s", do)
-    others = [e for e in seats.seats_in(store) if f"seats/{e['device']}" != seats.seat_of(home)]
-    if seats.probe(store, home):
-        yield Line("store", FAIL, *seats.VERSIONS)
+    others = [
+        e for e in servers.servers_in(store) if f"seats/{e['device']}" != servers.seat_of(home)
+    ]
+    if servers.probe(store, home):
+        yield Line("store", FAIL, *servers.VERSIONS)
     elif days := store.access.versions_days:
         says = f"what is erased stays in old versions for {days} days; their expiry was not checked"
         yield Line("store", OK, says)
-    seat, before = seats.seat_of(home), marks_in(home)[0]
-    there = files_in(store, seat)
+    server, before = servers.seat_of(home), marks_in(home)[0]
+    there = files_in(store, server)
     stored, gone, missed = marks_in(home)
     lost = sum(file in stored and file not in there for file in before)
     parts = (home / FOLDER).glob(f"{NAMED}{PART}")
@@ -194,11 +196,11 @@ def check_store(patient: Patient) -> Iterator[Line]:
         says = f"it has lost {all_lost} attachments and damaged {rotten}"
         do = "look at its disks and expiry rules; the seat asks other nodes for them"
         yield Line("store", FAIL, says, f"{do}. To give them up, delete stored/*.lost")
-    if pieces := seats.lost_history(store, home):
+    if pieces := servers.lost_history(store, home):
         says = f"it has lost {len(pieces)} pieces of old records"
         yield Line("store", FAIL, says, "restart the seat: it makes them again from the database")
-    yield from _check_backups(store, seat)
-    yield from _check_months(patient, store, [seat, *(f"seats/{e['device']}" for e in others)])
+    yield from _check_backups(store, server)
+    yield from _check_months(patient, store, [server, *(f"seats/{e['device']}" for e in others)])
     here = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
     waiting = sum(file not in stored for file in here)
     counts = f"{len(stored) - lost} there, {waiting} to upload, {len(gone)} to delete"
@@ -211,10 +213,10 @@ def check_store(patient: Patient) -> Iterator[Line]:
             yield Line("store", WARN, says, do)
 
 
-def _check_backups(store: Store, seat: str) -> Iterator[Line]:
+def _check_backups(store: Store, server: str) -> Iterator[Line]:
     from p2pmed.county.store_backups import backups_of, damaged_among
 
-    if not (backups := backups_of(store, seat)):
+    if not (backups := backups_of(store, server)):
         do = "a running seat makes one at its start, and within an hour of a loss"
         yield Line("store", WARN, "it has no backup of this seat", do)
         return
@@ -230,7 +232,7 @@ def _check_backups(store: Store, seat: str) -> Iterator[Line]:
         yield Line("store", OK, "the newest backup is too large to read now; the seat reads it")
 
 
-def _check_months(patient: Patient, store: Store, seats: list[str]) -> Iterator[Line]:
+def _check_months(patient: Patient, store: Store, servers: list[str]) -> Iterator[Line]:
     from p2pmed.county.store_backups import damaged_among, damaged_months, months_in
 
     months = months_in(store)
@@ -247,7 +249,7 @@ def _check_months(patient: Patient, store: Store, seats: list[str]) -> Iterator[
 
     async def look() -> list[str]:
         async with Database(patient.config.database) as database:
-            return await lost_months(database, store, seats, PATIENCE_S)
+            return await lost_months(database, store, servers, PATIENCE_S)
 
     try:
         lost = run_async(look())

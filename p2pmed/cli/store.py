@@ -100,7 +100,7 @@ def _disconnect(parsed: argparse.Namespace) -> int:
 def _list(parsed: argparse.Namespace) -> int:
     """Show the seats in a store with their backups, and its months."""
     store = _store(parsed)
-    from p2pmed.county.store_backups import months_in, seats_in
+    from p2pmed.county.store_backups import months_in, servers_in
 
     def lines(answer: Mapping[str, Any]) -> list[str]:
         rows = [(e["home"], e["device"], " ".join(e["backups"])) for e in answer["seats"]]
@@ -108,17 +108,19 @@ def _list(parsed: argparse.Namespace) -> int:
         return [*columns([("home", "device", "backups"), *rows], empty=""), *months]
 
     return print_answer(
-        parsed, {"seats": seats_in(store), "months": [*months_in(store)]}, lines=lines
+        parsed, {"seats": servers_in(store), "months": [*months_in(store)]}, lines=lines
     )
 
 
 def _restore(parsed: argparse.Namespace) -> int:
     """Make a seat's home from its newest backup in a store; its attachments stay there."""
     store = _store(parsed)
-    from p2pmed.county.store_backups import find_seat, restore
+    from p2pmed.county.store_backups import find_server, restore
 
-    seat = find_seat(store, parsed.seat)
-    answer = restore(store, seat, parsed.folder, older=parsed.older, end_tokens=parsed.end_tokens)
+    validator = find_server(store, parsed.seat)
+    answer = restore(
+        store, validator, parsed.folder, older=parsed.older, end_tokens=parsed.end_tokens
+    )
     print_answer(parsed, answer, lines=lambda it: [f"backup of {it['made']}", *restore_lines(it)])
     return ask_what_ended(parsed, answer)
 
@@ -126,12 +128,12 @@ def _restore(parsed: argparse.Namespace) -> int:
 def _forget(parsed: argparse.Namespace) -> int:
     """Delete the backups and attachments of a seat that will never run again."""
     store = _store(parsed)
-    from p2pmed.county.store_backups import find_seat, forget, refuse_if_alive
+    from p2pmed.county.store_backups import find_server, forget, refuse_if_alive
 
-    seat = find_seat(store, parsed.seat)
+    validator = find_server(store, parsed.seat)
     if not parsed.force:
-        refuse_if_alive(store, seat)
+        refuse_if_alive(store, validator)
     told = ["It can never be restored, and attachments that no other node holds are lost."]
     if not confirmed(parsed, told, "Delete it?"):
         return 1
-    return print_answer(parsed, {"deleted": forget(store, seat)})
+    return print_answer(parsed, {"deleted": forget(store, validator)})

@@ -106,11 +106,11 @@ class Bodies(Protocol):
     def is_spread(self, block: Block) -> bool:
         """Whether a quorum has stored them, so that any member may take ``block`` unchecked."""
 
-    def is_held(self, block: Block, seat: int) -> bool:
-        """Whether ``seat`` said that it has stored them."""
+    def is_held(self, block: Block, validator_index: int) -> bool:
+        """Whether ``validator_index`` said that it has stored them."""
 
-    def takes_offers(self, seat: int) -> bool:
-        """Whether the program in ``seat`` knows ``Offer``."""
+    def takes_offers(self, validator_index: int) -> bool:
+        """Whether the program in ``validator_index`` knows ``Offer``."""
 
     def is_large(self, block: Block) -> bool:
         """Whether they are so many that a step should execute no further block."""

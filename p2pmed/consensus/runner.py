@@ -94,8 +94,9 @@ class EngineHost(Protocol[_StepT_contra, _ReaderT_contra]):
     def store_records(self, records: Sequence[Record]) -> None:
         """Stage the consensus engine's persistent state for the next commit."""
 
-    def send(self, step: _StepT_contra, seat: int | None, message: bytes) -> None:
-        """Send a consensus message to validator number ``seat``; to all others if ``None``."""
+    def send(self, step: _StepT_contra, validator_index: int | None, message: bytes) -> None:
+        """Send a consensus message to validator number ``validator_index``; to all others if
+        ``None``."""
 
     def observe(self, step: _StepT_contra, notice: EngineNotice) -> None:
         """React to an event that the consensus engine reports, such as that it lacks blocks."""

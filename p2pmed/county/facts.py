@@ -109,12 +109,12 @@ class Facts:
         return chain.state.stored, chain.height, hash_bytes(chain.state_root + height + names)
 
     def _is_ours(
-        self, round_number: UUID, seat: bytes | None, height: int | None, mark: bytes
+        self, round_number: UUID, server: bytes | None, height: int | None, mark: bytes
     ) -> bool:
         """Whether this seat has something to write, and no other is at it."""
         now = self._now()
         assert now is not None
-        if seat in (None, self._node.key):
+        if server in (None, self._node.key):
             if (
                 mark == now[2] and round_number != self._lease_id
             ):  # after a start: nothing need be compared

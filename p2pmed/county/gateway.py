@@ -83,7 +83,7 @@ BUNDLE_BYTES_MAX: Final = 1024**3
 ANSWER_BYTES_MAX: Final = 1024 * 1024
 
 
-class NoSeat(StorageError):
+class NoCountyServer(StorageError):
     """No seat can take this now; trying again later loses nothing."""
 
 
@@ -112,13 +112,14 @@ class Gateway:
         self.manifest, self.network = open_manifest(read_home(home, HomeFile.MANIFEST))
         self.key, self.config, self.database = keys.node_id, config, database
         self._session = session
-        self._seats, self._party = _seats_of(config), _party_of(home, keys)
+        self._servers, self._party = _servers_of(config), _party_of(home, keys)
         self._opener, self._registry = self._party.opener, Registry(KINDS)
         self._villages: dict[bytes, _Village] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        self._calls = {seat: asyncio.Semaphore(CALLS_MAX) for seat in self._seats}
+        self._calls = {server: asyncio.Semaphore(CALLS_MAX) for server in self._servers}
         self.tokens = TokenChecks(
-            partial(wire.call, self._party, session, seat, wire.Tokens()) for seat in self._seats
+            partial(wire.call, self._party, session, server, wire.Tokens())
+            for server in self._servers
         )
         self.links = Links(
             network_id=self.network,
@@ -218,7 +219,8 @@ class Gateway:
     async def take_bundle(self, chunks: AsyncIterable[bytes]) -> dict[str, Any]:
         """Take in a bundle; the answer of ``bundle import``, once database and seat have it.
 
-        Raises ``DatabaseError`` or ``NoSeat`` (send it again), or ``ConfigError`` (too large).
+        Raises ``DatabaseError`` or ``NoCountyServer`` (send it again), or ``ConfigError`` (too
+        large).
         """
         reader, size = BundleReader(self.network), 0
         try:
@@ -238,10 +240,10 @@ class Gateway:
                 while len(raw) < ANSWER_BYTES_MAX and (piece := await relay.receive()) != wire.LAST:
                     raw += piece[1:]
         except Ended:
-            raise NoSeat("the seat went away", hint="send it again") from None
+            raise NoCountyServer("the seat went away", hint="send it again") from None
         told = msgspec.json.decode(raw, type=dict[str, Any])
         if "error" in told:
-            raise NoSeat(told["error"], hint=told["hint"])
+            raise NoCountyServer(told["error"], hint=told["hint"])
         return told
 
     # --- the database -------------------------------------------------------------------------
@@ -283,15 +285,15 @@ class Gateway:
     @asynccontextmanager
     async def _relay(self, purpose: wire.Purpose, name: bytes) -> AsyncIterator[Relay]:
         """A relay to the first seat that agrees; all gateways try them in one order for a name."""
-        seats = sorted(self._seats, key=lambda seat: hash_bytes(name + seat.encode()))
+        servers = sorted(self._servers, key=lambda server: hash_bytes(name + server.encode()))
         reason = ""
         async with AsyncExitStack() as stack:
-            for number, seat in enumerate(seats * TRIES):
-                if number and number % len(seats) == 0:
+            for number, server in enumerate(servers * TRIES):
+                if number and number % len(servers) == 0:
                     await asyncio.sleep(AGAIN_S)
                 try:
-                    async with self._calls[seat]:
-                        calling = wire.call(self._party, self._session, seat, purpose)
+                    async with self._calls[server]:
+                        calling = wire.call(self._party, self._session, server, purpose)
                         relay = await stack.enter_async_context(calling)
                 except Ended as error:
                     reason = str(error)
@@ -300,31 +302,36 @@ class Gateway:
                     continue
                 yield relay
                 return
-        raise NoSeat(say("no seat takes it: {0}", reason), hint="run `p2pmed doctor` at the seats")
+        raise NoCountyServer(
+            say("no seat takes it: {0}", reason), hint="run `p2pmed doctor` at the seats"
+        )
 
-    async def reach_seats(self) -> dict[str, str]:
+    async def reach_servers(self) -> dict[str, str]:
         """Why each seat cannot be reached, by its address; empty for those that can."""
 
-        async def reach(seat: str) -> str:
-            async with self._calls[seat]:
-                return await wire.probe(self._party, self._session, seat)
+        async def reach(server: str) -> str:
+            async with self._calls[server]:
+                return await wire.probe(self._party, self._session, server)
 
-        return dict(zip(self._seats, await asyncio.gather(*map(reach, self._seats)), strict=True))
+        return dict(
+            zip(self._servers, await asyncio.gather(*map(reach, self._servers)), strict=True)
+        )
 
 
-async def try_seats(home: Path, keys: DeviceKeys | None, config: Config) -> dict[str, str]:
-    """As ``Gateway.reach_seats``, for ``doctor``; without keys, whether they serve any gateway."""
-    party, seats = None if keys is None else _party_of(home, keys), _seats_of(config)
+async def try_servers(home: Path, keys: DeviceKeys | None, config: Config) -> dict[str, str]:
+    """As ``Gateway.reach_servers``, for ``doctor``; without keys, whether they serve any
+    gateway."""
+    party, servers = None if keys is None else _party_of(home, keys), _servers_of(config)
     async with aiohttp.ClientSession(middlewares=(no_redirect,)) as session:
-        reasons = await asyncio.gather(*(wire.probe(party, session, seat) for seat in seats))
-    return dict(zip(seats, reasons, strict=True))
+        reasons = await asyncio.gather(*(wire.probe(party, session, server) for server in servers))
+    return dict(zip(servers, reasons, strict=True))
 
 
 def _visit_of(up: LinkUp) -> wire.Visit:
     return wire.Visit(up.peer, up.chain, up.address[:64], up.version)
 
 
-def _seats_of(config: Config) -> list[str]:
+def _servers_of(config: Config) -> list[str]:
     return [format_address(*parse_address(at, default_port=DEFAULT_PORT)) for at in config.peers]
 
 

@@ -97,11 +97,11 @@ class _Due(NamedTuple):
 class HistoryKeeper:
     """The tasks for a seat's history. Each returns the seconds until it is due again."""
 
-    def __init__(self, node: Node, database: Database, seat: str) -> None:
+    def __init__(self, node: Node, database: Database, server: str) -> None:
         disk = node.inner.world.disk
         assert isinstance(disk, SqliteDisk)
         assert isinstance(disk.copies, Copies)
-        self._node, self._database, self._folder = node, database, f"{seat}/history"
+        self._node, self._database, self._folder = node, database, f"{server}/history"
         self._disk, self._near, self._copies = disk, disk.near, disk.copies
         self._copies.wait_s = WAIT_S
         registry = node.inner.core.registry

@@ -64,19 +64,19 @@ ANSWER_S: Final = 20.0
 async def keep_database(node: Node, home: Path, database: Database) -> None:
     """Feed the database and serve gateways until cancelled."""
     async with database:
-        seat = Seat(node, home, database)
+        server = CountyServer(node, home, database)
         news, links = node.inner.news, node.inner.shell.links
-        news.stored = (*news.stored, seat.feeder.heard)
-        links.relaying = seat.serve
+        news.stored = (*news.stored, server.feeder.heard)
+        links.relaying = server.serve
         database.on_trouble = partial(_report, node)
         try:
             async with asyncio.TaskGroup() as tasks:
-                tasks.create_task(seat.feeder.run())
-                tasks.create_task(seat.keep_views())
-                tasks.create_task(seat.keep_tokens())
+                tasks.create_task(server.feeder.run())
+                tasks.create_task(server.keep_views())
+                tasks.create_task(server.keep_tokens())
         finally:
             links.relaying = None
-            for relay in seat.relays:
+            for relay in server.relays:
                 relay.close("closing")
 
 
@@ -124,7 +124,7 @@ class _Way:
                     self._held_bytes -= len(self._held.popleft())
 
 
-class Seat:
+class CountyServer:
     """The work of one node for the database and the gateways."""
 
     def __init__(self, node: Node, home: Path, database: Database) -> None:

@@ -32,7 +32,7 @@ from p2pmed.app.web.problems import problem, refused
 from p2pmed.app.web.server import HEADERS
 from p2pmed.county import schema
 from p2pmed.county.database import UNCONFIRMED, Database, DatabaseError, waits_for_standby
-from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoSeat, too_large
+from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoCountyServer, too_large
 from p2pmed.county.queries import ROWS_MAX, VIEWS, read_view
 from p2pmed.county.tokens import Unconfirmed
 from p2pmed.errors import ConfigError, Denied, P2pmedError, traceback_places
@@ -72,7 +72,7 @@ class _Server:
             return await handler(request)
         except P2pmedError as error:
             answer = refused(error)
-            if isinstance(error, DatabaseError | NoSeat | Unconfirmed | _NoToken):
+            if isinstance(error, DatabaseError | NoCountyServer | Unconfirmed | _NoToken):
                 answer = problem(
                     401 if isinstance(error, _NoToken) else 503, str(error), error.hint
                 )
@@ -128,8 +128,8 @@ class _Server:
     async def health(self, request: web.Request) -> web.StreamResponse:
         await self._must_commit()
         await self._database.run(partial(schema.examine, network=self._gateway.network))
-        if all((await self._gateway.reach_seats()).values()):
-            raise NoSeat("no seat answers", hint="run `p2pmed doctor` here")
+        if all((await self._gateway.reach_servers()).values()):
+            raise NoCountyServer("no seat answers", hint="run `p2pmed doctor` here")
         answer: dict[str, Any] = {"ok": True, "channels": len(self._gateway.links.peers)}
         if trouble := self._gateway.database.trouble:
             # Not 503: only a write ends it, and a proxy would then send none.

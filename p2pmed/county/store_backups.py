@@ -96,22 +96,22 @@ _BY_ENTRY: Final = f"""SELECT {_COLUMNS},
 """Public rows, each with what precedes an id at its key's end, and the place of that entry."""
 
 
-class SeatBackups:
+class ServerBackups:
     """A home's folder in a store, as a ``rotation.Target``."""
 
     def __init__(self, store: Store, home: Path) -> None:
-        self.home, self._store, self._seat = home, store, seat_of(home)
-        self._pieces = f"{self._seat}/pieces"
+        self.home, self._store, self._server = home, store, seat_of(home)
+        self._pieces = f"{self._server}/pieces"
         self._catalogue = partial(catalogue, store, home / CATALOGUE)
 
     def backups(self) -> list[Backup]:
-        return backups_of(self._store, self._seat)
+        return backups_of(self._store, self._server)
 
     def write(self, planned: Backup) -> Backup:
         with _scratch(self.home / SCRATCH) as file:
             copied = copy_home(self.home, file, force=True, for_store=True)
             made = planned._replace(damaged=not lacks_nothing(copied))
-            name = f"{self._seat}/backups/{made.made_ms}-{made.erasures}{made.ending}"
+            name = f"{self._server}/backups/{made.made_ms}-{made.erasures}{made.ending}"
             with self._catalogue() as known:
                 rows = partial(_rows, file)
                 pieces = known.upload(self._pieces, rows, planned.erasures, self._in_all())
@@ -268,13 +268,13 @@ def connect(home: Path, file: Path) -> dict[str, Any]:
 
     Raises ``ConfigError`` or ``StoreError``; the home is then unchanged.
     """
-    access, seat = read_access(file), seat_of(home)
+    access, server = read_access(file), seat_of(home)
     if is_new := not access.key:
         access = msgspec.structs.replace(access, key=secrets.token_hex(32))
     store = Store(access)
-    seats_in(store)  # refuses another key than theirs
+    servers_in(store)  # refuses another key than theirs
     _refuse_to_abandon(home, store)
-    if store.only_adds and store.sizes(f"{seat}/backups"):
+    if store.only_adds and store.sizes(f"{server}/backups"):
         raise ConfigError(
             "backups at `url` could never be erased",
             hint="move the objects seats/*/backups/* to `keys_url`",
@@ -283,10 +283,10 @@ def connect(home: Path, file: Path) -> dict[str, Any]:
         replace_file(file, access.text())  # before anything is encrypted with it
     if probe(store, home):
         raise ConfigError(VERSIONS[0], hint=VERSIONS[1])
-    store.keys.delete(f"{seat}/name")  # credentials that may not delete could never erase
+    store.keys.delete(f"{server}/name")  # credentials that may not delete could never erase
     probe(store, home)
     _name_store(home, store)
-    return {"store": access.url, "device": seat.removeprefix("seats/"), "new_key": is_new}
+    return {"store": access.url, "device": server.removeprefix("seats/"), "new_key": is_new}
 
 
 def _refuse_to_abandon(home: Path, store: Store) -> None:
@@ -341,14 +341,14 @@ def _name_store(home: Path, store: Store) -> None:
     write_home(home, HomeFile.CONFIG, with_setting(read_home(home, HomeFile.CONFIG), "store", FILE))
 
 
-def _name_of(store: Store, seat: str, backups: list[Backup]) -> str:
+def _name_of(store: Store, server: str, backups: list[Backup]) -> str:
     """Empty if it is lost. Raises ``Unreadable`` if neither it nor a backup's beginning opens."""
     fault = None
-    for name in (f"{seat}/name", *(each.name for each in reversed(backups))):
+    for name in (f"{server}/name", *(each.name for each in reversed(backups))):
         try:
             with suppress(NoSuchObject):
                 first = next(store.keys.opened(name))
-                return first.decode(errors="replace") if name == f"{seat}/name" else ""
+                return first.decode(errors="replace") if name == f"{server}/name" else ""
         except Unreadable as error:
             fault = fault or error
     if fault is not None:
@@ -356,9 +356,9 @@ def _name_of(store: Store, seat: str, backups: list[Backup]) -> str:
     return ""
 
 
-def backups_of(store: Store, seat: str) -> list[Backup]:
+def backups_of(store: Store, server: str) -> list[Backup]:
     """A seat's backups, the newest last."""
-    folder = f"{seat}/backups"
+    folder = f"{server}/backups"
     return sorted(
         Backup(
             int(found["number"] or 0),
@@ -385,7 +385,7 @@ def damaged_among(
     return damaged, unread
 
 
-def seats_in(store: Store) -> list[dict[str, Any]]:
+def servers_in(store: Store) -> list[dict[str, Any]]:
     """Each seat that has something in the store, with the times of its backups.
 
     Raises ``Unreadable`` if the key opens nothing; one seat's damage does not hide the others.
@@ -421,9 +421,9 @@ def damaged_months(months: Iterable[str]) -> StoreError:
     )
 
 
-def find_seat(store: Store, text: str) -> str:
+def find_server(store: Store, text: str) -> str:
     """The folder of the seat with this home's name or device. Raises ``ConfigError``."""
-    found = [each["device"] for each in seats_in(store) if text in (each["device"], each["home"])]
+    found = [each["device"] for each in servers_in(store) if text in (each["device"], each["home"])]
     if len(found) != 1:
         raise ConfigError(
             say("{0} seats in the store are called {1}", len(found), text),
@@ -433,7 +433,7 @@ def find_seat(store: Store, text: str) -> str:
 
 
 def restore(
-    store: Store, seat: str, home: Path, *, older: int = 0, end_tokens: bool = False
+    store: Store, server: str, home: Path, *, older: int = 0, end_tokens: bool = False
 ) -> dict[str, Any]:
     """Make the new folder ``home`` from a seat's newest backup, or from one ``older`` by so many.
 
@@ -441,7 +441,7 @@ def restore(
     """
     if home.exists() or not home.absolute().parent.is_dir():
         raise ConfigError(say("{0} cannot be made", home), hint="name a new folder")
-    if len(backups := backups_of(store, seat)) <= older:
+    if len(backups := backups_of(store, server)) <= older:
         raise StoreError("the store has no such backup", hint="see `p2pmed store list`")
     backup = backups[-1 - older]
     work = home.absolute().with_name(f".restoring-{home.name}")
@@ -465,9 +465,9 @@ def restore(
     return answer | {"file": backup.name, "made": backup.made, "damaged_rows": damaged}
 
 
-def refuse_if_alive(store: Store, seat: str) -> None:
+def refuse_if_alive(store: Store, server: str) -> None:
     """Raises ``ConfigError`` for a seat that backed up lately, and so may still run."""
-    newest = max(backups_of(store, seat), default=None)
+    newest = max(backups_of(store, server), default=None)
     if newest is not None and time.time() - newest.made_ms / 1_000 < ALIVE_S:
         raise ConfigError(
             say("this seat may still run: it backed up at {0}", newest.made),
@@ -475,9 +475,9 @@ def refuse_if_alive(store: Store, seat: str) -> None:
         )
 
 
-def forget(store: Store, seat: str) -> int:
+def forget(store: Store, server: str) -> int:
     """Delete all that a seat has in the bucket of keys, its name last; how many objects."""
-    names = sorted(store.keys.sizes(seat), key=lambda name: (name == "name", name))
+    names = sorted(store.keys.sizes(server), key=lambda name: (name == "name", name))
     for name in names:
-        store.keys.delete(f"{seat}/{name}")
+        store.keys.delete(f"{server}/{name}")
     return len(names)

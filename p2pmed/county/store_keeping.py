@@ -30,7 +30,7 @@ from p2pmed.app.backup.rotation import Backup, is_fresh, renew
 from p2pmed.app.backup.salvage import salvage
 from p2pmed.county.store_backups import (
     SCRATCH,
-    SeatBackups,
+    ServerBackups,
     backups_of,
     damaged_among,
     damaged_months,
@@ -137,7 +137,7 @@ class Keeper:
     def __init__(self, node: Node, home: Path) -> None:
         assert isinstance(node.desk.shelf, StoreShelf)
         self.shelf, self._desk, self._home = node.desk.shelf, node.desk, home
-        self._node, self._backups = node, SeatBackups(self.shelf.store, home)
+        self._node, self._backups = node, ServerBackups(self.shelf.store, home)
         self._damaged: list[tuple[Space, bytes]] = []
         """Damaged entries that no backup had."""
         self.salvaged = asyncio.Event()

@@ -113,11 +113,11 @@ async def archive(
 
 
 async def lost_months(
-    database: Database, store: Store, seats: Container[str], patience_s: float
+    database: Database, store: Store, servers: Container[str], patience_s: float
 ) -> list[str]:
     """The archived months that ``store`` should have, and lacks; such as ``2026-05``.
 
-    It should have those that went to its address, or from one of ``seats``: another seat may have
+    It should have those that went to its address, or from one of ``servers``: another seat may have
     another server. Raises ``DatabaseError`` or ``StoreError``.
     """
     query = "SELECT month, archived FROM p2pmed.month WHERE dropped AND archived IS NOT NULL"
@@ -125,8 +125,9 @@ async def lost_months(
     there = await in_thread(store.sizes, "months")
     return [
         f"{month // 100}-{month % 100:02}"
-        for month, (name, url, seat) in sorted(rows)
-        if (url == store.access.url or seat in seats) and name.removeprefix("months/") not in there
+        for month, (name, url, server) in sorted(rows)
+        if (url == store.access.url or server in servers)
+        and name.removeprefix("months/") not in there
     ]
 
 

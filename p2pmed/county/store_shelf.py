@@ -75,10 +75,10 @@ def marks_in(home: Path) -> tuple[ByName[int], ByName[None], ByName[None]]:
     return stored, gone, lost
 
 
-def files_in(store: Store, seat: str) -> ByName[int]:
+def files_in(store: Store, server: str) -> ByName[int]:
     """The files that a store has of a seat, with their sizes. Raises ``StoreError``."""
     there = sizes_in(Scratch(), b"s")
-    for name, stored in store.each_size(f"{seat}/files"):
+    for name, stored in store.each_size(f"{server}/files"):
         if _NAME.fullmatch(name) and (size := size_of_stored(stored)):
             there[bytes.fromhex(name)] = size
     return there
@@ -87,9 +87,9 @@ def files_in(store: Store, seat: str) -> ByName[int]:
 class StoreShelf(Shelf):
     """The attachments of ``home``, in the folder ``seat`` of a store and cached on the disk."""
 
-    def __init__(self, home: Path, store: Store, seat: str, cache_bytes: int) -> None:
+    def __init__(self, home: Path, store: Store, server: str, cache_bytes: int) -> None:
         super().__init__(home / FOLDER)
-        self.store, self.seat = store, seat
+        self.store, self.seat = store, server
         self._reader = Store(store.access, patience_s=READ_S)
         self._marks, self._cache_bytes = home / MARKS, cache_bytes
         self._lock = threading.RLock()

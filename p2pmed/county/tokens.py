@@ -68,17 +68,17 @@ def _rows(node: Node) -> list[tuple[Any, ...]]:
 
 async def write_tokens(node: Node, sql: Sql) -> None:
     """Make the database's copy equal to this seat's tokens, and delete those of revoked seats."""
-    seat = node.key
+    server = node.key
     await schema.check(sql, node.network, county_line(node))
     # The tokens are read under the lock, so that an older list never replaces a newer one.
-    await sql.execute("SELECT pg_advisory_xact_lock(%s)", (int.from_bytes(seat[:7]),))
-    there = sorted(await fetch_rows(sql, _OWN, (RENEW_S, seat)))
+    await sql.execute("SELECT pg_advisory_xact_lock(%s)", (int.from_bytes(server[:7]),))
+    there = sorted(await fetch_rows(sql, _OWN, (RENEW_S, server)))
     if there != (rows := _rows(node)):
-        await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (seat,))
-        added = [(digest, seat, may, until_ms) for digest, may, until_ms, _ in rows]
+        await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (server,))
+        added = [(digest, server, may, until_ms) for digest, may, until_ms, _ in rows]
         await sql.cursor().executemany(_ADD, added)
     for (other,) in await fetch_rows(sql, "SELECT DISTINCT seat FROM p2pmed.token"):
-        if other != seat and node.inner.core.trust.is_revoked(other):
+        if other != server and node.inner.core.trust.is_revoked(other):
             await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (other,))
 
 
@@ -101,12 +101,12 @@ async def answer_gateway(node: Node, relay: Relay) -> None:
     await relay.send(wire.AGREED)
     while True:
         asked = await relay.receive()
-        seat, digest = asked[:KEY_BYTES], asked[KEY_BYTES:]
-        if seat == node.key:
+        server, digest = asked[:KEY_BYTES], asked[KEY_BYTES:]
+        if server == node.key:
             holds = node.has_medicine and node.tokens.holds(digest.hex())
             await relay.send(HOLDS if holds else OVER)
         else:
-            await relay.send(OVER if node.inner.core.trust.is_revoked(seat) else UNKNOWN)
+            await relay.send(OVER if node.inner.core.trust.is_revoked(server) else UNKNOWN)
 
 
 # --- at a gateway -------------------------------------------------------------------------------
@@ -175,9 +175,9 @@ class TokenChecks:
         digest = sha256(secret.encode("utf-8", "replace")).digest()
         if not (rows := await database.rows(_FIND, (LEASE_S, digest.hex()))):
             return None
-        seat, may, is_current = rows[0]
-        for line in sorted(self._lines, key=lambda each: each.seat != seat):
-            if (answer := await line.ask(seat + digest)) != UNKNOWN:
+        server, may, is_current = rows[0]
+        for line in sorted(self._lines, key=lambda each: each.seat != server):
+            if (answer := await line.ask(server + digest)) != UNKNOWN:
                 return list(may) if answer == HOLDS else None
         if not is_current:
             raise Unconfirmed(

@@ -196,11 +196,11 @@ async def _add_store(running: Trial, stack: AsyncExitStack) -> None:
         running.no_store = f"It has no store, because {error}: {error.hint}"
         return
     running.store = await stack.enter_async_context(local_store(running.folder / "store"))
-    for seat in running.seats:
-        await asyncio.to_thread(connect, seat.home, running.store.file)
+    for server in running.seats:
+        await asyncio.to_thread(connect, server.home, running.store.file)
 
 
-def _make(folder: Path, seats: int, gateways: int, villages: int) -> Path:
+def _make(folder: Path, servers: int, gateways: int, villages: int) -> Path:
     """Enrol all homes in a practice network of their own, unless that is done."""
     folder = folder.absolute()
     if (folder / MARK).exists():
@@ -213,17 +213,17 @@ def _make(folder: Path, seats: int, gateways: int, villages: int) -> Path:
         for kind in ("seat", "gateway", "village"):  # left by a start that was interrupted
             for home in folder.glob(f"{kind}-*"):
                 shutil.rmtree(home)
-        _enrol_all(folder, seats, gateways, villages)
+        _enrol_all(folder, servers, gateways, villages)
         (folder / UNFINISHED).rename(folder / MARK)
     return folder
 
 
-def _enrol_all(folder: Path, seats: int, gateways: int, villages: int) -> None:
+def _enrol_all(folder: Path, servers: int, gateways: int, villages: int) -> None:
     replace_file(folder / "passphrase", PASSPHRASE.encode())
-    network, ports = f"trial county {secrets.token_hex(4)}", _free_ports(2 * (seats + gateways))
+    network, ports = f"trial county {secrets.token_hex(4)}", _free_ports(2 * (servers + gateways))
     at = {
         kind: [next(ports) for _ in range(n)]
-        for kind, n in (("seat", seats), ("gateway", gateways))
+        for kind, n in (("seat", servers), ("gateway", gateways))
     }
 
     def enrol(name: str, roles: list[str], place: str, peers: list[int], **more: Any) -> None:

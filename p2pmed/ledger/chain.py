@@ -450,7 +450,11 @@ class Chain:
         Under BFT a proposer may leave calls unrun once every validator has lost a view: calls that
         no quorum can reproduce must not hold up other transactions (``spec/machines.md``, 5).
         """
-        header, seats, is_raft = block.header, grounds[1].validators, self.genesis.engine == "raft"
+        header, validators, is_raft = (
+            block.header,
+            grounds[1].validators,
+            self.genesis.engine == "raft",
+        )
 
         def execute(replay: Replay) -> Executed | BlockCheck:
             return self._execute(block, body, *grounds, Effects(given, is_binding=is_raft), replay)
@@ -468,7 +472,7 @@ class Chain:
             again = self._execute(block, body, *grounds, omitting)
             if isinstance(again, Executed) and again.body == body:
                 if self.disagreed != header.height:
-                    self.omitted_by = seats[header.proposer].node
+                    self.omitted_by = validators[header.proposer].node
                 if self._may_omit(header.view - header.parent_view, grounds[1]):
                     return again
         if not self.omitted_by:

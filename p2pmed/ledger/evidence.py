@@ -157,12 +157,12 @@ def check_evidence(
     genesis = evidence.genesis
     if genesis is None or genesis.network != evidence.network:
         raise CredentialError("evidence without the genesis of its ledger and network")
-    seats = _trusted(evidence, genesis, epoch, verify)
+    validators = _trusted(evidence, genesis, epoch, verify)
     if evidence.kind in (EQUIVOCATION, NULLIFY_AND_FINALIZE):
-        return _votes(evidence, seats, verify)
+        return _votes(evidence, validators, verify)
     if evidence.kind == ATTESTATIONS:
-        return _attestations(evidence, seats, genesis.engine, verify)
-    return _ledger_fork(evidence, seats, genesis.engine, verify)
+        return _attestations(evidence, validators, genesis.engine, verify)
+    return _ledger_fork(evidence, validators, genesis.engine, verify)
 
 
 def _trusted(
@@ -220,15 +220,15 @@ def _ledger_fork(evidence: Evidence, epoch: Epoch, engine: str, verify: VerifySi
             raise CredentialError("a branch of another ledger or epoch")
         check_proof(header, above, branch.votes, epoch, verify=verify)
     height = _parting(*branches)
-    seats: tuple[int, ...] = ()
+    validators: tuple[int, ...] = ()
     if engine == "raft":
         _no_links(evidence)
         signed = [frozenset(check_statement(b.votes, epoch, verify=verify)) for b in branches]
-        seats = tuple(sorted(signed[0] & signed[1]))
+        validators = tuple(sorted(signed[0] & signed[1]))
     else:
         statements = (*(branch.votes for branch in branches), *evidence.links)
-        seats = accused(statements, epoch, verify=verify)
-    return _case(evidence, epoch, seats, height=height)
+        validators = accused(statements, epoch, verify=verify)
+    return _case(evidence, epoch, validators, height=height)
 
 
 def _branches(evidence: Evidence) -> tuple[Branch, Branch]:
@@ -277,13 +277,13 @@ def _log_fork(evidence: Evidence, verify: VerifySignature) -> Case:
 
 
 def _case(
-    evidence: Evidence, epoch: Epoch, seats: Sequence[int], *, height: int | None = None
+    evidence: Evidence, epoch: Epoch, validators: Sequence[int], *, height: int | None = None
 ) -> Case:
-    if not seats and evidence.kind != LEDGER_FORK:
+    if not validators and evidence.kind != LEDGER_FORK:
         raise CredentialError("evidence that names nobody")
     return Case(
         kind=evidence.kind,
-        guilty=tuple(epoch.validators[seat].node for seat in seats),
+        guilty=tuple(epoch.validators[validator].node for validator in validators),
         ledger=epoch.ledger,
         epoch=epoch,
         place=digest("evidence", cbor.encode(["epoch", epoch.ledger, epoch.number])),

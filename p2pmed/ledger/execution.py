@@ -212,7 +212,9 @@ class Executor:
 
     # --- time -----------------------------------------------------------------------------
 
-    def _block_time(self, layer: Layer, epoch: Epoch, seat: int, clock: int, parent_ms: int) -> int:
+    def _block_time(
+        self, layer: Layer, epoch: Epoch, validator_index: int, clock: int, parent_ms: int
+    ) -> int:
         """Median of the seats' newest readings, above the parent's time.
 
         A seat that has not proposed yet reads as the genesis: among few readings one faulty seat
@@ -220,7 +222,7 @@ class Executor:
         not the stale ones of leaders before it. But a clock may be wrong and time never goes back,
         so it runs ahead of the newest reading of any other seat by a day at most.
         """
-        proposer = epoch.validators[seat].node
+        proposer = epoch.validators[validator_index].node
         layer.put(_CLOCK + proposer, clock.to_bytes(8, "big", signed=True))
         nodes = [validator.node for validator in epoch.validators]
         if self._genesis.engine == "raft":

@@ -108,8 +108,8 @@ def check_founding(founding: Founding, *, network: bytes, open_chain: OpenChain)
         genesis.check()
     except REQUEST_ERRORS as error:
         raise CredentialError(f"a genesis that cannot be: {error}") from None
-    seats = len(genesis.validators)
-    if len(founding.signatures) != seats or len(founding.chains) != seats:
+    validators = len(genesis.validators)
+    if len(founding.signatures) != validators or len(founding.chains) != validators:
         raise CredentialError("a founding that not every founder has signed")
     rows = zip(genesis.validators, founding.signatures, founding.chains, strict=True)
     for validator, signature, chain in rows:

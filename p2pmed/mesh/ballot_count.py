@@ -18,13 +18,13 @@ def approvals(
     return counts
 
 
-def one_step(seated: list[bytes], winners: list[bytes], *, most: int) -> list[bytes]:
+def one_step(validators: list[bytes], winners: list[bytes], *, most: int) -> list[bytes]:
     """Raft goes from one set of seats to another one seat at a time.
 
     A seat is given before one is taken, as long as there are less than ``most``.
     """
-    new = [device for device in winners if device not in seated]
-    lost = [device for device in sorted(seated) if device not in winners]
-    if new and (not lost or (len(seated) <= len(winners) and len(seated) < most)):
-        return [*seated, new[0]]
-    return [device for device in seated if not lost or device != lost[0]]
+    new = [device for device in winners if device not in validators]
+    lost = [device for device in sorted(validators) if device not in winners]
+    if new and (not lost or (len(validators) <= len(winners) and len(validators) < most)):
+        return [*validators, new[0]]
+    return [device for device in validators if not lost or device != lost[0]]

@@ -261,8 +261,10 @@ def _is_of_this_village(take: Entry, state: Readable, context: BlockContext) -> 
     """Whether a take's author is at a validator's place. A neighbour's overrules no revocation."""
     if (epoch := epoch_of(state)) is None or (author := member(state, take.author)) is None:
         return take.envelope.ledger == context.ledger
-    seats = (member(state, each.node) for each in epoch.validators)
-    return any(seat is not None and seat.place == author.place for seat in seats)
+    validators = (member(state, each.node) for each in epoch.validators)
+    return any(
+        validator is not None and validator.place == author.place for validator in validators
+    )
 
 
 def check_in_copy_log(act: Act[Any], view: View) -> Checked:

@@ -163,13 +163,15 @@ def anchored_height(view: Readable, ledger: bytes) -> int:
 
 def closing_epoch(epoch: Epoch, into: bytes) -> Epoch:
     """The epoch that ends a ledger: its one seat names the ledger that takes it in."""
-    seat = Validator(node=into, vote_key=_NOBODY)
-    return Epoch(ledger=epoch.ledger, number=epoch.number + 1, liars=0, validators=(seat,))
+    validator = Validator(node=into, vote_key=_NOBODY)
+    return Epoch(ledger=epoch.ledger, number=epoch.number + 1, liars=0, validators=(validator,))
 
 
 def closed_into(epoch: Epoch | None) -> bytes:
     """The ledger that takes in the one whose next epoch this is; empty if that one goes on."""
-    closes = epoch is not None and [seat.vote_key for seat in epoch.validators] == [_NOBODY]
+    closes = epoch is not None and [validator.vote_key for validator in epoch.validators] == [
+        _NOBODY
+    ]
     return epoch.validators[0].node if epoch is not None and closes else b""
 
 
@@ -238,7 +240,7 @@ def is_witnessed(entry: Entry, height: int, state: Readable, villages: Villages)
         return False
     ledger = entry.envelope.ledger
     epoch = villages.epoch_at(ledger, height)
-    if sum(is_revoked(state, seat.node) for seat in epoch.validators) >= epoch.quorum:
+    if sum(is_revoked(state, validator.node) for validator in epoch.validators) >= epoch.quorum:
         return False
     revocations = revocations_of(state, entry.author)
     return not any(villages.ordered_below(ledger, each, height + 1) for each in revocations)

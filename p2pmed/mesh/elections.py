@@ -1,12 +1,12 @@
 """Elections: the mesh's members say by signed ballots who of them shall have a seat.
 
-Theory of operation. More seats than ``SEATS_DEFAULT`` cost each block more than they add, so that a
-mesh with more members chooses. The ledger's time is cut into *periods*, and a member has one ballot
-in each: its newest counts until the period ends, or the next one where people decide, who do not
-write all on one day. ``mesh.elect`` counts them: the most approved are seated, who has a seat goes
-before who has none, further ties go by device key, and nothing is decided by less than a majority
-of the members. In Raft it moves one seat towards the result; the ballots stand, so that it may be
-said again in the next epoch.
+Theory of operation. More seats than ``VALIDATORS_DEFAULT`` cost each block more than they add, so
+that a mesh with more members chooses. The ledger's time is cut into *periods*, and a member has one
+ballot in each: its newest counts until the period ends, or the next one where people decide, who do
+not write all on one day. ``mesh.elect`` counts them: the most approved are seated, who has a seat
+goes before who has none, further ties go by device key, and nothing is decided by less than a
+majority of the members. In Raft it moves one seat towards the result; the ballots stand, so that it
+may be said again in the next epoch.
 
 Ballots write themselves. At the first block of a period each device of a crowded mesh approves
 those who take part: who voted in this period or in the last one. So a ballot is also its author's
@@ -51,14 +51,14 @@ from p2pmed.mesh.seats import (
     is_barred,
     keys_ahead,
     nodes_of,
-    refused_seat,
+    refused_validator,
     seal_with,
     speaks_for_others,
 )
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 
-SEATS_DEFAULT: Final = 13
+VALIDATORS_DEFAULT: Final = 13
 """Seats that an election fills: more cost every block more than they add."""
 PERIOD_MS: Final = 30 * 86_400_000
 """How long ballots stand. A clinic that is cut off for weeks, as in the rains, loses nothing by it;
@@ -122,14 +122,14 @@ def _is_member(view: Readable, epoch: Epoch, device: bytes) -> bool:
     return willing and not is_barred(view, device)
 
 
-def _seats(epoch: Epoch) -> int:
+def _wanted_validators(epoch: Epoch) -> int:
     """Seats that a mesh fills by itself: those that people gave it, if they are more."""
-    return max(SEATS_DEFAULT, len(epoch.validators))
+    return max(VALIDATORS_DEFAULT, len(epoch.validators))
 
 
 def is_crowded(view: Readable, epoch: Epoch) -> bool:
     """Whether there are more members than seats, so that they elect."""
-    return len(members(view, epoch)) > _seats(epoch)
+    return len(members(view, epoch)) > _wanted_validators(epoch)
 
 
 def _voted(view: Readable, device: bytes, period: int, *, by_ms: int = PERIOD_MS) -> bool:
@@ -144,9 +144,9 @@ def _taking_part(view: Readable, epoch: Epoch, period: int) -> list[bytes]:
 
     Who is away is missed only after an election for which the others left at least half a period.
     """
-    everybody, seated, last = members(view, epoch), nodes_of(epoch), period - 1
-    early = sum(_voted(view, device, last, by_ms=PERIOD_MS // 2) for device in seated)
-    if 2 * early <= len(seated) or not is_crowded(view, epoch):
+    everybody, validators, last = members(view, epoch), nodes_of(epoch), period - 1
+    early = sum(_voted(view, device, last, by_ms=PERIOD_MS // 2) for device in validators)
+    if 2 * early <= len(validators) or not is_crowded(view, epoch):
         return everybody
     return [d for d in everybody if _voted(view, d, last) or _voted(view, d, period)]
 
@@ -182,22 +182,22 @@ def ballot_due(view: Readable, epoch: Epoch, device: bytes, time_ms: int) -> Mes
     here = _taking_part(view, epoch, period)
     able = [d for d in members(view, epoch) if keys_ahead(view, d) or _stays(epoch, d, here)]
     able.sort(key=lambda each: (each not in here, epoch.index_of(each) is None, each))
-    return MeshBallot(epoch=epoch.number, approve=tuple(sorted(able[: _seats(epoch)])))
+    return MeshBallot(epoch=epoch.number, approve=tuple(sorted(able[: _wanted_validators(epoch)])))
 
 
 def _foreseen(
     view: Readable, epoch: Epoch, time_ms: int
 ) -> tuple[MeshElect | None, Epoch | Rejection | None]:
     """The count that a crowded mesh asks for, if enough have voted, and what it would bring."""
-    seats = _seats(epoch)
-    winners = tally(view, epoch, seats, time_ms) if is_crowded(view, epoch) else None
+    validators = _wanted_validators(epoch)
+    winners = tally(view, epoch, validators, time_ms) if is_crowded(view, epoch) else None
     if winners is None:
         return None, None
     most, before = (len(winners) - 1) // 3, (len(epoch.validators) - 1) // 3
     liars = most if epoch.liars == before else min(epoch.liars, most)
     if engine_of(view) == "raft":
         liars = 0
-    body = MeshElect(epoch=epoch.number, seats=seats, liars=liars)
+    body = MeshElect(epoch=epoch.number, seats=validators, liars=liars)
     return body, outcome(view, epoch, body, time_ms, count=lambda *_: winners)
 
 
@@ -215,8 +215,8 @@ def is_held_up(view: Readable, epoch: Epoch, time_ms: int) -> bool:
 # --- how it is counted ----------------------------------------------------------------------
 
 
-def tally(view: Readable, epoch: Epoch, seats: int, time_ms: int) -> list[bytes] | None:
-    """Who wins ``seats`` seats, most approved first.
+def tally(view: Readable, epoch: Epoch, validator_count: int, time_ms: int) -> list[bytes] | None:
+    """Who wins ``validator_count`` seats, most approved first.
 
     ``None``: less than a majority of the members has a ballot that counts.
     """
@@ -230,16 +230,16 @@ def tally(view: Readable, epoch: Epoch, seats: int, time_ms: int) -> list[bytes]
     counts = approvals(_electors(view, epoch, period), ballots)
     if counts is None:
         return None
-    seated, here = nodes_of(epoch), _taking_part(view, epoch, period)
+    validators, here = nodes_of(epoch), _taking_part(view, epoch, period)
 
     def may_win(device: bytes) -> bool:
-        if device in seated:
+        if device in validators:
             return _stays(epoch, device, here) or bool(keys_ahead(view, device))
         shown = device in ballots or not crowded  # else who is gone would get a seat
-        return shown and bool(keys_ahead(view, device)) and refused_seat(view, device) is None
+        return shown and bool(keys_ahead(view, device)) and refused_validator(view, device) is None
 
-    ranked = sorted(counts, key=lambda each: (-counts[each], each not in seated, each))
-    return list(islice(filter(may_win, ranked), seats))
+    ranked = sorted(counts, key=lambda each: (-counts[each], each not in validators, each))
+    return list(islice(filter(may_win, ranked), validator_count))
 
 
 Tally = Callable[[Readable, Epoch, int, int], list[bytes] | None]
@@ -260,7 +260,7 @@ def outcome(
     if engine_of(view) == "raft":
         if body.liars:
             return Rejection.SEATS_ONE_AT_A_TIME
-        winners = one_step(nodes_of(epoch), winners, most=SEATS_DEFAULT)
+        winners = one_step(nodes_of(epoch), winners, most=VALIDATORS_DEFAULT)
     if sorted(winners) == sorted(nodes_of(epoch)) and body.liars == epoch.liars:
         return Rejection.SEATS_IMPOSSIBLE
     return following_epoch(view, epoch, winners, body.liars)

@@ -51,17 +51,17 @@ def waits_of(
 
     ``lost`` are the seats that are known to be revoked: without a quorum no block can say so.
     """
-    seated = nodes_of(epoch)
-    voices = sum(node in here and not is_barred(view, node) for node in seated)
+    validators = nodes_of(epoch)
+    voices = sum(node in here and not is_barred(view, node) for node in validators)
     if voices < epoch.quorum:
-        yield _without_quorum(epoch.quorum, voices, len(seated) - len(lost))
+        yield _without_quorum(epoch.quorum, voices, len(validators) - len(lost))
     for device, row in STANDING.scan(view):
         if row.quarantined:
             yield Wait(what="decision", device=device)
-    barred = [node for node in seated if is_barred(view, node)]
+    barred = [node for node in validators if is_barred(view, node)]
     stands = bool(barred) and dismissal(view, epoch) is None
     if stands or is_held_up(view, epoch, time_ms):
-        for node in seated:
+        for node in validators:
             if node not in barred and not keys_ahead(view, node):
                 yield Wait(what="vote_key", device=node)
     if is_crowded(view, epoch):

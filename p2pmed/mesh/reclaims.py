@@ -94,8 +94,8 @@ def execute_reclaimed(
     if own is None or reclaim.envelope.ledger != context.ledger:
         return
     is_own = own.ledger == context.ledger
-    seats = own if is_own else history.epoch_at(context.ledger, context.height)
-    sets_time = nodes_of(seats) == [reclaim.author]  # nobody else may date a spend back
+    validators = own if is_own else history.epoch_at(context.ledger, context.height)
+    sets_time = nodes_of(validators) == [reclaim.author]  # nobody else may date a spend back
     for entry in _named(machine.registry, history, reclaim, view, own.ledger):
         ledger = entry.envelope.ledger
         if is_own and history.first_verdict(own.ledger, entry.id) != Rejection.CARRIED:

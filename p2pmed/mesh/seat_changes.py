@@ -45,9 +45,9 @@ from p2pmed.mesh.seats import (
     is_barred,
     is_quarantined,
     keys_ahead,
-    lost_seats,
+    lost_validators,
     nodes_of,
-    refused_seat,
+    refused_validator,
     seal_with,
     speaks_for_others,
     staying,
@@ -257,17 +257,17 @@ def _changed(act: Act[MeshChange], view: View) -> Epoch | Rejection:
         return Rejection.ROLE_MISSING
     if engine_of(view) == "raft" and (len(body.add) + len(body.remove) > 1 or body.liars):
         return Rejection.SEATS_ONE_AT_A_TIME
-    seated = nodes_of(epoch)
-    if any(device not in seated for device in body.remove):
+    validators = nodes_of(epoch)
+    if any(device not in validators for device in body.remove):
         return Rejection.SEAT_UNKNOWN
-    if any(device in seated for device in body.add):
+    if any(device in validators for device in body.add):
         return Rejection.SEAT_TAKEN
     for device in body.add:
-        refused = refused_seat(view, device)
+        refused = refused_validator(view, device)
         if refused is not None:
             return refused
     same = not body.add and not body.remove and body.liars == epoch.liars
-    if same and not lost_seats(view, epoch):  # else a lost key is reason enough
+    if same and not lost_validators(view, epoch):  # else a lost key is reason enough
         return Rejection.SEATS_IMPOSSIBLE
     kept = staying(view, epoch, body.remove)
     if body.remove and _comes_second(view, epoch, body.remove):
@@ -300,11 +300,11 @@ def dismissal(view: Readable, epoch: Epoch) -> MeshChange | None:
     ``None`` if there is nobody like that, or if the ledger would refuse it now: nobody else would
     be left, or a seat that stays has no vote key until its device is back.
     """
-    seated = nodes_of(epoch)
-    barred = [device for device in seated if is_barred(view, device)]
+    validators = nodes_of(epoch)
+    barred = [device for device in validators if is_barred(view, device)]
     if engine_of(view) == "raft":
         barred = barred[:1]
-    left = [device for device in seated if device not in barred]
+    left = [device for device in validators if device not in barred]
     liars = min(epoch.liars, (len(left) - 1) // 3)
     if not barred or not left or isinstance(following_epoch(view, epoch, left, liars), Rejection):
         return None

@@ -97,7 +97,7 @@ def keys_wanted(epoch: Epoch, engine: str) -> int:
     return max(KEYS_AHEAD, 2 * away - 2) if engine == "raft" else KEYS_AHEAD
 
 
-def lost_seats(view: Readable, epoch: Epoch) -> list[bytes]:
+def lost_validators(view: Readable, epoch: Epoch) -> list[bytes]:
     """Devices with a seat in ``epoch`` that cannot vote: their key of it is lost."""
     rows = ((v.node, KEYS.get(view, v.node, v.vote_key)) for v in epoch.validators)
     return [node for node, row in rows if row is not None and row.lost]
@@ -110,14 +110,14 @@ def following_epoch(
     view: Readable, epoch: Epoch, wanted: Sequence[bytes], liars: int
 ) -> Epoch | Rejection:
     """The next epoch with the seats ``wanted``, each with a fresh key."""
-    seats: list[Validator] = []
+    validators: list[Validator] = []
     for device in sorted(wanted):
         ahead = keys_ahead(view, device)
         if not ahead:
             return Rejection.VOTE_KEY_MISSING
-        seats.append(Validator(node=device, vote_key=ahead[0]))
+        validators.append(Validator(node=device, vote_key=ahead[0]))
     following = Epoch(
-        ledger=epoch.ledger, number=epoch.number + 1, liars=liars, validators=tuple(seats)
+        ledger=epoch.ledger, number=epoch.number + 1, liars=liars, validators=tuple(validators)
     )
     try:
         following.check()
@@ -230,7 +230,7 @@ def speaks_for_others(act: Act[Any], epoch: Epoch) -> bool:
     return supervises(act.member) or epoch.index_of(act.entry.author) is not None
 
 
-def refused_seat(view: Readable, device: bytes) -> Rejection | None:
+def refused_validator(view: Readable, device: bytes) -> Rejection | None:
     """Why ``device`` cannot be given a seat."""
     known, row = member(view, device), STANDING.get(view, device)
     if known is None:

@@ -130,8 +130,10 @@ class Asking:
         own = core.scope.place or core.scope.own_place
         if not place or place_covers(own, place):
             return not place
-        seats = core.home.epoch.validators if core.home else ()
-        return place not in (core.component(SharedLogs).home(seat.node) for seat in seats)
+        validators = core.home.epoch.validators if core.home else ()
+        return place not in (
+            core.component(SharedLogs).home(validator.node) for validator in validators
+        )
 
     # --- asking -----------------------------------------------------------------------------
 

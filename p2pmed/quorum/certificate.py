@@ -123,8 +123,8 @@ def make_certificate(
     """A certificate from ``(seat, signature)`` pairs, already checked, in any order."""
     ordered = sorted(votes)
     bitmap = 0
-    for seat, _ in ordered:
-        bitmap |= 1 << seat
+    for validator, _ in ordered:
+        bitmap |= 1 << validator
     return Certificate(
         ledger=epoch.ledger,
         epoch=epoch.number,
@@ -157,18 +157,18 @@ def check_votes(
         raise CredentialError("votes of another ledger or epoch")
     if len(votes.digest) != (0 if votes.kind == VoteKind.NULLIFY else 32):
         raise CredentialError("votes whose digest does not fit their kind")
-    seats = signers(votes)
-    if len(seats) != len(votes.signatures) or seats[-1] >= len(epoch.validators):
+    validators = signers(votes)
+    if len(validators) != len(votes.signatures) or validators[-1] >= len(epoch.validators):
         raise CredentialError("votes whose signers and signatures do not match")
-    if len(seats) < needed:
-        raise CredentialError(f"{len(seats)} signers where {needed} are needed")
+    if len(validators) < needed:
+        raise CredentialError(f"{len(validators)} signers where {needed} are needed")
     message = vote_bytes(votes.ledger, votes.epoch, votes.kind, votes.view, votes.digest)
-    for seat, signature in zip(seats, votes.signatures, strict=True):
-        if not verify(epoch.validators[seat].vote_key, signature, message):
-            raise CredentialError(f"seat {seat} did not sign this vote")
-    return seats
+    for validator, signature in zip(validators, votes.signatures, strict=True):
+        if not verify(epoch.validators[validator].vote_key, signature, message):
+            raise CredentialError(f"seat {validator} did not sign this vote")
+    return validators
 
 
 def signers(votes: Certificate) -> tuple[int, ...]:
     """The seats whose votes ``votes`` claims to hold, in rising order."""
-    return tuple(seat for seat in range(VALIDATORS_MAX) if votes.signers >> seat & 1)
+    return tuple(validator for validator in range(VALIDATORS_MAX) if votes.signers >> validator & 1)

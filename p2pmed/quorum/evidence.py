@@ -67,5 +67,5 @@ def accused(
     return _distinct(found)
 
 
-def _distinct(seats: Iterable[int]) -> tuple[int, ...]:
-    return tuple(sorted(dict.fromkeys(seats)))
+def _distinct(validators: Iterable[int]) -> tuple[int, ...]:
+    return tuple(sorted(dict.fromkeys(validators)))

@@ -72,7 +72,7 @@ from p2pmed.replica.county_sync.scope import Scope
 from p2pmed.replica.county_sync.sync_times import SyncTimes
 from p2pmed.replica.county_sync.urgent_entries import Urgent
 from p2pmed.replica.county_sync.whole_logs.extracts import ExtractClient, ExtractServer
-from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer, county_seats
+from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, FilterServer, county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import Flushes, StepEffects
 from p2pmed.replica.events import Draft, NodeEffect, NodeEvent
@@ -613,7 +613,7 @@ class Replica:
 
     def pays_for(self, peer: bytes) -> bool:
         """Whether a far line to ``peer`` is worth its bytes: a village needs only its county."""
-        return not self.scope.held or peer in county_seats(self.chains, self.watches)
+        return not self.scope.held or peer in county_servers(self.chains, self.watches)
 
     def is_anchored(self, entry: Entry) -> bool:
         """Whether a county's certified ledger has ``entry``

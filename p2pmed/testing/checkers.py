@@ -188,12 +188,13 @@ _RAFT_KIND_AT: Final = _OWN_AT + 13
 def lacking(
     rows: Mapping[bytes, bytes | None],
     own: SimDisk,
-    seats: Sequence[SimDisk | None],
+    validators: Sequence[SimDisk | None],
     suspects: Container[bytes],
 ) -> Iterator[str]:
     """What is wrong with the blocks among ``rows``, which ``own`` has just made durable.
 
-    ``seats`` are the disks of the epoch's validators; ``None`` for one that may lie about its own.
+    ``validators`` are the disks of the epoch's validators; ``None`` for one that may lie about its
+    own.
     """
     for key, value in rows.items():
         is_raft = key.startswith(b"raft/", _OWN_AT)
@@ -206,8 +207,8 @@ def lacking(
             log_key = author + incarnation
             if author in suspects or holds(own, log_key, seq):
                 continue
-            holders = sum(disk is None or holds(disk, log_key, seq) for disk in seats)
-            if not is_raft or 2 * holders <= len(seats):
+            holders = sum(disk is None or holds(disk, log_key, seq) for disk in validators)
+            if not is_raft or 2 * holders <= len(validators):
                 yield f"block {block[0][4]}, of which {holders} seats hold an entry"
 
 

@@ -246,9 +246,9 @@ def _one_block_late(real: Any, self: Any, epoch: Any, height: Any) -> Any:
     engine="raft",
 )
 @instead("p2pmed.consensus.raft.follower:Following", "on_offer")
-def _offers_believed(self: Any, message: Any, seat: Any) -> Any:
+def _offers_believed(self: Any, message: Any, validator: Any) -> Any:
     """An offered block is taken like any other."""
-    return self.on_append(message, seat)
+    return self.on_append(message, validator)
 
 
 @PATCHED.add(

@@ -59,10 +59,10 @@ YEAR_MS: Final = 365 * DAY_MS
 def _leader_of(node: SimNode) -> bytes | None:
     """Device key of whom ``node`` takes for the leader now."""
     home = node.home
-    seat = home.engine.status()["leader"] if home and home.engine else None
-    if home is None or not isinstance(seat, int) or seat < 0:
+    validator = home.engine.status()["leader"] if home and home.engine else None
+    if home is None or not isinstance(validator, int) or validator < 0:
         return None
-    return home.epoch.validators[seat].node
+    return home.epoch.validators[validator].node
 
 
 Fault: TypeAlias = "Callable[[Mischief], None]"

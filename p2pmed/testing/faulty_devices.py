@@ -232,7 +232,7 @@ def _forge(liar: Liar, target: int, message: Any) -> Sequence[Any] | None:
     """Certificates that nobody else signed, of this view, of the next, and of a made-up block."""
     if not isinstance(message, bft.Vote) or liar.dice.random() < 0.5:
         return None
-    seats = len(liar.node.home.epoch.validators)
+    validators = len(liar.node.home.epoch.validators)
     kind = liar.dice.choice((VoteKind.NOTARIZE, VoteKind.NULLIFY, VoteKind.FINALIZE))
     digest = message.digest or bytes([target]) * 32
     made_up = liar.dice.choice((digest, bytes([target]) * 32))
@@ -240,7 +240,7 @@ def _forge(liar: Liar, target: int, message: Any) -> Sequence[Any] | None:
         kind,
         message.view + liar.dice.randint(0, 3),
         b"" if kind == VoteKind.NULLIFY else made_up,
-        seats=liar.dice.choice((seats, seats, 1, 2)),
+        seats=liar.dice.choice((validators, validators, 1, 2)),
     )
     return [message, bft.Certificates((forged,))]
 

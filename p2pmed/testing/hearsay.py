@@ -45,7 +45,7 @@ def _false_block(liar: Any, target: int, stored: StoredBlock) -> StoredBlock:
         header=msgspec.structs.replace(header, content=content_hash(summary)),
         content=codec.encode(msgspec.structs.replace(body, summary=summary)),
     )
-    seats = len(liar.node.home.epoch.validators) if liar.node.home else 1
+    validators = len(liar.node.home.epoch.validators) if liar.node.home else 1
     choice = (liar.theme if liar.dice.random() < 0.5 else liar.dice.randrange(7)) % 7
     if liar.in_turn:
         choice = liar.next_way() % 7
@@ -54,8 +54,8 @@ def _false_block(liar: Any, target: int, stored: StoredBlock) -> StoredBlock:
     if choice == 1:
         digest = header_digest(other.header)
         forged = msgspec.structs.replace(
-            certificate, digest=digest, signers=(1 << seats) - 1,
-            signatures=(certificate.signatures[0],) * seats,
+            certificate, digest=digest, signers=(1 << validators) - 1,
+            signatures=(certificate.signatures[0],) * validators,
         )  # fmt: skip
         return msgspec.structs.replace(stored, block=other, certificate=forged)
     if choice == 2:

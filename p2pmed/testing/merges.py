@@ -213,13 +213,13 @@ class Merges:
             for node in absent:
                 self._come_back(node, first)
             self._calm(self._has_ended)
-            self._seat_newcomer()
+            self._add_newcomer()
             # A rest, in which later seats take their turn to resume, and nothing may change.
             self.simulation.run_for(max(0, VIRTUAL_MS_MIN - self.simulation.now))
             self._calm(self._has_ended)
         except _Stuck:
             if self.ledgers and self.clinics[0].up:
-                self._check_seats()
+                self._check_validators()
             return
         self._check()
 
@@ -361,8 +361,8 @@ class Merges:
         return target
 
     def _voices(self, mesh: list[SimNode]) -> list[SimNode]:
-        seats = [node for node in self._honest(mesh) if node.mesh.seat is not None]
-        return self._dice.sample(seats, mesh[0].mesh.epoch.liars + 1)
+        validators = [node for node in self._honest(mesh) if node.mesh.seat is not None]
+        return self._dice.sample(validators, mesh[0].mesh.epoch.liars + 1)
 
     def _move(self, node: SimNode, old: list[SimNode], new: list[SimNode]) -> None:
         target = self._admit(new, [*old, node], closes=False)
@@ -465,7 +465,7 @@ class Merges:
                 node, MeshImport.of(target, ledger, 0, height, [Verdict(code="no")] * count)
             )
 
-    def _seat_newcomer(self) -> None:
+    def _add_newcomer(self) -> None:
         mesh = self.villages[0]
         home = mesh[0].mesh
         node = self._dice.choice([each for each in self._honest(mesh) if each.mesh.seat is None])
@@ -550,7 +550,7 @@ class Merges:
 
     def _check(self) -> None:
         self._read_receipts()
-        self._check_seats()
+        self._check_validators()
         states = [n.mesh.chain.state for n in (self.villages[0][0], *self.counties)]
         gone = {serial for node, entry, serial in self._handed}
         takers = Counter(number for _, _, number in self._taken if number < TICKETS)
@@ -588,7 +588,7 @@ class Merges:
                     "a merge changes no meaning", f"ticket {number}: {first[1].code}"
                 )
 
-    def _check_seats(self) -> None:
+    def _check_validators(self) -> None:
         chains, seen = self.clinics[0].core.chains, dict[bytes, bytes]()
         for ledger in self.ledgers:
             founding = chains.founding(ledger)
@@ -596,10 +596,10 @@ class Merges:
                 continue
             seals = list(chains.seals(ledger, chains.height(ledger)))
             for epoch in (founding.genesis.epoch(), *filter(None, map(next_epoch, seals))):
-                for seat in () if closed_into(epoch) else epoch.validators:
-                    if seen.setdefault(seat.vote_key, ledger) != ledger:
+                for validator in () if closed_into(epoch) else epoch.validators:
+                    if seen.setdefault(validator.vote_key, ledger) != ledger:
                         self.simulation.violated(
-                            "one ledger for each vote key", seat.node.hex()[:12]
+                            "one ledger for each vote key", validator.node.hex()[:12]
                         )
             closed = closed_into(chains.epoch(ledger))
             end = seals[-1].block.header.height if closed else None

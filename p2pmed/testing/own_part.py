@@ -216,7 +216,7 @@ class Parts:
 
     def _check_anchored(self) -> None:
         """What a device newly calls anchored is so at a seat; asked while all seats are on."""
-        if not all(seat.up for seat in self.seats):
+        if not all(validator.up for validator in self.seats):
             return
         for village in self.villages:
             up = [node for node in village if node.up]
@@ -226,7 +226,7 @@ class Parts:
                     if name in self._called_anchored or not node.core.is_anchored(entry):
                         continue
                     self._called_anchored.add(name)
-                    if not any(seat.core.is_anchored(entry) for seat in self.seats):
+                    if not any(validator.core.is_anchored(entry) for validator in self.seats):
                         what = f"{node.name}: {entry.kind} is anchored at no seat"
                         self.simulation.violated("anchored is true", what)
 

@@ -792,11 +792,11 @@ class Simulation:
         epoch = node.home.epoch
         prefix = row_key(epoch, b"")
         rows = {key: value for key, value in rows.items() if key.startswith(prefix)}
-        seats = [
+        validators = [
             None if each.node in self.suspects else self._by_key[each.node][0].disk
             for each in epoch.validators
         ]
-        for fault in lacking(rows, node.disk, seats, self.suspects):
+        for fault in lacking(rows, node.disk, validators, self.suspects):
             self.violated("a block has its bodies", f"{node.name}: {fault}")
 
     def _check_drop(self, node: SimNode, peer: bytes, reason: str) -> None:

@@ -68,11 +68,11 @@ def sum_of_rows(rows: Iterable[tuple[bytes, bytes]]) -> bytes:
 
 
 def certificate_fault(
-    stored: bytes, seats: Sequence[bytes], liars: int, verify: Verify
+    stored: bytes, validators: Sequence[bytes], liars: int, verify: Verify
 ) -> str | None:
     """What is wrong with the proof in a stored block, or ``None``; ``""`` if it has none.
 
-    ``seats`` are the vote keys of the block's epoch.
+    ``validators`` are the vote keys of the block's epoch.
     """
     found = cbor2.loads(stored)
     block, certificate, tail = found[0], found[-1], found[1] if len(found) > 2 else ()
@@ -84,15 +84,15 @@ def certificate_fault(
         return "a certificate of something else"
     if kind != 3:
         return "a certificate that makes nothing final"
-    names = [seat for seat in range(64) if signers >> seat & 1]
-    if len(names) != len(signatures) or (names and names[-1] >= len(seats)):
+    names = [validator for validator in range(64) if signers >> validator & 1]
+    if len(names) != len(signatures) or (names and names[-1] >= len(validators)):
         return "signers and signatures that do not match"
-    if len(names) < (len(seats) + liars) // 2 + 1:
+    if len(names) < (len(validators) + liars) // 2 + 1:
         return f"{len(names)} signers are no quorum"
     message = _dumps(["p2pmed/1", "vote", ledger, epoch, kind, view, digest])
-    for seat, signature in zip(names, signatures, strict=True):
-        if not verify(seats[seat], signature, message):
-            return f"seat {seat} did not sign"
+    for validator, signature in zip(names, signatures, strict=True):
+        if not verify(validators[validator], signature, message):
+            return f"seat {validator} did not sign"
     return None
 
 

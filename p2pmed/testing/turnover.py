@@ -53,7 +53,7 @@ BALLOT_MS: Final = 1_500
 COUNT_MS: Final = (1_000, 6_000)
 """From the first ballot until they are counted: sometimes too soon."""
 MEND_MS: Final = (1_000, 12_000)
-SEATS_MIN: Final = 3
+VALIDATORS_MIN: Final = 3
 QUIET_SHARE: Final = 0.35
 """Of the seeds, those in which people change nothing."""
 KIND_SHARE: Final = 0.6
@@ -64,21 +64,25 @@ CHANGE_MS: Final = (2_000, 14_000)
 # --- what a change may leave ------------------------------------------------------------------
 
 
-def _liars(mischief: Mischief, home: LocalLedger, seats: int, dice: Random) -> int:
+def _liars(mischief: Mischief, home: LocalLedger, validator_count: int, dice: Random) -> int:
     """How many liars an epoch of so many seats is to withstand."""
-    most = 0 if home.founding.genesis.engine == "raft" else (seats - 1) // 3
+    most = 0 if home.founding.genesis.engine == "raft" else (validator_count - 1) // 3
     return most if mischief.liar is not None else dice.randint(0, most)
 
 
 def _goes_on(
-    mischief: Mischief, home: LocalLedger, seats: Collection[bytes], liars: int, also: bytes = b""
+    mischief: Mischief,
+    home: LocalLedger,
+    validators: Collection[bytes],
+    liars: int,
+    also: bytes = b"",
 ) -> bool:
     """Whether these seats decide though suspects, and ``also``, are silent, whatever they say."""
-    lost = len(mischief.simulation.suspects.union((also,)).intersection(seats))
-    lies = mischief.liar is not None and mischief.liar.key in seats
+    lost = len(mischief.simulation.suspects.union((also,)).intersection(validators))
+    lies = mischief.liar is not None and mischief.liar.key in validators
     withstood = not lies or liars > 0 or home.founding.genesis.engine == "raft"
-    enough = SEATS_MIN <= len(seats) <= VALIDATORS_MAX
-    return enough and withstood and lost + quorum_size(len(seats), liars) <= len(seats)
+    enough = VALIDATORS_MIN <= len(validators) <= VALIDATORS_MAX
+    return enough and withstood and lost + quorum_size(len(validators), liars) <= len(validators)
 
 
 def _ask(mischief: Mischief, node: SimNode, home: LocalLedger, body: Wire) -> None:
@@ -95,7 +99,7 @@ def _move(
     dice, number = mischief.dice, home.epoch.number
     others = [
         other
-        for other, there in _seated(mischief)
+        for other, there in _validator_nodes(mischief)
         if other is not node and there.epoch.number == number
     ]
     wanted = max(0, home.epoch.liars - (dice.random() < LONELY_SHARE))
@@ -103,31 +107,31 @@ def _move(
         mischief.later(dice.randint(0, AGREE_MS), partial(mischief.simulation.write, other, body))
 
 
-def _seated(mischief: Mischief) -> list[tuple[SimNode, LocalLedger]]:
+def _validator_nodes(mischief: Mischief) -> list[tuple[SimNode, LocalLedger]]:
     """Devices that are on and believe that they have a seat, and the ledger that each lives in."""
     return [(n, n.home) for n in mischief.nodes if n.home and n.home.seat is not None]
 
 
 def _speaker(mischief: Mischief, dice: Random) -> tuple[SimNode, LocalLedger] | None:
     """A device that is on and believes that it has a seat; and the ledger it lives in."""
-    seated = _seated(mischief)
-    return dice.choice(seated) if seated else None
+    validators = _validator_nodes(mischief)
+    return dice.choice(validators) if validators else None
 
 
 # --- seats ------------------------------------------------------------------------------------
 
 
-def _seat_given(mischief: Mischief) -> None:
+def _validator_added(mischief: Mischief) -> None:
     simulation, dice = mischief.simulation, mischief.dice
-    unseated = [
+    removed_validators = [
         node
         for node in mischief.nodes
         if node.home and node.home.seat is None and node.key not in simulation.suspects
     ]
-    if not unseated:
+    if not removed_validators:
         return
     simulation.struck("seat given")
-    guest = dice.choice(unseated)
+    guest = dice.choice(removed_validators)
     for number in range(ASKS):
         mischief.later(number * ASK_MS, lambda: _ask_for_seat(mischief, guest, dice))
 
@@ -145,12 +149,12 @@ def _ask_for_seat(mischief: Mischief, guest: SimNode, dice: Random) -> None:
         _change(mischief, *found, add=(guest.key,), dice=dice)
 
 
-def _seat_taken(mischief: Mischief) -> None:
+def _validator_removed(mischief: Mischief) -> None:
     found = _speaker(mischief, mischief.dice)
     if found is None:
         return
     node, home = found
-    others = [seat for seat in nodes_of(home.epoch) if seat != node.key]
+    others = [validator for validator in nodes_of(home.epoch) if validator != node.key]
     if others:
         remove = (mischief.dice.choice(others),)
         if _change(mischief, node, home, remove=remove, dice=mischief.dice):
@@ -167,21 +171,21 @@ def _change(
     dice: Random,
 ) -> bool:
     """``node`` asks for other seats, if such a mesh could go on; whether it did."""
-    seats = {*nodes_of(home.epoch), *add}.difference(remove)
-    liars = _liars(mischief, home, len(seats), dice)
-    if not _goes_on(mischief, home, seats, liars):
+    validators = {*nodes_of(home.epoch), *add}.difference(remove)
+    liars = _liars(mischief, home, len(validators), dice)
+    if not _goes_on(mischief, home, validators, liars):
         return False
     change = MeshChange(epoch=home.epoch.number, add=add, remove=remove, liars=liars)
     _move(mischief, node, home, change)
     return True
 
 
-def _seat_given_back(mischief: Mischief) -> None:
+def _validator_resigned(mischief: Mischief) -> None:
     found = _speaker(mischief, mischief.dice)
     if found is None:
         return
     node, home = found
-    left = [seat for seat in nodes_of(home.epoch) if seat != node.key]
+    left = [validator for validator in nodes_of(home.epoch) if validator != node.key]
     liars = min(home.epoch.liars, (len(left) - 1) // 3)
     if _goes_on(mischief, home, left, liars):
         mischief.simulation.struck("seat given back")
@@ -197,14 +201,14 @@ def _election(mischief: Mischief) -> None:
         return
     mischief.simulation.struck("election")
     members = _members(found[1])
-    seats = dice.randint(min(SEATS_MIN, len(members)), len(members))
-    liked = sorted(dice.sample(members, seats))
+    validators = dice.randint(min(VALIDATORS_MIN, len(members)), len(members))
+    liked = sorted(dice.sample(members, validators))
     for node in mischief.nodes:
         if dice.random() < 0.9:
-            ballot = liked if dice.random() < 0.7 else sorted(dice.sample(members, seats))
+            ballot = liked if dice.random() < 0.7 else sorted(dice.sample(members, validators))
             wait_ms = dice.randint(0, BALLOT_MS)
             mischief.later(wait_ms, lambda n=node, b=tuple(ballot): _vote(mischief, n, b))  # type: ignore[misc]
-    mischief.later(dice.randint(*COUNT_MS), lambda: _count(mischief, seats, dice))
+    mischief.later(dice.randint(*COUNT_MS), lambda: _count(mischief, validators, dice))
 
 
 def _members(home: LocalLedger) -> list[bytes]:
@@ -218,19 +222,24 @@ def _vote(mischief: Mischief, node: SimNode, approve: tuple[bytes, ...]) -> None
         mischief.simulation.write(node, MeshBallot(epoch=node.home.epoch.number, approve=approve))
 
 
-def _count(mischief: Mischief, seats: int, dice: Random) -> None:
+def _count(mischief: Mischief, validator_count: int, dice: Random) -> None:
     """Have the ballots counted, if the mesh could go on whoever wins."""
     found = _speaker(mischief, dice)
     if found is None:
         return
     node, home = found
     members, now = _members(home), len(home.epoch.validators)
-    liars = _liars(mischief, home, seats, dice)
+    liars = _liars(mischief, home, validator_count, dice)
     # The worst outcome seats every suspect. Raft goes there by one seat, up or down.
     members.sort(key=lambda device: device not in mischief.simulation.suspects)
-    sizes = (now - 1, now + 1) if home.founding.genesis.engine == "raft" else (seats,)
+    sizes = (now - 1, now + 1) if home.founding.genesis.engine == "raft" else (validator_count,)
     if all(_goes_on(mischief, home, members[:size], liars) for size in sizes):
-        _move(mischief, node, home, MeshElect(epoch=home.epoch.number, seats=seats, liars=liars))
+        _move(
+            mischief,
+            node,
+            home,
+            MeshElect(epoch=home.epoch.number, seats=validator_count, liars=liars),
+        )
 
 
 # --- the end of a device ----------------------------------------------------------------------
@@ -277,9 +286,9 @@ def _revoke(mischief: Mischief, node: SimNode, device: SimNode) -> None:
 
 CHANGES: Final[Mapping[str, Fault]] = MappingProxyType(
     {
-        "seat given": _seat_given,
-        "seat taken": _seat_taken,
-        "seat given back": _seat_given_back,
+        "seat given": _validator_added,
+        "seat taken": _validator_removed,
+        "seat given back": _validator_resigned,
         "election": _election,
         "device revoked": _device_revoked,
     }

@@ -44,7 +44,7 @@ from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.turnover import CHANGES, Turnover
 from p2pmed.testing.workload import Workload
 
-SEATS: Final = (
+VALIDATORS: Final = (
     ("clinic-a", ("clinic",)),
     ("clinic-b", ("clinic",)),
     ("clinic-c", ("clinic",)),
@@ -111,9 +111,9 @@ class Village:
             seed, planted=planted, blocks_behind=blocks_behind, extra_kinds=extra_kinds
         )
         self._dice = seeded(seed, "village")
-        policy = MeshPolicy(auto=True, size=len(SEATS), engine=engine)
+        policy = MeshPolicy(auto=True, size=len(VALIDATORS), engine=engine)
         self.nodes = [
-            self.simulation.add_node(name, roles=roles, policy=policy) for name, roles in SEATS
+            self.simulation.add_node(name, roles=roles, policy=policy) for name, roles in VALIDATORS
         ]
         self.workload = Workload(self.simulation, self.nodes, seeded(seed, "workload"))
         # A lonely Raft member asks for votes every two seconds, for days.
@@ -272,13 +272,13 @@ class Village:
             f"no vote of {', '.join(node.name for node in silent)}: {state_of(simulation)}",
         )
 
-    def _let_miss(self, seat: SimNode) -> None:
+    def _let_miss(self, validator: SimNode) -> None:
         """A seat misses blocks, and no restart or new epoch follows to renew its engine."""
         simulation = self.simulation
-        others = [node for node in simulation.nodes if node is not seat]
-        simulation.cut([seat], others)
+        others = [node for node in simulation.nodes if node is not validator]
+        simulation.cut([validator], others)
         for _ in range(MISSED_WRITES):
-            self.workload.write_at(next(node for node in self.nodes if node is not seat))
+            self.workload.write_at(next(node for node in self.nodes if node is not validator))
             simulation.run_for(PEACE_MS)
         simulation.mend()
         if not simulation.run_until_settled(SETTLE_MS_MAX):

@@ -210,7 +210,7 @@ async def test_a_synchronous_standby_that_is_gone_is_named(server, county, run):
 
 
 async def _is_refused(gateway) -> bool:
-    return all((await gateway.reach_seats()).values())
+    return all((await gateway.reach_servers()).values())
 
 
 async def test_a_gateway_on_another_countys_database(server, county, run, monkeypatch):

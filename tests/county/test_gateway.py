@@ -296,13 +296,13 @@ async def test_a_stolen_gateway_is_found_and_revoked(county):
         rows = await county.database.rows("SELECT device, revoked FROM county.gateways")
         return rows == [(gateway.key, revoked)]
 
-    assert not any((await gateway.reach_seats()).values())
+    assert not any((await gateway.reach_servers()).values())
     await eventually(lambda: is_shown(False), "the gateway's row")
     told = await ask(seat, "general.revoke", device="\\x" + gateway.key.hex())
     assert any("no member has this key" in line for line in revoked_lines(told))
     await county.caught_up(seat)
-    assert not any((await gateway.reach_seats()).values())
+    assert not any((await gateway.reach_servers()).values())
     assert await is_shown(False)
     await ask(office, "general.revoke", device=gateway.key.hex())
     await eventually(lambda: is_shown(True), "its revocation")
-    assert all((await gateway.reach_seats()).values())
+    assert all((await gateway.reach_servers()).values())

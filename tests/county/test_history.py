@@ -358,7 +358,7 @@ async def test_an_empty_disk_is_rebuilt_from_the_store_and_the_database(county, 
     await until_dropped(seat)
     whole, store = await timeline(seat, patient), Store(access)
     await county.close(seat)
-    backup = await asyncio.to_thread(rotation.add, seats.SeatBackups(store, home))
+    backup = await asyncio.to_thread(rotation.add, seats.ServerBackups(store, home))
     assert not backup.damaged
     public = [e for e in seats.read_index(store, backup.name) if e.holds is seats.Holds.PUBLIC]
     with seats.read_disk(home / "node.db") as near:
@@ -477,7 +477,7 @@ async def test_a_damaged_run_comes_back_through_a_backup(county, access):
     await until_dropped(seat)
     rows = all_rows(seat)
     await county.close(seat)
-    await asyncio.to_thread(rotation.add, seats.SeatBackups(Store(access), home))
+    await asyncio.to_thread(rotation.add, seats.ServerBackups(Store(access), home))
     with contextlib.closing(sqlite3.connect(home / "node.db")) as file, file:
         file.execute(
             "UPDATE bulk SET value = zeroblob(9) WHERE space = ?1"

@@ -37,7 +37,7 @@ async def allergy(node, patient: bytes):
 async def backed_up(county, access, seat):
     """The seat, started again after a backup."""
     await county.close(seat)
-    await asyncio.to_thread(rotation.add, seats.SeatBackups(Store(access), county.homes[seat]))
+    await asyncio.to_thread(rotation.add, seats.ServerBackups(Store(access), county.homes[seat]))
     return await start(county, county.homes[seat])
 
 

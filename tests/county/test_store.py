@@ -159,7 +159,7 @@ async def test_a_seat_comes_back_from_a_bucket_that_tells_nothing(run, access, t
             assert node.desk.files_only_here() == 6
             await eventually(lambda: (home / "backed-up").exists(), "the first backup")
             entries, keys = secrets_of(node)
-        old = await asyncio.to_thread(rotation.add, seats.SeatBackups(store, home))
+        old = await asyncio.to_thread(rotation.add, seats.ServerBackups(store, home))
         opened, copy = within_reach(store, seat), raw_copy(store)
         raw = b"".join(name.encode() + content for name, content in copy.items())
         assert keys
@@ -620,7 +620,7 @@ async def test_a_seat_mends_its_backup_and_can_leave_the_store(run, access, tmp_
 async def test_damaged_rows_do_not_push_the_last_whole_backup_out(run, access, tmp_path):
     """Not for days, nor by an erasure; the backup of 0.3.0 with a date far ahead goes first."""
     async with seat_home(run, access, tmp_path / "file") as home:
-        target = seats.SeatBackups(store := seats.store_of(home), home)
+        target = seats.ServerBackups(store := seats.store_of(home), home)
         async with open_node(home, passphrase=PASSPHRASE, network=False):
             pass
         store.seal(f"{seats.seat_of(home)}/backups/4000000000000-0", [b"?"], 1)
@@ -707,12 +707,12 @@ async def test_a_day_uploads_what_it_wrote_and_transfers_go_on(run, access, tmp_
 
             def back_up(home: Path) -> int:
                 line.refuses, line.sent = lambda request: False, 0
-                rotation.add(seats.SeatBackups(store, home))
+                rotation.add(seats.ServerBackups(store, home))
                 return line.sent
 
             fail_after_two_pieces("PUT")
             with pytest.raises(StoreError):
-                rotation.add(seats.SeatBackups(store, home))
+                rotation.add(seats.ServerBackups(store, home))
             assert not seats.backups_of(Store(access), seat)
             assert 1.4e6 < back_up(home) < 1.6e6
 
@@ -742,7 +742,7 @@ async def test_a_rotten_piece_does_not_push_the_last_whole_backup_out(run, acces
     async with seat_home(run, access, tmp_path / "file") as home:
         async with open_node(home, passphrase=PASSPHRASE, network=False):
             pass
-        store, target = Store(access), seats.SeatBackups(Store(access), home)
+        store, target = Store(access), seats.ServerBackups(Store(access), home)
         oldest = rotation.add(target)
         add_rows(home, Space.STATE, 0.1)
         *_, newest = (rotation.add(target) for _ in range(rotation.KEPT - 1))
@@ -788,7 +788,7 @@ async def test_a_locked_bucket_outlasts_its_seat_and_erasure_is_real(
             await attach(node, erased, tmp_path)
             await eventually(lambda: marks_in(home)[0], "uploaded")
             keys = secrets_of(node)[1]
-        await asyncio.to_thread(rotation.add, seats.SeatBackups(store, home))
+        await asyncio.to_thread(rotation.add, seats.ServerBackups(store, home))
         before = raw_copy(store)
         assert all(key in within_reach(store, seat) for key in keys)
         async with open_node(home, passphrase=PASSPHRASE) as node:
@@ -832,7 +832,7 @@ async def test_entries_of_a_lost_piece_come_from_a_peer(run, access, tmp_path):
         seat, copy = seats.seat_of(home), tmp_path / "copy"
         copy_home(home, copy)
         store.seal(f"{seat}/backups/1000-0", pieces_of(copy), copy.stat().st_size)
-        made = rotation.add(seats.SeatBackups(store, home))
+        made = rotation.add(seats.ServerBackups(store, home))
         assert not seats.restore(store, seat, tmp_path / "old", older=1)["damaged_rows"]
         assert all_rows(tmp_path / "old" / "node.db") == all_rows(copy)
 

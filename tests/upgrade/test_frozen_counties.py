@@ -139,7 +139,7 @@ async def test_a_county_comes_back_from_its_store(stored, tmp_path, access):  # 
     for file in filter(lambda each: each.is_file(), (tmp_path / "store").rglob("*")):
         name = file.relative_to(tmp_path / "store").as_posix()
         store.put(name, [file.read_bytes()], file.stat().st_size)
-    seat = store_backups.find_seat(store, "shan")
+    seat = store_backups.find_server(store, "shan")
     await asyncio.to_thread(store_backups.restore, store, seat, tmp_path / "restored")
     assert_verified(tmp_path / "restored")
     async with open_node("restored", passphrase=PASSPHRASE) as shan:  # offline, it has no store

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
 
 
-class Seat(Value, kw_only=True):
+class ValidatorPost(Value, kw_only=True):
     """A device's seat in one mesh."""
 
     mesh: str
@@ -46,7 +46,7 @@ class Holdings(Value, kw_only=True):
     """Of loose goods, at a place where nobody else keeps stock."""
     claims: int = 0
     """Its own that are open."""
-    seats: tuple[Seat, ...]
+    seats: tuple[ValidatorPost, ...]
     last_entry: Moment | None
     """When the newest of its entries that are here was written, by its clock."""
     not_here: int | None
@@ -69,18 +69,20 @@ async def holdings_of(node: NodePort, device: bytes) -> Holdings:
     core, counts = node.inner.core, dict[str, int]()
     for each in node.applications:
         counts |= await each.holdings(device)
-    seats = []
+    validators = []
     for ledger, _ in core.chains.heads():
         epoch, founding = core.chains.epoch(ledger), core.chains.founding(ledger)
         if epoch and founding and not closed_into(epoch) and device in nodes_of(epoch):
             others = sum(n != device and not is_barred(node.state(), n) for n in nodes_of(epoch))
-            seats.append(Seat(mesh=founding.genesis.name, others=others, quorum=epoch.quorum))
+            validators.append(
+                ValidatorPost(mesh=founding.genesis.name, others=others, quorum=epoch.quorum)
+            )
     logs = [log for log in core.logs if log.key.author == device and log.next_seq]
     last = [entry for log in logs if (entry := core.logs.entry(log.key, log.next_seq - 1))]
     ahead = (core.gossip.peer_next_seq(device, log.key) - log.next_seq for log in logs)
     return Holdings(
         holder=node.desk.describe(device),
-        seats=tuple(seats),
+        seats=tuple(validators),
         last_entry=Moment(max(entry.envelope.wall for entry in last)) if last else None,
         not_here=sum(max(0, each) for each in ahead) if _can_compare(node, device) else None,
         admitted=tuple(map(node.desk.describe, admitted_by(node.state(), device))),
@@ -89,8 +91,8 @@ async def holdings_of(node: NodePort, device: bytes) -> Holdings:
     )
 
 
-def _seat_line(seat: Mapping[str, Any]) -> str:
-    mesh, others, quorum = seat["mesh"], seat["others"], seat["quorum"]
+def _validator_line(validator: Mapping[str, Any]) -> str:
+    mesh, others, quorum = validator["mesh"], validator["others"], validator["quorum"]
     if not others:
         return say("it has the only seat of the mesh {0}, which ends with it", mesh)
     if others < quorum:
@@ -143,7 +145,7 @@ def holdings_lines(answer: Mapping[str, Any]) -> list[str]:
                 "issuer or the authority: see the view `gateways`"
             )
         )
-    lines += dict.fromkeys(map(_seat_line, answer["seats"]))  # a restored mesh has two ledgers
+    lines += dict.fromkeys(map(_validator_line, answer["seats"]))  # a restored mesh has two ledgers
     lines += _admitted_lines(answer.get("admitted", ()))
     if answer["not_here"] is None:
         lines.append(

@@ -152,9 +152,9 @@ class Nearby:
             return "other"
         if listed.is_typed:
             return "line" if listed.is_far else "own"
-        seats = nodes_of(core.home.epoch) if core.home else ()
+        validators = nodes_of(core.home.epoch) if core.home else ()
         is_colleague = listed.peer and node.desk.describe(listed.peer).place == core.scope.own_place
-        return "own" if is_colleague or listed.peer in seats else "other"
+        return "own" if is_colleague or listed.peer in validators else "other"
 
     def _invitation(self) -> Text:
         """Where this node is, for another node of its network."""

@@ -123,9 +123,11 @@ def _ask_routine_questions(node: OperatorPort, effects: StepEffects) -> None:
 def _readers(node: OperatorPort, counties: Iterable[bytes]) -> list[bytes]:
     """The county's working devices that are known here."""
     core = node.inner.core
-    seats = (e for epoch in map(core.chains.epoch, core.watches) if epoch for e in nodes_of(epoch))
+    validators = (
+        e for epoch in map(core.chains.epoch, core.watches) if epoch for e in nodes_of(epoch)
+    )
     members = (key for key, row in MEMBERS.scan(node.state()) if Role.COUNTY in row.roles)
-    known = dict.fromkeys((*counties, *seats, *members))
+    known = dict.fromkeys((*counties, *validators, *members))
     return [each for each in known if not core.trust.is_revoked(each)][:READERS_MAX]
 
 

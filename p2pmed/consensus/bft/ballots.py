@@ -103,7 +103,7 @@ class Ballots:
         """The engine's current view: the middle of the window."""
         self.muted = False
         """Whether nothing may be signed yet (R11, R12)."""
-        self._epoch, self._seat, self._signer, self._verify = epoch, seat, signer, verify
+        self._epoch, self._own_index, self._signer, self._verify = epoch, seat, signer, verify
         self._journal, self._outbox = journal, outbox
         self._tallies: dict[int, Tally] = {}
         self._held: Held[Vote] = Held()
@@ -277,39 +277,39 @@ class Ballots:
     def _release(self, vote: Vote) -> None:
         kind = VoteKind(vote.kind)
         self.durable[vote.view, kind] = vote
-        self._count(self._seat, vote.view, Ballot(kind, vote.digest, vote.signature))
+        self._count(self._own_index, vote.view, Ballot(kind, vote.digest, vote.signature))
 
     # --- theirs --------------------------------------------------------------------------
 
-    def receive(self, seat: int, vote: Vote) -> Outcome:
+    def receive(self, validator_index: int, vote: Vote) -> Outcome:
         """A peer's vote from inside the window."""
         kind = VoteKind(vote.kind)
         tally = self._tally(vote.view)
-        known = tally.has(seat, kind, vote.digest)
-        if tally.rival(seat, kind, vote.digest) is None and (
+        known = tally.has(validator_index, kind, vote.digest)
+        if tally.rival(validator_index, kind, vote.digest) is None and (
             known or self._live.holds(vote.view, kind, vote.digest)
         ):
-            return Outcome.REPEATED if tally.again(seat, kind) else Outcome.TAKEN
-        key = self._epoch.validators[seat].vote_key
+            return Outcome.REPEATED if tally.again(validator_index, kind) else Outcome.TAKEN
+        key = self._epoch.validators[validator_index].vote_key
         if not self._verify(key, vote.signature, self._statement(kind, vote.view, vote.digest)):
             return Outcome.REFUSED
-        self._count(seat, vote.view, Ballot(kind, vote.digest, vote.signature))
+        self._count(validator_index, vote.view, Ballot(kind, vote.digest, vote.signature))
         return Outcome.TAKEN
 
-    def own_vote_of(self, seat: int) -> Vote | None:
-        """The newest vote of ``seat`` that we hold: it may have forgotten it (R11).
+    def own_vote_of(self, validator_index: int) -> Vote | None:
+        """The newest vote of ``validator_index`` that we hold: it may have forgotten it (R11).
 
         Not any of the highest view: a lost flush takes the last vote and leaves the one before.
         """
         for view in sorted(self._tallies, reverse=True):
-            ballot = self._tallies[view].newest(seat)
+            ballot = self._tallies[view].newest(validator_index)
             if ballot is not None:
                 return Vote(int(ballot.kind), view, ballot.digest, ballot.signature)
         return None
 
     def is_own(self, vote: Vote) -> bool:
         """Whether our own key signed ``vote``."""
-        key = self._epoch.validators[self._seat].vote_key
+        key = self._epoch.validators[self._own_index].vote_key
         statement = self._statement(VoteKind(vote.kind), vote.view, vote.digest)
         return vote.well_formed and self._verify(key, vote.signature, statement)
 
@@ -374,18 +374,18 @@ class Ballots:
         for key in [key for key in self.durable if key[0] <= low]:
             del self.durable[key]
 
-    def _count(self, seat: int, view: int, ballot: Ballot) -> None:
+    def _count(self, validator_index: int, view: int, ballot: Ballot) -> None:
         """A verified vote: count it, or show that its signer lied; a quorum is a certificate."""
         tally = self._tally(view)
-        rival = tally.rival(seat, ballot.kind, ballot.digest)
+        rival = tally.rival(validator_index, ballot.kind, ballot.digest)
         if rival is not None:
-            tally.bar(seat, rival.kind, ballot.kind)
-            self._accuse(seat, view, rival, ballot)
+            tally.bar(validator_index, rival.kind, ballot.kind)
+            self._accuse(validator_index, view, rival, ballot)
             return
-        if tally.has(seat, ballot.kind, ballot.digest):
+        if tally.has(validator_index, ballot.kind, ballot.digest):
             return
-        votes = tally.put(seat, ballot)
-        if ballot.kind is VoteKind.NULLIFY and seat == self.leader(view):
+        votes = tally.put(validator_index, ballot)
+        if ballot.kind is VoteKind.NULLIFY and validator_index == self.leader(view):
             self._live.changed = True
         if votes < self._epoch.quorum or self._live.holds(view, ballot.kind, ballot.digest):
             return
@@ -402,28 +402,33 @@ class Ballots:
         and of a block not even that one while all is well: each makes the certificate itself.
         """
         nullified = certificate.kind == VoteKind.NULLIFY
-        is_next = self.leader(certificate.view + 1) == self._seat
+        is_next = self.leader(certificate.view + 1) == self._own_index
         waited = nullified and certificate.view <= self.view
         if waited or (is_next and (nullified or not self._all_well())):
             self._outbox.broadcast(Certificates(certificates=(certificate,)))
 
-    def _accuse(self, seat: int, view: int, first: Ballot, second: Ballot) -> None:
+    def _accuse(self, validator_index: int, view: int, first: Ballot, second: Ballot) -> None:
         kind = "equivocation" if first.kind is second.kind else "nullify_and_finalize"
         proofs = [
             codec.encode(
                 make_certificate(
-                    self._epoch, said.kind, view, said.digest, [(seat, said.signature)]
+                    self._epoch, said.kind, view, said.digest, [(validator_index, said.signature)]
                 )
             )
             for said in (first, second)
         ]
-        self._outbox.put(Evidence(seat=seat, kind=kind, first=proofs[0], second=proofs[1]))
+        self._outbox.put(
+            Evidence(seat=validator_index, kind=kind, first=proofs[0], second=proofs[1])
+        )
 
     def _sparing(self, certificate: Certificate) -> VerifySignature:
         """A verify that knows the signatures of this very statement that were counted."""
         tally = self._tallies.get(certificate.view)
         votes = {} if tally is None else tally.votes(VoteKind(certificate.kind), certificate.digest)
-        known = {self._epoch.validators[seat].vote_key: votes[seat] for seat in votes}
+        known = {
+            self._epoch.validators[validator_index].vote_key: votes[validator_index]
+            for validator_index in votes
+        }
 
         def verify(key: bytes, signature: bytes, message: bytes) -> bool:
             return known.get(key) == signature or self._verify(key, signature, message)
@@ -436,11 +441,11 @@ class Ballots:
             return
         kind = VoteKind(certificate.kind)
         signatures = iter(certificate.signatures)
-        for seat in range(len(self._epoch.validators)):
-            if certificate.signers >> seat & 1:
+        for validator_index in range(len(self._epoch.validators)):
+            if certificate.signers >> validator_index & 1:
                 ballot = Ballot(kind, certificate.digest, next(signatures))
-                if seat != self._seat:
-                    self._count(seat, certificate.view, ballot)
+                if validator_index != self._own_index:
+                    self._count(validator_index, certificate.view, ballot)
 
     def _tally(self, view: int) -> Tally:
         tally = self._tallies.get(view)

@@ -86,7 +86,7 @@ class BftEngine:
         has_thin_line: Callable[[], bool] = bool,
     ) -> None:
         epoch.check()
-        self._epoch, self._seat, self._rng, self._now = epoch, seat, rng, now
+        self._epoch, self._own_index, self._rng, self._now = epoch, seat, rng, now
         live = self._live = Live(epoch, tip, tip_certificate)
         outbox = self._outbox = Outbox()
         self._news = News(live, outbox, seat)
@@ -187,7 +187,10 @@ class BftEngine:
         self._now, muted = now, self._ballots.muted
         match event:
             case Receive():
-                if 0 <= event.sender < len(self._epoch.validators) and event.sender != self._seat:
+                if (
+                    0 <= event.sender < len(self._epoch.validators)
+                    and event.sender != self._own_index
+                ):
                     self._heard(event.sender)
                     self._intake.receive(event.sender, event.message, now)
             case Heard():
@@ -236,14 +239,14 @@ class BftEngine:
 
     # --- events --------------------------------------------------------------------------
 
-    def _heard(self, seat: int) -> None:
-        self._pacemaker.heard(seat, self._now)
+    def _heard(self, validator_index: int) -> None:
+        self._pacemaker.heard(validator_index, self._now)
         if self._greeting.phase is not Phase.VOTING:
-            self._greeting.heard(seat, self._now)
+            self._greeting.heard(validator_index, self._now)
 
     def _on_work(self) -> None:
         """Only a block that waits for bodies, and a leader, look again; timers do in any case."""
-        if self._execution.waits or self._ballots.leader(self._ballots.view) == self._seat:
+        if self._execution.waits or self._ballots.leader(self._ballots.view) == self._own_index:
             self._execution.look_again()
 
     def _on_certified(self, event: Certified) -> None:
@@ -259,7 +262,7 @@ class BftEngine:
     def _leave(self) -> None:
         """A leader that stops gives its view up, so that nobody waits for it (R6)."""
         view = self._ballots.view
-        if self._ballots.leader(view) == self._seat and self._ballots.may_notarize(view):
+        if self._ballots.leader(view) == self._own_index and self._ballots.may_notarize(view):
             self._ballots.nullify(view)
 
     def _on_deadline(self) -> None:
@@ -278,7 +281,7 @@ class BftEngine:
             self._give_up()
         if self._ask_at is not None and self._now >= self._ask_at:
             self._ask_at = None
-            self._news.ask(self._some_seat(), self._ballots.view, self._now)
+            self._news.ask(self._some_validator(), self._ballots.view, self._now)
         repeat_at = self._pacemaker.repeat_at
         if repeat_at is not None and self._now >= repeat_at:
             self._repeat()
@@ -340,15 +343,17 @@ class BftEngine:
         else:
             self._outbox.broadcast(*self._news.certificates(view - 1))
         digest = ballots.notarized_by_us(view)
-        if digest in live.blocks and ballots.leader(view) == self._seat:
+        if digest in live.blocks and ballots.leader(view) == self._own_index:
             self._outbox.broadcast(self._proposals.message(live.blocks[digest]))
         ballots.say(ballots.repeatable())
-        self._news.ask(self._some_seat(), view, self._now)
+        self._news.ask(self._some_validator(), view, self._now)
         self._complain(insist=True)
 
-    def _some_seat(self) -> int:
-        seats = self._pacemaker.speakers(self._now)
-        return seats[self._rng.randint(0, len(seats) - 1)] if seats else self._seat
+    def _some_validator(self) -> int:
+        validators = self._pacemaker.speakers(self._now)
+        return (
+            validators[self._rng.randint(0, len(validators) - 1)] if validators else self._own_index
+        )
 
     def _complain(self, *, insist: bool) -> None:
         behind = self._news.behind(self._now, insist=insist)

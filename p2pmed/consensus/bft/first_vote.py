@@ -84,7 +84,7 @@ class Greeting:
         amnesic: bool,
         resumed: bool,
     ) -> None:
-        self._seats, self._quorum = len(epoch.validators), epoch.quorum
+        self._validator_count, self._quorum = len(epoch.validators), epoch.quorum
         self._live, self._ballots, self._journal = live, ballots, journal
         self._outbox, self._rng = outbox, rng
         self._answers: dict[int, tuple[int, int]] = {}
@@ -92,7 +92,7 @@ class Greeting:
         self._told: Decided | None = None
         """The highest block that an answer named."""
         self._limit = Limit(ASK_MS)
-        self._adopts = resumed or self._seats == self._quorum
+        self._adopts = resumed or self._validator_count == self._quorum
         self._round = 0
         self.phase = Phase.VOTING
         if amnesic or epoch.quorum > 1:
@@ -110,17 +110,18 @@ class Greeting:
 
     def begin(self) -> None:
         """The first step of a life: ask everybody."""
-        if self.phase is not Phase.VOTING and self._seats > 1:
+        if self.phase is not Phase.VOTING and self._validator_count > 1:
             self._outbox.broadcast(Hello(round=self._round))
 
-    def heard(self, seat: int, now: Instant) -> None:
-        """``seat`` is there: ask it if it has not answered. No timer is needed for that."""
-        if self.phase is Phase.VOTING or seat in self._answers:
+    def heard(self, validator_index: int, now: Instant) -> None:
+        """``validator_index`` is there: ask it if it has not answered. No timer is needed for
+        that."""
+        if self.phase is Phase.VOTING or validator_index in self._answers:
             return
-        if self._limit.allows(seat, now):
-            self._outbox.send(seat, Hello(round=self._round))
+        if self._limit.allows(validator_index, now):
+            self._outbox.send(validator_index, Hello(round=self._round))
 
-    def take(self, seat: int, answer: Standing) -> bool:
+    def take(self, validator_index: int, answer: Standing) -> bool:
         """An answer whose certificate was admitted; whether it was to our question."""
         if self.phase is Phase.VOTING or answer.round != self._round:
             return False
@@ -133,7 +134,7 @@ class Greeting:
             for vote in forgotten:
                 self._ballots.adopt(vote)
         proven = max((certificate.view + 1 for certificate in answer.admits), default=1)
-        self._answers[seat] = (proven, answer.voted)
+        self._answers[validator_index] = (proven, answer.voted)
         known = () if self._told is None else (self._told,)
         self._told = max((*known, *answer.head), key=lambda head: head.header.height, default=None)
         if len(self._answers) >= self.needed:

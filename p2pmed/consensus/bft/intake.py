@@ -66,10 +66,10 @@ class Intake:
             Vote: self._on_vote,
             Votes: self._on_votes,
             Proposal: self._on_proposal,
-            Certificates: lambda seat, said: self._admit(*said.certificates),
+            Certificates: lambda validator_index, said: self._admit(*said.certificates),
             Decided: self._on_decided,
             Ask: self._on_ask,
-            Body: lambda seat, said: self._on_body(said.block),
+            Body: lambda validator_index, said: self._on_body(said.block),
             Hello: self._on_hello,
             Standing: self._on_standing,
         }
@@ -183,12 +183,15 @@ class Intake:
         self.refused += 1
         return False
 
-    def _correct(self, seat: int, view: int) -> None:
-        """R9: ``seat`` speaks of a view that is over; prove it, unless it was just a race."""
+    def _correct(self, validator_index: int, view: int) -> None:
+        """R9: ``validator_index`` speaks of a view that is over; prove it, unless it was just a
+        race."""
         at, floor = self._rounds.decided_at, self._live.floor
         raced = at is not None and self._now - at < DELTA_MS and floor - view < RACE_VIEWS
         if not raced:
-            self._outbox.send(seat, *self._news.correction(seat, view, self._now))
+            self._outbox.send(
+                validator_index, *self._news.correction(validator_index, view, self._now)
+            )
 
 
 def _about(decided: Decided) -> bool:

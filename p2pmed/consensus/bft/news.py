@@ -68,8 +68,8 @@ class Limit:
 class News:
     """Questions and answers about the live part of the chain."""
 
-    def __init__(self, live: Live, outbox: Outbox, seat: int) -> None:
-        self._live, self._outbox, self._seat = live, outbox, seat
+    def __init__(self, live: Live, outbox: Outbox, validator_index: int) -> None:
+        self._live, self._outbox, self._own_index = live, outbox, validator_index
         self._recent: dict[bytes, Block] = {}
         self._questions = Limit(ASK_MS)
         self._answers = Limit(ANSWER_MS)
@@ -116,19 +116,19 @@ class News:
 
     def ask(self, seat: int, view: int, now: Instant) -> None:
         """Ask ``seat``, unless it is ours, for news while in ``view``, if not just asked."""
-        if seat == self._seat or not self._questions.allows(seat, now):
+        if seat == self._own_index or not self._questions.allows(seat, now):
             return
         start = view if self.lacks is None else min(self.lacks, view)
         wanted = tuple(self._live.bodiless)[:ASK_BLOCKS_MAX]
         self._outbox.send(seat, Ask(floor=self._live.floor, start=start, blocks=wanted))
 
-    def may_greet(self, seat: int, now: Instant) -> bool:
-        """Whether a hello of ``seat`` may be answered now."""
-        return self._greetings.allows(seat, now)
+    def may_greet(self, validator_index: int, now: Instant) -> bool:
+        """Whether a hello of ``validator_index`` may be answered now."""
+        return self._greetings.allows(validator_index, now)
 
-    def answer(self, ask: Ask, seat: int, now: Instant) -> list[Message]:
-        """What we know of it; empty if ``seat`` was answered just now."""
-        if not self._answers.allows(seat, now):
+    def answer(self, ask: Ask, validator_index: int, now: Instant) -> list[Message]:
+        """What we know of it; empty if ``validator_index`` was answered just now."""
+        if not self._answers.allows(validator_index, now):
             return []
         messages: list[Message] = []
         if ask.floor < self._live.floor:
@@ -140,9 +140,10 @@ class News:
                 messages.append(Body(block=block))
         return messages
 
-    def correction(self, seat: int, view: int, now: Instant) -> list[Message]:
-        """For ``seat``, which still votes in ``view`` that is over: the proof of that."""
-        if not self._corrections.allows(seat, now):
+    def correction(self, validator_index: int, view: int, now: Instant) -> list[Message]:
+        """For ``validator_index``, which still votes in ``view`` that is over: the proof of
+        that."""
+        if not self._corrections.allows(validator_index, now):
             return []
         return self.floor() if view <= self._live.floor else self.certificates(view)
 

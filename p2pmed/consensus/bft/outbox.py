@@ -21,10 +21,10 @@ class Outbox:
         for message in messages:
             self._effects.append(Broadcast(message=encode_message(message)))
 
-    def send(self, seat: int, *messages: Message) -> None:
+    def send(self, validator_index: int, *messages: Message) -> None:
         """To one validator."""
         for message in messages:
-            self._effects.append(SendTo(seat=seat, message=encode_message(message)))
+            self._effects.append(SendTo(seat=validator_index, message=encode_message(message)))
 
     def take(self) -> list[ConsensusEffect]:
         """Everything, once."""

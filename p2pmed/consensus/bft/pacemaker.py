@@ -69,7 +69,7 @@ class Pacemaker:
     """Timers of the current view and who was heard when; instants in, instants out."""
 
     def __init__(self, *, seats: int, seat: int, quorum: int, rng: Rng, now: Instant) -> None:
-        self._seat = seat
+        self._own_index = seat
         self._others_needed = quorum - 1
         self._rng = rng
         self._started = now
@@ -97,18 +97,18 @@ class Pacemaker:
         """Whether the timers of this view run."""
         return self._armed_at is not None
 
-    def heard(self, seat: int, now: Instant) -> None:
-        """Any authenticated frame came from ``seat``."""
-        if 0 <= seat < len(self._heard):
-            self._heard[seat] = now
+    def heard(self, validator_index: int, now: Instant) -> None:
+        """Any authenticated frame came from ``validator_index``."""
+        if 0 <= validator_index < len(self._heard):
+            self._heard[validator_index] = now
 
-    def took_part(self, seat: int) -> None:
-        """``seat`` voted for a block of these days."""
-        self._missed.pop(seat, None)
+    def took_part(self, validator_index: int) -> None:
+        """``validator_index`` voted for a block of these days."""
+        self._missed.pop(validator_index, None)
 
     def missed(self, leader: int) -> None:
         """The time of ``leader``'s view is up."""
-        if leader != self._seat:
+        if leader != self._own_index:
             self._missed[leader] = None
         self._in_vain = True
 
@@ -126,14 +126,14 @@ class Pacemaker:
         since = now - SILENT_DELTAS * self.delta
         others = sum(
             1
-            for seat, at in enumerate(self._heard)
-            if seat != self._seat and at is not None and at >= since
+            for validator_index, at in enumerate(self._heard)
+            if validator_index != self._own_index and at is not None and at >= since
         )
         return others >= self._others_needed
 
     def silent(self, leader: int, now: Instant) -> bool:
         """Whether to wait for ``leader`` is a waste."""
-        if leader == self._seat:
+        if leader == self._own_index:
             return False
         if leader in self._missed and not self.patient:
             return True
@@ -150,7 +150,11 @@ class Pacemaker:
     def speakers(self, now: Instant) -> list[int]:
         """Other seats heard lately, or all others if none were."""
         since = now - SILENT_DELTAS * self.delta
-        others = [seat for seat in range(len(self._heard)) if seat != self._seat]
+        others = [
+            validator_index
+            for validator_index in range(len(self._heard))
+            if validator_index != self._own_index
+        ]
         lately = [s for s in others if (at := self._heard[s]) is not None and at >= since]
         return lately or others
 

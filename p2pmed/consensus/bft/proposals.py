@@ -43,7 +43,7 @@ class Proposals:
         is_timely: Callable[[Block], bool],
     ) -> None:
         self._is_timely = is_timely
-        self._epoch, self._seat, self._application = epoch, seat, application
+        self._epoch, self._own_index, self._application = epoch, seat, application
         self._live, self._ballots, self._execution = live, ballots, execution
         self._outbox = outbox
         self._ahead: tuple[int, bytes] = (0, b"")
@@ -55,7 +55,7 @@ class Proposals:
         Returns what is missing for it. Raises ``LocalProtocolError`` if the application
         builds more than ``CONTENT_BYTES_MAX``.
         """
-        if self._ballots.leader(view) != self._seat or not self._ballots.may_notarize(view):
+        if self._ballots.leader(view) != self._own_index or not self._ballots.may_notarize(view):
             return None
         parent = self._live.parent_for(view, self._execution.is_valid)
         if isinstance(parent, Lacks):
@@ -81,7 +81,7 @@ class Proposals:
         if (
             digest is None
             or self._ahead[0] >= following
-            or self._ballots.leader(following) != self._seat
+            or self._ballots.leader(following) != self._own_index
             or self._epoch.quorum == 1
             or not self._execution.is_valid(digest)
         ):
@@ -201,7 +201,7 @@ class Proposals:
             height=parent.height + 1,
             parent=parent.digest,
             parent_view=parent.view,
-            proposer=self._seat,
+            proposer=self._own_index,
             content=content.hash,
         )
         return Block(header=header, content=content.data)

@@ -88,13 +88,13 @@ class Reads:
         if not self._tokens:
             self._start(now)
 
-    def take(self, seat: int, answer: Standing, now: Instant) -> bool:
+    def take(self, validator_index: int, answer: Standing, now: Instant) -> bool:
         """An answer; whether it was to our question."""
         if not self._tokens or answer.round != self._round:
             return False
         floor = self._live.floor
         heights = (head.header.height for head in answer.head if head.header.view > floor)
-        self._heights[seat] = max(heights, default=0)
+        self._heights[validator_index] = max(heights, default=0)
         if len(self._heights) >= self._needed:
             self._finish(now)
         return True

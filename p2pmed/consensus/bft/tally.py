@@ -41,57 +41,59 @@ class Tally:
     def __len__(self) -> int:
         return len(self._slots)
 
-    def has(self, seat: int, kind: VoteKind, digest: bytes) -> bool:
+    def has(self, validator_index: int, kind: VoteKind, digest: bytes) -> bool:
         """Whether this very vote was counted, or the slot is barred for good."""
-        if (seat, kind) in self._barred:
+        if (validator_index, kind) in self._barred:
             return True
-        ballot = self._slots.get((seat, kind))
+        ballot = self._slots.get((validator_index, kind))
         return ballot is not None and ballot.digest == digest
 
-    def of(self, seat: int, kind: VoteKind) -> Ballot | None:
+    def of(self, validator_index: int, kind: VoteKind) -> Ballot | None:
         """What the seat said of this kind, counted or not."""
-        return self._slots.get((seat, kind))
+        return self._slots.get((validator_index, kind))
 
-    def newest(self, seat: int) -> Ballot | None:
+    def newest(self, validator_index: int) -> Ballot | None:
         """What the seat said last. Nothing honest comes after a vote to finalize."""
-        last = self._slots.get((seat, VoteKind.FINALIZE))
+        last = self._slots.get((validator_index, VoteKind.FINALIZE))
         if last is None:
-            said = (each for (who, _), each in reversed(self._slots.items()) if who == seat)
+            said = (
+                each for (who, _), each in reversed(self._slots.items()) if who == validator_index
+            )
             last = next(said, None)
         return last
 
-    def rival(self, seat: int, kind: VoteKind, digest: bytes) -> Ballot | None:
+    def rival(self, validator_index: int, kind: VoteKind, digest: bytes) -> Ballot | None:
         """What the seat said before that no honest node says beside this vote."""
-        if (seat, kind) in self._barred:
+        if (validator_index, kind) in self._barred:
             return None
-        same = self._slots.get((seat, kind))
+        same = self._slots.get((validator_index, kind))
         if same is not None and same.digest != digest:
             return same
         opposite = _OPPOSITE.get(kind)
-        return None if opposite is None else self._slots.get((seat, opposite))
+        return None if opposite is None else self._slots.get((validator_index, opposite))
 
-    def put(self, seat: int, ballot: Ballot) -> int:
+    def put(self, validator_index: int, ballot: Ballot) -> int:
         """Count a vote without rival; return how many now say the same."""
-        self._slots[seat, ballot.kind] = ballot
+        self._slots[validator_index, ballot.kind] = ballot
         votes = self._counts.setdefault((ballot.kind, ballot.digest), {})
-        votes[seat] = ballot.signature
+        votes[validator_index] = ballot.signature
         return len(votes)
 
-    def bar(self, seat: int, *kinds: VoteKind) -> None:
-        """Count nothing of these kinds from ``seat``: what it said before neither."""
+    def bar(self, validator_index: int, *kinds: VoteKind) -> None:
+        """Count nothing of these kinds from ``validator_index``: what it said before neither."""
         for kind in kinds:
-            ballot = self._slots.get((seat, kind))
+            ballot = self._slots.get((validator_index, kind))
             if ballot is not None:
-                self._counts[kind, ballot.digest].pop(seat, None)
-            self._barred.add((seat, kind))
+                self._counts[kind, ballot.digest].pop(validator_index, None)
+            self._barred.add((validator_index, kind))
 
     def votes(self, kind: VoteKind, digest: bytes) -> dict[int, bytes]:
         """Seat to signature of all who said so."""
         return self._counts.get((kind, digest), {})
 
-    def again(self, seat: int, kind: VoteKind) -> bool:
+    def again(self, validator_index: int, kind: VoteKind) -> bool:
         """Whether a vote that came too late to matter came before: its sender is stuck."""
-        if (seat, kind) in self._late:
+        if (validator_index, kind) in self._late:
             return True
-        self._late.add((seat, kind))
+        self._late.add((validator_index, kind))
         return False

@@ -93,8 +93,8 @@ class EngineDriver:
     def leader(self) -> int | None:
         """The address of the leader, if one is known."""
         engine = self.runner.engine
-        seat = -1 if engine is None else int(engine.status()["leader"])
-        return None if seat < 0 else self._addresses[seat]
+        validator_index = -1 if engine is None else int(engine.status()["leader"])
+        return None if validator_index < 0 else self._addresses[validator_index]
 
     def undecided_commands(self) -> list[bytes]:
         """The commands in the newest run of valid blocks that are not known to be decided."""
@@ -124,16 +124,18 @@ class EngineDriver:
         self._pool.send_again()
         self._head = number.to_bytes(_EPOCH_BYTES, "big")
         self._addresses = [address for address, _ in self._rosters.rosters[number].members]
-        seat = self.epoch.index_of(self.key)
-        if seat is None:
+        validator_index = self.epoch.index_of(self.key)
+        if validator_index is None:
             self.seats, self._others = {}, ()
             return
         self.seats = {address: place for place, address in enumerate(self._addresses)}
-        self._others = tuple(each for each in self._addresses if self.seats[each] != seat)
+        self._others = tuple(
+            each for each in self._addresses if self.seats[each] != validator_index
+        )
         is_bft = self._rosters.is_bft
         self.runner.start(
             ENGINES["bft" if is_bft else "raft"],
-            seat=seat,
+            seat=validator_index,
             signer=self._signer,
             application=self._builder,
             rng=self._rng,
@@ -144,7 +146,7 @@ class EngineDriver:
             **(
                 {"has_thin_line": lambda: any(map(self._is_thin, self._others))}
                 if is_bft
-                else {"campaigns": is_after_seal and seat == self._heir()}
+                else {"campaigns": is_after_seal and validator_index == self._heir()}
             ),
         )
         self.events.append(core.Work())
@@ -154,8 +156,10 @@ class EngineDriver:
         number = self.epoch.number - 1
         before = self._rosters.epochs[number].validators
         proposer = before[self._rosters.proofs[number].seal.proposer]
-        seats = (self.epoch.index_of(each.node) for each in (proposer, *before))
-        return next((seat for seat in seats if seat is not None), 0)
+        validators = (self.epoch.index_of(each.node) for each in (proposer, *before))
+        return next(
+            (validator_index for validator_index in validators if validator_index is not None), 0
+        )
 
     def receive(self, sender: int, message: bytes) -> None:
         """Queue a peer's message for the consensus engine, unless it is from another epoch."""
@@ -236,12 +240,13 @@ class EngineDriver:
             else:
                 self._rows[record.key] = record.value
 
-    def send(self, step: MemberStep, seat: int | None, message: bytes) -> None:
-        """Queue a consensus message for one validator, or for all others if ``seat`` is ``None``.
+    def send(self, step: MemberStep, validator_index: int | None, message: bytes) -> None:
+        """Queue a consensus message for one validator, or for all others if ``validator_index`` is
+        ``None``.
 
         It goes into the next ``Ready``.
         """
-        receivers = self._others if seat is None else (self._addresses[seat],)
+        receivers = self._others if validator_index is None else (self._addresses[validator_index],)
         if not self.is_muted:
             self._out.offer(receivers, self._head + message, ENGINE)
 

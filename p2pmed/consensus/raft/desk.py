@@ -75,9 +75,9 @@ class Desk:
         self._rows[key] = raw
         self._next.index, self._next.term = index, term
 
-    def send(self, seat: int, message: bytes) -> None:
+    def send(self, validator_index: int, message: bytes) -> None:
         """A message that promises nothing."""
-        self._sends.append(SendTo(seat=seat, message=message))
+        self._sends.append(SendTo(seat=validator_index, message=message))
 
     def broadcast(self, message: bytes) -> None:
         """A message to all others that promises nothing."""

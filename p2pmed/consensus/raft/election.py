@@ -98,26 +98,26 @@ class Election:
             return True
         return r.leader is not None and r.leader != asker and r.now < r.loyal_until
 
-    def on_ask_pre_vote(self, ask: AskPreVote, seat: int) -> None:
+    def on_ask_pre_vote(self, ask: AskPreVote, validator_index: int) -> None:
         """Say whether we would vote; change nothing."""
         r = self._replica
         granted = (
             ask.term > r.term
             and not r.lost
-            and not self._is_loyal(seat)
+            and not self._is_loyal(validator_index)
             and r.log.is_behind(ask.last_index, ask.last_term)
         )
         term = ask.term if granted else r.term
-        r.send(seat, PreVote(mesh=r.mesh, term=term, granted=granted))
+        r.send(validator_index, PreVote(mesh=r.mesh, term=term, granted=granted))
 
-    def on_ask_vote(self, ask: AskVote, seat: int) -> None:
+    def on_ask_vote(self, ask: AskVote, validator_index: int) -> None:
         """Grant at most one vote a term (Raft, 5.2 and 5.4.1)."""
         r = self._replica
         if ask.term > r.term:
-            if self._is_loyal(seat) and not ask.forced:
+            if self._is_loyal(validator_index) and not ask.forced:
                 return  # not even its term: it must not unseat a leader that is heard
             r.follow(ask.term, None)
-        free = r.voted_for in (None, seat)  # a candidate voted for itself
+        free = r.voted_for in (None, validator_index)  # a candidate voted for itself
         granted = (
             ask.term == r.term
             and free
@@ -126,36 +126,36 @@ class Election:
             and r.log.is_behind(ask.last_index, ask.last_term)
         )
         if not granted:
-            r.send(seat, Vote(mesh=r.mesh, term=r.term, granted=False))
+            r.send(validator_index, Vote(mesh=r.mesh, term=r.term, granted=False))
             return
         if r.voted_for is None:
-            r.adopt(r.term, seat)
+            r.adopt(r.term, validator_index)
         r.role = Role.FOLLOWER  # it may have asked for pre-votes itself
         r.arm_election()
         # A vote that can be forgotten can be cast twice: disk, then wire.
-        r.promise(seat, Vote(mesh=r.mesh, term=r.term, granted=True))
+        r.promise(validator_index, Vote(mesh=r.mesh, term=r.term, granted=True))
 
     # --- what others answer ---------------------------------------------------------------
 
-    def on_pre_vote(self, vote: PreVote, seat: int) -> None:
+    def on_pre_vote(self, vote: PreVote, validator_index: int) -> None:
         """Count a pre-vote; a refusal may teach a term, and nothing else."""
         r = self._replica
         if not vote.granted:
             if vote.term > r.term:
                 r.follow(vote.term, None)
         elif r.role is Role.PRE_CANDIDATE and vote.term == r.term + 1:
-            self._votes.add(seat)
+            self._votes.add(validator_index)
             self._tally()
 
-    def on_vote(self, vote: Vote, seat: int) -> None:
+    def on_vote(self, vote: Vote, validator_index: int) -> None:
         """Count a vote of this term."""
         r = self._replica
         if vote.granted and r.role is Role.CANDIDATE:
-            self._votes.add(seat)
+            self._votes.add(validator_index)
             self._tally()
 
-    def on_timeout_now(self, message: TimeoutNow, seat: int) -> None:
+    def on_timeout_now(self, message: TimeoutNow, validator_index: int) -> None:
         """The leader hands over: campaign without asking first."""
         r = self._replica
-        if r.role is Role.FOLLOWER and r.leader == seat and not r.lost:
+        if r.role is Role.FOLLOWER and r.leader == validator_index and not r.lost:
             self._campaign(forced=True)

@@ -161,9 +161,11 @@ class RaftEngine:
             Mismatch: self._on_mismatch,
             Floor: self._following.on_floor,
             AskHandOver: self._on_ask_hand_over,
-            HigherTerm: lambda m, seat: None,  # its term was all it had to say
-            Attest: lambda m, seat: self._finality.count(self._replica.log, seat, m.attests),
-            CertificateKnown: lambda m, seat: self._finality.learn(
+            HigherTerm: lambda m, validator_index: None,  # its term was all it had to say
+            Attest: lambda m, validator_index: self._finality.count(
+                self._replica.log, validator_index, m.attests
+            ),
+            CertificateKnown: lambda m, validator_index: self._finality.learn(
                 self._replica.log, m.height, m.certificate
             ),
         }
@@ -240,17 +242,24 @@ class RaftEngine:
                 assert_never(event)
         return self._settle()
 
-    def hand_over(self, now: Instant, seat: int | None = None) -> Sequence[ConsensusEffect]:
-        """Ask for another leader: ``seat``, or the nearest (Raft thesis, 3.10).
+    def hand_over(
+        self, now: Instant, validator_index: int | None = None
+    ) -> Sequence[ConsensusEffect]:
+        """Ask for another leader: ``validator_index``, or the nearest (Raft thesis, 3.10).
 
-        Effects as of ``step``. A follower passes the request for a ``seat`` on to its leader.
+        Effects as of ``step``. A follower passes the request for a ``validator_index`` on to its
+        leader.
         """
         r = self._replica
         r.now = now
         if self._leadership is not None:
-            self._leadership.hand_over.begin(seat)
-        elif seat is not None and r.leader is not None and r.leader not in (r.seat, seat):
-            r.send(r.leader, AskHandOver(mesh=r.mesh, term=r.term, seat=seat))
+            self._leadership.hand_over.begin(validator_index)
+        elif (
+            validator_index is not None
+            and r.leader is not None
+            and r.leader not in (r.seat, validator_index)
+        ):
+            r.send(r.leader, AskHandOver(mesh=r.mesh, term=r.term, seat=validator_index))
         return self._settle()
 
     # --- events ---------------------------------------------------------------------------
@@ -270,7 +279,7 @@ class RaftEngine:
         if self._is_timely(message, event.sender):
             self._on[type(message)](message, event.sender)
 
-    def _is_timely(self, message: messages.Message, seat: int) -> bool:
+    def _is_timely(self, message: messages.Message, validator_index: int) -> bool:
         """Settle terms (Raft, 5.1); whether the message is still worth reading."""
         r = self._replica
         if type(message) in _TIMELESS:
@@ -281,7 +290,7 @@ class RaftEngine:
             self._stand_down()
         elif term < r.term:
             if type(message) in (Append, Offer, Floor):
-                r.send(seat, HigherTerm(mesh=r.mesh, term=r.term))
+                r.send(validator_index, HigherTerm(mesh=r.mesh, term=r.term))
             return False
         return True
 
@@ -335,31 +344,31 @@ class RaftEngine:
 
     # --- messages -------------------------------------------------------------------------
 
-    def _on_append(self, message: Append, seat: int) -> None:
-        self._following.on_append(message, seat)
+    def _on_append(self, message: Append, validator_index: int) -> None:
+        self._following.on_append(message, validator_index)
         if not message.entries and message.decided < self._finality.height:
-            self._tell_certificate(seat)
+            self._tell_certificate(validator_index)
 
-    def _on_appended(self, message: Appended, seat: int) -> None:
+    def _on_appended(self, message: Appended, validator_index: int) -> None:
         leading = self._leadership
         if leading is None:
             return
-        leading.on_appended(message, seat)
+        leading.on_appended(message, validator_index)
         if message.heartbeat and message.decided < self._finality.height:
-            leading.tell_certificate(seat)
+            leading.tell_certificate(validator_index)
 
-    def _on_ask_hand_over(self, message: AskHandOver, seat: int) -> None:
+    def _on_ask_hand_over(self, message: AskHandOver, validator_index: int) -> None:
         if self._leadership is not None:
             self._leadership.hand_over.begin(message.seat)
 
-    def _on_mismatch(self, message: Mismatch, seat: int) -> None:
+    def _on_mismatch(self, message: Mismatch, validator_index: int) -> None:
         if self._leadership is not None:
-            self._leadership.on_mismatch(message, seat)
+            self._leadership.on_mismatch(message, validator_index)
 
-    def _tell_certificate(self, seat: int) -> None:
+    def _tell_certificate(self, validator_index: int) -> None:
         known = certificate_message(self._replica)
         if known is not None:
-            self._replica.send(seat, known)
+            self._replica.send(validator_index, known)
 
     # --- roles ----------------------------------------------------------------------------
 

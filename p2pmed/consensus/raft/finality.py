@@ -80,7 +80,7 @@ class Finality:
     ) -> None:
         self._bodies = bodies
         self._epoch = epoch
-        self._seat = seat
+        self._own_index = seat
         self._signer = signer
         self._application = application
         self._verify = verify
@@ -151,10 +151,10 @@ class Finality:
             if slot.term != term and slot.index > commit:
                 continue
             tally = self._tally(log, height)
-            if tally is None or self._seat in tally.votes:
+            if tally is None or self._own_index in tally.votes:
                 continue
             signature = self._signer.sign(tally.message)
-            tally.votes[self._seat] = signature
+            tally.votes[self._own_index] = signature
             fresh.append(Attestation(height=height, digest=tally.digest, signature=signature))
         return fresh
 
@@ -163,7 +163,7 @@ class Finality:
         found: list[Attestation] = []
         for height in sorted(self._tallies):
             tally = self._tallies[height]
-            signature = tally.votes.get(self._seat)
+            signature = tally.votes.get(self._own_index)
             if height > above and signature is not None:
                 found.append(Attestation(height=height, digest=tally.digest, signature=signature))
         return tuple(found[:RESENT_ATTESTATIONS_MAX])
@@ -178,7 +178,7 @@ class Finality:
         """Whether the next block of the log waits for bodies, or is refused."""
         return self._stalled
 
-    def count(self, log: Log, seat: int, attests: Sequence[Attestation]) -> None:
+    def count(self, log: Log, validator_index: int, attests: Sequence[Attestation]) -> None:
         """Take another member's signatures; one that does not verify is nobody's."""
         for attest in attests:
             if attest.height <= self.height:
@@ -188,12 +188,12 @@ class Finality:
                 tally is None
                 or tally.certificate is not None
                 or tally.digest != attest.digest
-                or seat in tally.votes
+                or validator_index in tally.votes
             ):
                 continue
-            key = self._epoch.validators[seat].vote_key
+            key = self._epoch.validators[validator_index].vote_key
             if self._verify(key, attest.signature, tally.message):
-                tally.votes[seat] = attest.signature
+                tally.votes[validator_index] = attest.signature
 
     def certify(self) -> None:
         """Make certificates where a quorum has signed."""
@@ -216,8 +216,8 @@ class Finality:
             or certificate.digest != tally.digest
         ):
             return
-        own_key = self._epoch.validators[self._seat].vote_key
-        own_signature = tally.votes.get(self._seat)
+        own_key = self._epoch.validators[self._own_index].vote_key
+        own_signature = tally.votes.get(self._own_index)
 
         def verify(key: bytes, signature: bytes, message: bytes) -> bool:
             if key == own_key and signature == own_signature:

@@ -43,7 +43,7 @@ class Following:
         self._lacks = False
         """Whether its bodies were not here at the last look."""
 
-    def on_offer(self, message: Offer, seat: int) -> None:
+    def on_offer(self, message: Offer, validator_index: int) -> None:
         """Keep a block until ``settle_offer`` finds its bodies."""
         try:
             (raw,) = message.entries
@@ -51,7 +51,7 @@ class Following:
         except ValueError, DecodeError:
             self._replica.refused += 1
             return
-        self._offer, self._lacks = (message, seat, slot), False
+        self._offer, self._lacks = (message, validator_index, slot), False
 
     def look_again(self) -> None:
         """What an offered block lacked may have come."""
@@ -61,29 +61,29 @@ class Following:
         """Take the offered block if it can be executed: its bodies are staged before it."""
         if self._offer is None or self._lacks:
             return
-        r, (message, seat, slot) = self._replica, self._offer
+        r, (message, validator_index, slot) = self._replica, self._offer
         if message.term != r.term:
             self._offer = None
         elif slot.block is None or r.log.term_at(slot.index) == slot.term:
             self._offer = None  # nothing new enters the log
-            self.on_append(message, seat)
+            self.on_append(message, validator_index)
         elif r.log.term_at(message.prev_index) != message.prev_term:
             self._offer = None  # answered as a heartbeat would be: the leader goes back
-            self.on_append(replace(message, entries=()), seat)
+            self.on_append(replace(message, entries=()), validator_index)
         elif r.finality.checked + 1 >= slot.block.header.height:
             self._lacks = r.application.check(slot.block) is not BlockCheck.VALID
             if not self._lacks:
                 self._offer = None
-                self.on_append(message, seat)
+                self.on_append(message, validator_index)
 
-    def on_append(self, message: Append, seat: int) -> None:
+    def on_append(self, message: Append, validator_index: int) -> None:
         """Take entries after a place where both logs agree."""
         r = self._replica
-        if not self._accept_leader(message, seat, idle=message.idle):
+        if not self._accept_leader(message, validator_index, idle=message.idle):
             return
         r.decided_at_leader = max(r.decided_at_leader, message.decided)
         if r.lost:  # it may have voted in a later term: an answer in this one could be a lie
-            self._notice_lag(message.decided, seat)
+            self._notice_lag(message.decided, validator_index)
             return
         self._floor = None
         start = message.prev_index + 1
@@ -95,7 +95,7 @@ class Following:
         elif r.log.term_at(message.prev_index) != message.prev_term:
             hint, hint_term = r.log.at_or_below(message.prev_index - 1, message.prev_term)
             r.send(
-                seat,
+                validator_index,
                 Mismatch(
                     mesh=r.mesh,
                     term=r.term,
@@ -116,9 +116,9 @@ class Following:
         else:
             self.answer = matched
             self.answers_heartbeat = not message.entries
-        self._notice_lag(message.decided, seat)
+        self._notice_lag(message.decided, validator_index)
 
-    def _notice_lag(self, decided: int, seat: int) -> None:
+    def _notice_lag(self, decided: int, validator_index: int) -> None:
         """Ask for blocks when the log does not lead to them: no bodies, or no certificate."""
         r = self._replica
         if r.finality.height >= decided:
@@ -126,15 +126,15 @@ class Following:
         elif self._lagging_since is None or self._lagging_since[0] != r.finality.height:
             self._lagging_since = (r.finality.height, r.now)  # it moves, as far as we know
         elif r.now >= self._lagging_since[1] + BEHIND_MS:
-            r.behind(decided, seat)
+            r.behind(decided, validator_index)
 
-    def _accept_leader(self, message: Append | Floor, seat: int, *, idle: bool) -> bool:
+    def _accept_leader(self, message: Append | Floor, validator_index: int, *, idle: bool) -> bool:
         r = self._replica
-        other = r.leader is not None and r.leader != seat
+        other = r.leader is not None and r.leader != validator_index
         if r.role is Role.LEADER or other:
             r.refused += 1  # two leaders in one term: not in a crash-only mesh
             return False
-        r.follow(message.term, seat)
+        r.follow(message.term, validator_index)
         r.hear_leader(idle=idle)
         return True
 
@@ -208,10 +208,10 @@ class Following:
             r.append(slot)
         return r.log.last_index
 
-    def on_floor(self, message: Floor, seat: int) -> None:
+    def on_floor(self, message: Floor, validator_index: int) -> None:
         """The leader's log does not reach down to ours."""
         r = self._replica
-        if not self._accept_leader(message, seat, idle=False):
+        if not self._accept_leader(message, validator_index, idle=False):
             return
         r.decided_at_leader = max(r.decided_at_leader, message.decided)
         if not r.lost:
@@ -219,7 +219,7 @@ class Following:
             self.settle_floor()
             if self._floor is None:
                 return
-        r.behind(max(message.decided, message.height), seat)
+        r.behind(max(message.decided, message.height), validator_index)
 
     def settle_floor(self) -> None:
         """Stand on the leader's floor if our decided height reaches it by now."""

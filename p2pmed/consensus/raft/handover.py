@@ -40,20 +40,25 @@ class HandOver:
         patience = None if stuck is None else Instant(stuck + self._replica.patience_ms)
         return earliest(self._until, patience)
 
-    def begin(self, seat: int | None, among: Callable[[int], bool] = lambda seat: True) -> None:
-        """Let ``seat`` lead, or the nearest that was heard lately and is ``among`` those."""
+    def begin(
+        self,
+        validator_index: int | None,
+        among: Callable[[int], bool] = lambda validator_index: True,
+    ) -> None:
+        """Let ``validator_index`` lead, or the nearest that was heard lately and is ``among``
+        those."""
         r = self._replica
         heard = r.now - ELECTION_BEATS_MIN * r.beat_ms
-        if seat is None:
+        if validator_index is None:
             near = [
                 (progress.match, -other)
                 for other, progress in self._progress.items()
                 if progress.heard_at >= heard and among(other)
             ]
-            seat = -max(near)[1] if near else None
-        if seat is None or seat not in self._progress:
+            validator_index = -max(near)[1] if near else None
+        if validator_index is None or validator_index not in self._progress:
             return
-        self.target, self._told = seat, False
+        self.target, self._told = validator_index, False
         self._until = Instant(r.now + ELECTION_BEATS_MIN * HEARTBEAT_MS)
 
     def settle(self) -> None:
@@ -86,8 +91,10 @@ class HandOver:
             inherited = r.log.at_height(height) is not None
             self.begin(
                 None,
-                lambda seat: (
-                    not inherited or seat in signed or self._progress[seat].decided >= height
+                lambda validator_index: (
+                    not inherited
+                    or validator_index in signed
+                    or self._progress[validator_index].decided >= height
                 ),
             )
             if self.target is not None:

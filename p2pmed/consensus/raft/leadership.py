@@ -47,7 +47,8 @@ class Leadership:
         r.beat_ms = HEARTBEAT_MS
         r.election_at = None
         self.progress = {
-            seat: Progress(next=r.log.last_index + 1, heard_at=r.now) for seat in r.peers
+            validator_index: Progress(next=r.log.last_index + 1, heard_at=r.now)
+            for validator_index in r.peers
         }
         self.hand_over = HandOver(replica, self.progress)
         self._sending = Sending(replica)
@@ -71,10 +72,10 @@ class Leadership:
 
     # --- time -----------------------------------------------------------------------------
 
-    def heard(self, seat: int) -> None:
-        """The member in ``seat`` is there."""
-        if seat in self.progress:
-            self.progress[seat].heard_at = self._replica.now
+    def heard(self, validator_index: int) -> None:
+        """The member in ``validator_index`` is there."""
+        if validator_index in self.progress:
+            self.progress[validator_index].heard_at = self._replica.now
 
     def beat(self) -> None:
         """Send heartbeats; go to the slow beat when nothing happens."""
@@ -89,8 +90,8 @@ class Leadership:
             r.beat_ms = HEARTBEAT_MS
         self.beat_at = Instant(r.now + r.beat_ms)
         self.eager = True
-        for seat, progress in self.progress.items():
-            self._sending.heartbeat(seat, progress, idle=idle)
+        for validator_index, progress in self.progress.items():
+            self._sending.heartbeat(validator_index, progress, idle=idle)
 
     def wake(self) -> None:
         """There is work: beat fast again."""
@@ -130,19 +131,19 @@ class Leadership:
 
     # --- answers --------------------------------------------------------------------------
 
-    def on_appended(self, message: Appended, seat: int) -> None:
+    def on_appended(self, message: Appended, validator_index: int) -> None:
         """A follower has entries on its disk."""
         r = self._replica
         if message.match > r.log.last_index:
             r.refused += 1
             return
-        progress = self.progress[seat]
+        progress = self.progress[validator_index]
         progress.decided = max(progress.decided, message.decided)
         # Below our floor there is nothing to stream from: the floor is told at heartbeats,
         # or two cores answer each other without a pause while one of them flushes.
         if progress.pace is not Pace.FLOOR or message.match >= r.log.floor.index:
             progress.confirmed(message.match)
-        r.finality.count(r.log, seat, message.attests)
+        r.finality.count(r.log, validator_index, message.attests)
 
     def tell_attested(self, fresh: Sequence[Attestation]) -> None:
         """Where two are a quorum, let the author of an offered block make its certificate."""
@@ -150,11 +151,11 @@ class Leadership:
         slot = r.log.at_height(attest.height)
         if r.epoch.quorum != 2 or r.bodies is None or slot is None or slot.block is None:
             return
-        for seat, progress in self.progress.items():
+        for validator_index, progress in self.progress.items():
             sent = slot.index == self._sending.offered < progress.next
-            if sent and r.bodies.is_held(slot.block, seat):
-                self._attested[seat] = attest.height
-                r.send(seat, Attest(mesh=r.mesh, attests=(attest,)))
+            if sent and r.bodies.is_held(slot.block, validator_index):
+                self._attested[validator_index] = attest.height
+                r.send(validator_index, Attest(mesh=r.mesh, attests=(attest,)))
 
     def tell_decided(self) -> None:
         """Send the tip's certificate to all, but for a follower that has made its own."""
@@ -167,23 +168,27 @@ class Leadership:
         if len(told) == len(r.peers):
             r.broadcast(known)
             return
-        for seat in told:
-            r.send(seat, known)
+        for validator_index in told:
+            r.send(validator_index, known)
 
-    def tell_certificate(self, seat: int) -> None:
+    def tell_certificate(self, validator_index: int) -> None:
         """Say the tip's certificate again to a follower that has the block and not it."""
         r = self._replica
         slot, known = r.log.at_height(r.finality.height), certificate_message(r)
-        if known is not None and slot is not None and self.progress[seat].match >= slot.index:
-            r.send(seat, known)
+        if (
+            known is not None
+            and slot is not None
+            and self.progress[validator_index].match >= slot.index
+        ):
+            r.send(validator_index, known)
 
-    def on_mismatch(self, message: Mismatch, seat: int) -> None:
+    def on_mismatch(self, message: Mismatch, validator_index: int) -> None:
         """A follower's log differs: go back to where both may agree (Raft, 5.3)."""
         r = self._replica
         index, _ = r.log.at_or_below(message.hint_index, message.hint_term)
         if message.hint_index < r.log.floor.index:
             index = message.hint_index
-        self.progress[seat].mismatched(message.prev_index, index + 1)
+        self.progress[validator_index].mismatched(message.prev_index, index + 1)
 
     # --- every step -----------------------------------------------------------------------
 
@@ -196,9 +201,9 @@ class Leadership:
         self.hand_over.notice(self._is_stuck())
         self.hand_over.settle()
         last_index = r.log.last_index
-        for seat, progress in self.progress.items():
+        for validator_index, progress in self.progress.items():
             if progress.next <= last_index:
-                self._sending.appends(seat, progress)
+                self._sending.appends(validator_index, progress)
         self._sending.clear()
 
     def count(self) -> None:

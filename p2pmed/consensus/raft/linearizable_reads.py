@@ -92,26 +92,26 @@ class Reading:
 
     # --- messages -------------------------------------------------------------------------
 
-    def on_ask(self, message: AskRead, seat: int) -> None:
+    def on_ask(self, message: AskRead, validator_index: int) -> None:
         """A follower asks for its readers."""
         running = self._round
         if self._replica.role is Role.LEADER and not (
-            running is not None and (seat, message.number) in running.guests
+            running is not None and (validator_index, message.number) in running.guests
         ):
-            self._guests[seat] = message.number
+            self._guests[validator_index] = message.number
 
-    def on_confirm(self, message: Confirm, seat: int) -> None:
+    def on_confirm(self, message: Confirm, validator_index: int) -> None:
         """The leader of our term asks whether it is; who forgot its term cannot say."""
         r = self._replica
         if not r.lost:
-            r.send(seat, Confirmed(mesh=r.mesh, term=r.term, round=message.round))
+            r.send(validator_index, Confirmed(mesh=r.mesh, term=r.term, round=message.round))
 
-    def on_confirmed(self, message: Confirmed, seat: int) -> None:
+    def on_confirmed(self, message: Confirmed, validator_index: int) -> None:
         """A member of our term knows no higher one."""
         if self._round is not None and self._round.number == message.round:
-            self._round.seats.add(seat)
+            self._round.seats.add(validator_index)
 
-    def on_index(self, message: ReadIndex, seat: int) -> None:
+    def on_index(self, message: ReadIndex, validator_index: int) -> None:
         """The leader answers."""
         if self._asked is not None and self._asked[0] == message.number:
             self._answer(self._asked[1], message.height)
@@ -150,9 +150,9 @@ class Reading:
                 return
             self._round = self._again_at = None
             self._answer(running.tokens, running.height)
-            for seat, number in running.guests:
+            for validator_index, number in running.guests:
                 answer = ReadIndex(mesh=r.mesh, term=r.term, number=number, height=running.height)
-                r.send(seat, answer)
+                r.send(validator_index, answer)
 
     def _begin(self) -> _Round | None:
         """A round for all that wait, once an entry of our own term is committed."""

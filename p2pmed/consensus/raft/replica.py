@@ -109,18 +109,18 @@ class Replica:
 
     # --- voice --------------------------------------------------------------------------
 
-    def send(self, seat: int, message: Message) -> None:
+    def send(self, validator_index: int, message: Message) -> None:
         """Say what promises nothing."""
-        self.desk.send(seat, messages.encode(message))
+        self.desk.send(validator_index, messages.encode(message))
 
     def broadcast(self, message: Message) -> None:
         """Say to all others what promises nothing."""
         if self.peers:
             self.desk.broadcast(messages.encode(message))
 
-    def promise(self, seat: int, message: Message) -> None:
+    def promise(self, validator_index: int, message: Message) -> None:
         """Say it once all that was staged is durable."""
-        self.desk.promise(SendTo(seat=seat, message=messages.encode(message)))
+        self.desk.promise(SendTo(seat=validator_index, message=messages.encode(message)))
 
     def promise_all(self, message: Message) -> None:
         """Say it to all others once all that was staged is durable."""
@@ -270,14 +270,14 @@ class Replica:
 
     # --- decided elsewhere --------------------------------------------------------------
 
-    def behind(self, height: int, seat: int | None) -> None:
+    def behind(self, height: int, validator_index: int | None) -> None:
         """Ask for blocks; the same question not more often than ``BEHIND_MS``."""
         if self._behind is not None:
             asked, at = self._behind
             if asked >= height and self.now < at + BEHIND_MS:
                 return
         self._behind = (height, self.now)
-        self.desk.behind(Behind(height=height, seat=seat))
+        self.desk.behind(Behind(height=height, seat=validator_index))
 
     def moved(self) -> None:
         """The tip moved by ``Certified``: what the log holds of it is committed."""

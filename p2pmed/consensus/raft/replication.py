@@ -46,30 +46,30 @@ class Sending:
             self._spread[slot.index] = None
         return slot.index in self._spread
 
-    def appends(self, seat: int, progress: Progress) -> None:
+    def appends(self, validator_index: int, progress: Progress) -> None:
         """Send what the follower lacks, as far as its pace allows."""
         r = self._replica
         while progress.next <= r.log.last_index and progress.may_send:
             if progress.next <= r.log.floor.index:
-                self.floor(seat, progress)
+                self.floor(validator_index, progress)
                 return
             slot = r.log.slot(progress.next)
             if r.bodies is not None and slot is not None and not self._is_spread(slot):
-                if not r.bodies.takes_offers(seat):
+                if not r.bodies.takes_offers(validator_index):
                     return
                 self.offered = slot.index
             raw, last_index, size = self._append(progress.next, full=True, idle=False)
-            r.desk.send(seat, raw)
+            r.desk.send(validator_index, raw)
             progress.sent(last_index, size)
 
-    def heartbeat(self, seat: int, progress: Progress, *, idle: bool) -> None:
+    def heartbeat(self, validator_index: int, progress: Progress, *, idle: bool) -> None:
         """Say that the leader lives, and find out where the follower stands."""
         r = self._replica
         if progress.pace is Pace.FLOOR or progress.next <= r.log.floor.index:
-            self.floor(seat, progress)
+            self.floor(validator_index, progress)
             return
         raw, _, _ = self._append(progress.next, full=False, idle=idle)
-        r.desk.send(seat, raw)
+        r.desk.send(validator_index, raw)
 
     def floor(self, seat: int, progress: Progress) -> None:
         """Say where our log begins."""

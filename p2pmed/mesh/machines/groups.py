@@ -220,8 +220,8 @@ def schema_hash(raw: bytes) -> bytes:
 def seats_without(state: Readable, prefix: bytes, raw: bytes) -> list[bytes]:
     """The seats that have not announced this schema."""
     epoch, hashed = epoch_of(state), schema_hash(raw)
-    seats = [each.node for each in epoch.validators] if epoch else []
-    return [seat for seat in seats if announced(state, prefix, seat) != hashed]
+    validators = [each.node for each in epoch.validators] if epoch else []
+    return [validator for validator in validators if announced(state, prefix, validator) != hashed]
 
 
 def apply(rules: Rules, act: Act[Group], view: View) -> None:

@@ -32,8 +32,8 @@ _UNSTATED: Final = b"pu/"
 
 def is_county(state: Readable, epoch: Epoch) -> bool:
     """Whether a ledger is a county's, by the roles of its validators."""
-    seats = (member(state, each.node) for each in epoch.validators)
-    return any(each and not COUNTY_ROLES.isdisjoint(each.roles) for each in seats)
+    validators = (member(state, each.node) for each in epoch.validators)
+    return any(each and not COUNTY_ROLES.isdisjoint(each.roles) for each in validators)
 
 
 def village_of(act: Act[Any], view: View, prefix: bytes, epoch: Epoch, stated: bytes) -> str | None:

@@ -216,7 +216,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
     )
     return [
         head,
-        *_seat_lines(answer),
+        *_validator_lines(answer),
         *_program_lines(answer),
         *_odd_lines(answer),
         *([say("  rules of edition {0}", answer["edition"])] if answer.get("edition") else []),
@@ -224,7 +224,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def _seat_lines(answer: Mapping[str, Any]) -> list[str]:
+def _validator_lines(answer: Mapping[str, Any]) -> list[str]:
     """Seats, then learners."""
     rows = [
         say(
@@ -302,8 +302,8 @@ def _program_lines(answer: Mapping[str, Any]) -> list[str]:
     """
     by_version: dict[str, list[str]] = {}
     # Older rules have no type by which a version is told; such seats show as updated above.
-    seats = answer["seats"] if answer.get("newer_rules") else ()
-    updated = {row["device"] for row in seats if row["updated"]}
+    validators = answer["seats"] if answer.get("newer_rules") else ()
+    updated = {row["device"] for row in validators if row["updated"]}
     for row in answer["programs"]:
         if not row["version"] and row["device"] in updated:
             continue

@@ -22,7 +22,7 @@ from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.agreements import agreeing
 from p2pmed.mesh.county import closed_into
-from p2pmed.mesh.elections import SEATS_DEFAULT, MeshBallot, MeshElect
+from p2pmed.mesh.elections import VALIDATORS_DEFAULT, MeshBallot, MeshElect
 from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.motions import motions, voices_missing
@@ -437,9 +437,11 @@ class Meshes:
             raise Conflict("only a validator of a Raft mesh can hand the lead over")
 
         def has_passed() -> bool:
-            seat = int(home.engine.status()["leader"]) if home.engine else -1
-            is_wanted = seat != home.seat if to is None else seat == home.epoch.index_of(to)
-            return seat >= 0 and is_wanted
+            validator = int(home.engine.status()["leader"]) if home.engine else -1
+            is_wanted = (
+                validator != home.seat if to is None else validator == home.epoch.index_of(to)
+            )
+            return validator >= 0 and is_wanted
 
         if not has_passed():
             inner.shell.put(Leave(to=to or b""))
@@ -466,8 +468,8 @@ class Meshes:
     ) -> Moved:
         """Add and remove validators at once, in BFT."""
         home, new, gone = self._home(), frozenset(add), frozenset(remove)
-        seats = len(home.epoch.validators) + len(new) - len(gone)
-        most = 0 if home.founding.genesis.engine == "raft" else max(0, (seats - 1) // 3)
+        validators = len(home.epoch.validators) + len(new) - len(gone)
+        most = 0 if home.founding.genesis.engine == "raft" else max(0, (validators - 1) // 3)
         body = MeshChange(
             epoch=home.epoch.number,
             add=tuple(sorted(new)),
@@ -497,7 +499,7 @@ class Meshes:
         *,
         seats: Annotated[
             int, Says(help="how many validators to elect", limit=VALIDATORS_MAX)
-        ] = SEATS_DEFAULT,
+        ] = VALIDATORS_DEFAULT,
         liars: Faulty = None,
     ) -> Moved:
         """Count the ballots and make the winners validators; a large mesh does so by itself."""
@@ -684,7 +686,9 @@ def _successor(node: OperatorPort, home: LocalLedger, *, rewind: bool) -> bytes:
     known = {
         ledger: founding.genesis
         for ledger, founding in core.chains.successors(home.ledger).items()
-        if not any(core.trust.is_revoked(seat.node) for seat in founding.genesis.validators)
+        if not any(
+            core.trust.is_revoked(validator.node) for validator in founding.genesis.validators
+        )
     }
     usable = [each for each in known if known[each].predecessor_height >= home.chain.height]
     if known and not (usable or rewind):
@@ -698,10 +702,10 @@ def _successor(node: OperatorPort, home: LocalLedger, *, rewind: bool) -> bytes:
 
 def _staying(node: OperatorPort, old: LocalLedger) -> tuple[str, ...]:
     """The connected devices that do not believe this founder (``Succession._replaces``)."""
-    state, seats, links = node.state(), nodes_of(old.epoch), node.inner.core.links
-    own, is_seat = member(state, node.key), node.key in seats
-    if (own is not None and supervises(own)) or (is_seat and not old.epoch.liars):
+    state, validators, links = node.state(), nodes_of(old.epoch), node.inner.core.links
+    own, is_validator = member(state, node.key), node.key in validators
+    if (own is not None and supervises(own)) or (is_validator and not old.epoch.liars):
         return ()
-    left = [seat for seat in seats if seat in links]
-    peers = left if is_seat or not (left or old.epoch.liars) else sorted(links)
+    left = [validator for validator in validators if validator in links]
+    peers = left if is_validator or not (left or old.epoch.liars) else sorted(links)
     return tuple(known.name for peer in peers if (known := member(state, peer)))

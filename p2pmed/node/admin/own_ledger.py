@@ -110,7 +110,7 @@ def _places(node: OperatorPort, named: bytes) -> list[str]:
     if first is None and core.home is not None:
         founding = core.home.founding
         founders = zip(founding.genesis.validators, founding.chains, strict=False)
-        if any(_is_colleague(node, seat.node, chain) for seat, chain in founders):
+        if any(_is_colleague(node, validator.node, chain) for validator, chain in founders):
             first = founding
     return [core.scope.own_place, *(core.ledgers.succession.places_of(first) if first else ())]
 

@@ -88,14 +88,14 @@ class Options(Value):
     ) -> tuple[Config, list[Kind[Any]]]:
         """The node's settings, and the transaction types of its machines and topics."""
         config = self._reachable(config or read_config(home.read(HomeFile.CONFIG)))
-        seats = _wanted_seats(home.path, self.seats)
+        validators = _wanted_validator_count(home.path, self.seats)
         kinds = [kind for each in self.machines for kind in each.kinds()]
         kinds += TOPICS if medicine and _has_topics(home.path, wanted=self.topics) else ()
         is_chosen = self.topics or (self.keep_days, self.max_mb) != (KEEP_DAYS, MAX_MB)
         # A folder that `init` made deletes nothing unless it is asked to.
-        if kinds or is_chosen or (seats and not medicine):
+        if kinds or is_chosen or (validators and not medicine):
             expiring, given = kinds if medicine else [*kinds, *TOPICS], config.retention
-            keepers = seats or given.keepers
+            keepers = validators or given.keepers
             kept = retention(given, expiring, self.keep_days, keepers, medicine=medicine)
             config = replace(config, retention=replace(kept, max_mb=self.max_mb))
         return config, kinds
@@ -129,27 +129,33 @@ def _has_topics(home: Path, *, wanted: bool) -> bool:
     return (home / HAS_TOPICS).exists()
 
 
-def _wanted_seats(home: Path, seats: int) -> int | None:
-    """Store ``seats`` if it is above 1, and return the folder's number; ``None`` if it has none."""
+def _wanted_validator_count(home: Path, validator_count: int) -> int | None:
+    """Store ``validator_count`` if it is above 1, and return the folder's number; ``None`` if it
+    has none."""
     village = mesh_settlement.own_village(home)
-    if village is None and seats > 1:
+    if village is None and validator_count > 1:
         raise ConfigError(
             "`seats` is for a folder that was invited or paired",
             hint="add validators with `p2pmed mesh add`, or open the folder once with join()",
         )
-    if village is not None and seats not in (1, village.seats):
-        village = replace(village, seats=int(seats))
+    if village is not None and validator_count not in (1, village.seats):
+        village = replace(village, seats=int(validator_count))
         replace_file(home / mesh_settlement.FILE, codec.encode(village))
     return village.seats if village else None
 
 
 def retention(
-    given: Retention, kinds: Collection[Kind[Any]], keep_days: int, seats: int, *, medicine: bool
+    given: Retention,
+    kinds: Collection[Kind[Any]],
+    keep_days: int,
+    validator_count: int,
+    *,
+    medicine: bool,
 ) -> Retention:
     """Messages and commands expire everywhere, unless the logs hold what needs keepers."""
     own = {kind.name: keep_days for kind in kinds}
     if POSTS.name in own:
         own[POSTS.name] = given.days.get(POST.name, keep_days)
-    keepers = min(given.keepers, seats) if kinds else given.keepers
+    keepers = min(given.keepers, validator_count) if kinds else given.keepers
     needs_keepers = medicine or not given.days.keys() <= own.keys()
     return Retention(days=own | dict(given.days), keepers=keepers if needs_keepers else 0)

@@ -180,7 +180,7 @@ async def _rules_rebuilt(node: Node) -> None:
 
 
 def _prepare(
-    home: Path, invited: Invitation | None, name: str, passphrase: str | None, seats: int
+    home: Path, invited: Invitation | None, name: str, passphrase: str | None, validator_count: int
 ) -> Village:
     """Make the home if there is none, and return its village."""
     if invited is not None:
@@ -196,8 +196,8 @@ def _prepare(
             else "choose another folder",
         )
     village = known or _village_of(own, invited)
-    if invited is not None or seats > 1:
-        village = Village(village.name, village.founder, int(seats))
+    if invited is not None or validator_count > 1:
+        village = Village(village.name, village.founder, int(validator_count))
     if village != known:
         replace_file(home / mesh_settlement.FILE, codec.encode(village))
     return village

@@ -36,7 +36,7 @@ from p2pmed.mesh.ledger_merge import MeshAdmit, MeshClose, awaited
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import INVITATION, member
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
-from p2pmed.mesh.seats import STANDING, nodes_of, refused_seat
+from p2pmed.mesh.seats import STANDING, nodes_of, refused_validator
 from p2pmed.node.admin import merges
 from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.machines.merge_types import OfferedTypes
@@ -45,7 +45,7 @@ from p2pmed.replica.events import AskRules
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.membership.migration import Migration
-from p2pmed.replica.membership.reconfiguration import SEAT_OFFER
+from p2pmed.replica.membership.reconfiguration import VALIDATOR_OFFER
 from p2pmed.replica.ordering.rule_upgrades import RuleUpgrades
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
@@ -78,7 +78,7 @@ AGAIN_S: Final = 30.0
 """Before a request that was refused is made again."""
 OFFERED: Final = b"offered"
 WITHDRAWN: Final = b"withdrawn"
-"""Values of the row ``SEAT_OFFER``; a device that withdrew by itself offers itself again."""
+"""Values of the row ``VALIDATOR_OFFER``; a device that withdrew by itself offers itself again."""
 
 Request = MeshJoin | MeshLeave | MeshChange | MeshAdmit | MeshClose
 
@@ -208,7 +208,7 @@ class Settler:
                 self._is_ours[ledger] = founder != ANYBODY or self._own in places
         return [ledger for ledger, is_ours in self._is_ours.items() if is_ours]
 
-    def _seats(self, ledger: bytes) -> list[bytes]:
+    def _validators_of(self, ledger: bytes) -> list[bytes]:
         epoch = self._core.chains.epoch(ledger)
         return nodes_of(epoch) if epoch else []
 
@@ -218,12 +218,12 @@ class Settler:
         return not (epoch and epoch.liars), self._founding(ledger).genesis.created, ledger
 
     def _is_in_sight(self, ledger: bytes) -> bool:
-        return not self._core.links.keys().isdisjoint(self._seats(ledger))
+        return not self._core.links.keys().isdisjoint(self._validators_of(ledger))
 
     def _goes_on(self, ledger: bytes) -> bool:
         core = self._core
-        has_seats = not all(map(core.trust.is_revoked, self._seats(ledger)))
-        return has_seats or bool(core.chains.successors(ledger))
+        has_validators = not all(map(core.trust.is_revoked, self._validators_of(ledger)))
+        return has_validators or bool(core.chains.successors(ledger))
 
     def _to_follow(self) -> bytes:
         """The ledger in which a newcomer begins; empty if none is known."""
@@ -324,7 +324,7 @@ class Settler:
         if expected or home.epoch.liars:  # any member can found a ledger that looks older
             return None
         into = next((each for each in better if self._has_admitted(each, home)), b"")
-        fits = self._types.fits(core, home.chain.state, self._seats(into)) if into else None
+        fits = self._types.fits(core, home.chain.state, self._validators_of(into)) if into else None
         says = say("this mesh waits to merge: the other one's state machines have other types")
         waits = NodeFinding(
             "mesh", "mesh_waits", "warn", says, say("update the application on both")
@@ -395,33 +395,35 @@ class Settler:
 
     @property
     def _noted(self) -> bytes | None:
-        return self._node.desk.disk.get(Space.LOCAL, SEAT_OFFER)
+        return self._node.desk.disk.get(Space.LOCAL, VALIDATOR_OFFER)
 
     def _note_offer(self, value: bytes | None) -> None:
         """It is durable with the request that follows."""
         if value != self._noted:
-            self._node.desk.disk.stage(Space.LOCAL, SEAT_OFFER, value)
+            self._node.desk.disk.stage(Space.LOCAL, VALIDATOR_OFFER, value)
 
     def _validators(self, home: LocalLedger) -> Request | None:
         """A follower offers itself for a free seat, and the seats take it in."""
-        me, seated = self._node.key, nodes_of(home.epoch)
-        if me not in seated:
+        me, validators = self._node.key, nodes_of(home.epoch)
+        if me not in validators:
             return (
-                self._offer(home) if len(seated) < self._village.seats else self._withdrawal(home)
+                self._offer(home)
+                if len(validators) < self._village.seats
+                else self._withdrawal(home)
             )
         self._note_offer(None)
-        return self._addition(home) if len(seated) < self._village.seats else None
+        return self._addition(home) if len(validators) < self._village.seats else None
 
     def _addition(self, home: LocalLedger) -> Request | None:
         """A validator's request to seat the next willing follower."""
-        core, state, seated = self._core, home.chain.state, nodes_of(home.epoch)
+        core, state, validators = self._core, home.chain.state, nodes_of(home.epoch)
         # Raft adds one at a time, and the second must not be a laptop that is only passing: a lone
         # validator takes the longest connected. Several must all choose alike.
-        linked = list(core.links) if len(seated) == 1 else sorted(core.links)
-        near = [key for key in linked if key not in seated and self._has_followed(key, home)]
-        willing = [key for key in near if refused_seat(state, key) is None]
+        linked = list(core.links) if len(validators) == 1 else sorted(core.links)
+        near = [key for key in linked if key not in validators and self._has_followed(key, home)]
+        willing = [key for key in near if refused_validator(state, key) is None]
         # Two validators stop when either is away, so a lone one waits until it can become three.
-        if len(willing) < (2 if len(seated) == 1 and self._village.seats > 2 else 1):
+        if len(willing) < (2 if len(validators) == 1 and self._village.seats > 2 else 1):
             return None
-        faulty = len(seated) // 3 if home.founding.genesis.engine == "bft" else 0
+        faulty = len(validators) // 3 if home.founding.genesis.engine == "bft" else 0
         return MeshChange(epoch=home.epoch.number, add=(willing[0],), remove=(), liars=faulty)

@@ -57,11 +57,15 @@ def validators_without(core: Core, kind: str, version: int = 1) -> list[bytes]:
     if (home := core.home) is None:
         return []
 
-    def has_it(seat: bytes) -> bool:
-        known = (registry_under(core.registry, e) for e in rules_told(home.chain.state, seat))
+    def has_it(validator: bytes) -> bool:
+        known = (registry_under(core.registry, e) for e in rules_told(home.chain.state, validator))
         return any(each and each.find(kind, version) for each in known)
 
-    return [seat for seat in nodes_of(home.epoch) if seat != core.me and not has_it(seat)]
+    return [
+        validator
+        for validator in nodes_of(home.epoch)
+        if validator != core.me and not has_it(validator)
+    ]
 
 
 def _answering(node: NodePort) -> list[bytes]:
@@ -69,13 +73,13 @@ def _answering(node: NodePort) -> list[bytes]:
     return node.inner.core.component(ValidatorReach).validators(clock.now(), clock.wall_ms())
 
 
-def seats_away(node: NodePort) -> tuple[list[bytes], bool]:
+def absent_validators(node: NodePort) -> tuple[list[bytes], bool]:
     """Return the unreachable validators, and whether the remaining ones fall short of a quorum."""
     core, near = node.inner.core, _answering(node)
     assert core.home is not None
-    seats = nodes_of(core.home.epoch)
-    away = [seat for seat in seats if seat != core.me and seat not in near]
-    return away, len(seats) - len(away) < core.home.epoch.quorum
+    validators = nodes_of(core.home.epoch)
+    away = [validator for validator in validators if validator != core.me and validator not in near]
+    return away, len(validators) - len(away) < core.home.epoch.quorum
 
 
 def has_quorum(node: NodePort, peers: Iterable[bytes] | None = None) -> bool:
@@ -105,19 +109,19 @@ def leaving_obstacle(node: OperatorPort) -> str:
         return ""
     if home.proven.end is not None or is_reclaiming(node):
         return "this node is moving to the recovered ledger"
-    if seats := ledgers.succession.rivals(home, believed=True):
-        return _recovered_at(node, seats)
+    if validators := ledgers.succession.rivals(home, believed=True):
+        return _recovered_at(node, validators)
     return ""
 
 
-def _recovered_at(node: OperatorPort, seats: Iterable[bytes]) -> str:
+def _recovered_at(node: OperatorPort, validators: Iterable[bytes]) -> str:
     core = node.inner.core
     assert core.home is not None
     successors = core.chains.successors(core.home.ledger).values()
     is_ahead = all(e.genesis.predecessor_height < core.home.chain.height for e in successors)
     rewind, again = ("rewind=True", ", which runs its later calls again") if is_ahead else ("", "")
     return (
-        f"the network was recovered without this node, and goes on at {names_of(node, seats)}: "
+        f"the network was recovered without this node, and goes on at {names_of(node, validators)}: "
         f"call `await node.mesh.recover({rewind})` here to follow{again}; if that recovery was a "
         "mistake, switch those devices off"
     )
@@ -162,8 +166,8 @@ def ledger_obstacle(node: OperatorPort, unfit: str = "") -> str:
         )
     if core.ledgers.succession.rivals(home, believed=True):
         return leaving_obstacle(node)
-    seats, quorum = nodes_of(home.epoch), home.epoch.quorum
-    away, are_too_few = seats_away(node)
+    validators, quorum = nodes_of(home.epoch), home.epoch.quorum
+    away, are_too_few = absent_validators(node)
     if are_too_few:
         if rivals := core.ledgers.succession.rivals(home):
             return _recovered_at(node, rivals)
@@ -175,11 +179,11 @@ def ledger_obstacle(node: OperatorPort, unfit: str = "") -> str:
                 "before they knew it, join with a new folder and an open invitation"
             )
         return (
-            f"a quorum needs {quorum} of {len(seats)} seats, and these are out of reach: "
+            f"a quorum needs {quorum} of {len(validators)} seats, and these are out of reach: "
             f"{names_of(node, away)}"
         )
     stopped = core.component(RuleOutlines).halted_validators(node.inner.world.clock.now())
-    if len(seats) - len(away) - len(stopped) < quorum:
+    if len(validators) - len(away) - len(stopped) < quorum:
         return (
             f"the validator {names_of(node, stopped)} is halted: its program lacks some of the "
             "ledger's types, and `p2pmed status` there says what helps"

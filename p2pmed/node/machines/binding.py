@@ -32,7 +32,7 @@ from p2pmed.mesh.machines.rows import KEY_BYTES_MAX
 from p2pmed.mesh.own_machine import Change, Lease, LeaseLost, Machine, Rows, Span
 from p2pmed.mesh.reclaims import RECLAIM
 from p2pmed.node.joining.mesh_settlement import mesh_place
-from p2pmed.node.joining.obstacles import leaving_obstacle, seats_away
+from p2pmed.node.joining.obstacles import absent_validators, leaving_obstacle
 from p2pmed.node.machines.calls import CallQueue
 from p2pmed.node.machines.overturned_calls import OverturnedCalls
 from p2pmed.node.writing.receipt_source import NodeReceiptSource
@@ -257,7 +257,7 @@ class _Caller:
                     return
             except REQUEST_ERRORS:
                 break  # it has just lost its seat
-            away, are_too_few = seats_away(node)
+            away, are_too_few = absent_validators(node)
             if away and not are_too_few:
                 break  # perhaps it is cut from the leader alone: a transaction still gets there
         # Only seats may ask for a barrier: order an empty transaction.

@@ -91,7 +91,7 @@ class _Pause(Mutable):
     tries: int
     until: float
     seats: list[object]
-    """``CallQueue._seat_links`` when it began."""
+    """``CallQueue._validator_links`` when it began."""
 
 
 class CallQueue:
@@ -288,12 +288,12 @@ class CallQueue:
     def _needs_update(self, *, is_grouped: bool) -> str:
         node, rules = self._node, self._rules
         if is_grouped:
-            seats = groups.seats_without(node.final_state(), rules.prefix, rules.schema_json)
+            validators = groups.seats_without(node.final_state(), rules.prefix, rules.schema_json)
             needed = f"have this {rules.machine.__name__} class"
         else:
-            seats = validators_without(node.inner.core, rules.group.name)
+            validators = validators_without(node.inner.core, rules.group.name)
             needed = f"run this version of p2pmed, and {rules.machine.__name__}"
-        lacking = f"; update {names_of(node, seats)}" if seats else ""
+        lacking = f"; update {names_of(node, validators)}" if validators else ""
         return f"every seat must first {needed}{lacking}"
 
     async def _send_group(self, sent: list[_Call], calls: list[groups.Call]) -> None:
@@ -337,7 +337,7 @@ class CallQueue:
         if self._ran:
             self._loop.call_soon(self._answer_some)
 
-    def _seat_links(self) -> list[object]:
+    def _validator_links(self) -> list[object]:
         """For each validator an object that is another one once it has reconnected."""
         core = self._node.inner.core
         return [core.links.get(each) for each in (nodes_of(core.home.epoch) if core.home else ())]
@@ -348,7 +348,7 @@ class CallQueue:
             tries = before.tries + 1 if before and before.call is call else 0
             until = self._loop.time() + PAUSES_S[min(tries, len(PAUSES_S) - 1)]
             self._pause = _Pause(
-                call, home.chain.height_of(entry) or 0, tries, until, self._seat_links()
+                call, home.chain.height_of(entry) or 0, tries, until, self._validator_links()
             )
 
     def _paused(self) -> _Call | None:
@@ -357,7 +357,7 @@ class CallQueue:
         if pause is None or pause.call.answer.done():
             self._pause = None
             return None
-        links = zip_longest(pause.seats, self._seat_links())
+        links = zip_longest(pause.seats, self._validator_links())
         is_same = all(then is now for then, now in links)
         return pause.call if is_same and not self._changes.is_past(pause.until) else None
 
@@ -438,7 +438,7 @@ class CallQueue:
             inner.refuse_if_halted()
         return (place or await receipt.decided()).verdict
 
-    def _unfit_seats(self) -> str:
+    def _unfit_validators(self) -> str:
         """That validators have answered this node's calls without running them; else empty."""
         if not (self._is_stalled or self._paused()) or not self._sender:
             return ""
@@ -448,19 +448,19 @@ class CallQueue:
         if home and self._pause and home.chain.disagreed >= self._pause.height:
             return other_result([self._rules.group.name])
         others = (each for each in nodes_of(home.epoch) if each != self._node.key) if home else ()
-        seats = names_of(self._node, others)
-        return seats and (
+        validators = names_of(self._node, others)
+        return validators and (
             f"a validator's {self._rules.machine.__name__} class is missing or does not fit, so it "
-            f"runs no calls: give it the newest class (validators: {seats})"
+            f"runs no calls: give it the newest class (validators: {validators})"
         )
 
     def obstacle(self) -> str:
         """Why calls wait, and what helps; empty if nothing is known to be wrong."""
         misfit, home = self.fit.fault(), self._node.inner.core.home
-        is_seat = home is not None and home.seat is not None
-        if misfit and (not misfit.is_older or (is_seat and self._sender)):
+        is_validator = home is not None and home.seat is not None
+        if misfit and (not misfit.is_older or (is_validator and self._sender)):
             return f"{misfit.text}: {misfit.hint}"
-        return ledger_obstacle(self._node, self._unfit_seats()) or (
+        return ledger_obstacle(self._node, self._unfit_validators()) or (
             self.held_by if self._sender else ""
         )
 

@@ -129,14 +129,16 @@ class _Keeper:
         is_stated = restatement.stated_height(state, prefix, ledger) > told.height
         return not is_stated and agreed is not None and can_follow(told.schema, agreed)
 
-    def _is_own_round(self, seats: tuple[bytes, ...] | list[bytes]) -> bool:
+    def _is_own_round(self, validators: tuple[bytes, ...] | list[bytes]) -> bool:
         node, now = self._node, asyncio.get_running_loop().time()
-        if node.key not in seats or not self._is_due():
+        if node.key not in validators or not self._is_due():
             self._due_since = None
             return False
         if self._due_since is None:
             self._due_since = now
-        before = sum(each in node.inner.core.links for each in seats[: seats.index(node.key)])
+        before = sum(
+            each in node.inner.core.links for each in validators[: validators.index(node.key)]
+        )
         return node.inner.changes.is_past(self._due_since + before * ROUND_S)
 
     async def _send_rows(self, queue: CallQueue, ledger: bytes) -> None:

@@ -28,8 +28,8 @@ class OfferedTypes:
         self.is_behind = False
         """Whether the last ``fits`` left entries unread: it reads a batch of each log."""
 
-    def fits(self, core: Core, state: Readable, seats: Collection[bytes]) -> bool | None:
-        """Whether this program's machines fit what ``seats`` offer; ``None`` if not known."""
+    def fits(self, core: Core, state: Readable, validators: Collection[bytes]) -> bool | None:
+        """Whether this program's machines fit what ``validators`` offer; ``None`` if not known."""
         self.is_behind = False
         for kind in (each.name for each in core.registry if each.name.endswith(".calls.group")):
             from p2pmed.mesh.machines import groups
@@ -37,17 +37,21 @@ class OfferedTypes:
 
             if raw := groups.agreed_schema(state, f"x/{kind.partition('.')[0]}/".encode()):
                 own = read_schema(raw)
-                if not (offers := [o for seat in seats if (o := self._offer(core, seat, kind))]):
+                if not (
+                    offers := [
+                        o for validator in validators if (o := self._offer(core, validator, kind))
+                    ]
+                ):
                     return None
                 if all(each.version != own.version or conflict(own, each) for each in offers):
                     return False
         return True
 
-    def _offer(self, core: Core, seat: bytes, kind: str) -> Schema | None:
+    def _offer(self, core: Core, validator: bytes, kind: str) -> Schema | None:
         from p2pmed.mesh.machines import groups
         from p2pmed.mesh.machines.schema import read_schema
 
-        for log in core.logs.of_author(seat):
+        for log in core.logs.of_author(validator):
             start = self._read.get(log.key, 0)
             end = self._read[log.key] = min(log.durable_next, start + BATCH_ENTRIES_MAX)
             self.is_behind |= end < log.durable_next
@@ -56,5 +60,5 @@ class OfferedTypes:
                     with suppress(*groups.UNREADABLE):
                         for name, raw, _ in groups.calls_in(body):
                             if name == groups.OFFER:
-                                self._offers[seat, entry.kind] = read_schema(raw)
-        return self._offers.get((seat, kind))
+                                self._offers[validator, entry.kind] = read_schema(raw)
+        return self._offers.get((validator, kind))

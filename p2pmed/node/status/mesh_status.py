@@ -73,7 +73,7 @@ def _described(node: NodePort) -> dict[str, Any]:
         "halted": node.inner.halted or home.halted,
         "muted": node.inner.core.identity.muted,
         "abstains": 0 if home.engine is None else home.engine.status().get("abstains", 0),
-        **describe_seats(node, home),
+        **describe_validators(node, home),
         **describe_merges(node.inner.core, home),
         "waiting_types": dict(sorted(node.inner.core.component(DeferredEntries).count().items())),
         "villages": chains.villages,
@@ -100,24 +100,26 @@ def programs(node: NodePort) -> list[dict[str, Any]]:
 
 def _present(node: NodePort, home: LocalLedger) -> list[bytes]:
     """This device, the validators that it reaches, and its other peers."""
-    core, clock, seats = node.inner.core, node.inner.world.clock, nodes_of(home.epoch)
+    core, clock, validators = node.inner.core, node.inner.world.clock, nodes_of(home.epoch)
     reached = core.component(ValidatorReach).validators(clock.now(), clock.wall_ms())
-    return [node.key, *reached, *(peer for peer in core.links if peer not in seats)]
+    return [node.key, *reached, *(peer for peer in core.links if peer not in validators)]
 
 
-def describe_seats(node: NodePort, home: LocalLedger) -> dict[str, Any]:
+def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
     """Seats, learners and the change that is under way, for people."""
     state = home.chain.state
     newer = node.inner.core.component(RuleUpgrades).newer()
     rules = registry_under(node.inner.core.registry, home.chain.rules)
     behind = node.inner.core.component(RuleUpgrades).behind()
-    seats, here = [], _present(node, home)
-    for seat, validator in enumerate(() if closed_into(home.epoch) else home.epoch.validators):
+    validators, here = [], _present(node, home)
+    for validator_index, validator in enumerate(
+        () if closed_into(home.epoch) else home.epoch.validators
+    ):
         known = member(state, validator.node)
         ready = not newer or newer[0] in rules_told(state, validator.node)
-        seats.append(
+        validators.append(
             {
-                "seat": seat,
+                "seat": validator_index,
                 "device": validator.node.hex(),
                 "name": known.name if known else None,
                 "here": validator.node in here,
@@ -143,7 +145,7 @@ def describe_seats(node: NodePort, home: LocalLedger) -> dict[str, Any]:
             {"device": device.hex(), "name": row.name if (row := member(state, device)) else None}
             for device in node.inner.core.component(RuleUpgrades).awaited()
         ],
-        "seats": seats,
+        "seats": validators,
         "learners": following,
         **_describe_waits(node, home),
     }

@@ -32,9 +32,9 @@ def rival_successors(core: Core) -> dict[bytes, list[bytes]]:
         founding, epoch = chains.founding(ledger), chains.epoch(ledger)
         theirs = dict(core.ledgers.succession.elders(founding)) if founding else {}
         if epoch and home.ledger not in theirs and not elders.keys().isdisjoint(theirs):
-            seats = [e for e in nodes_of(epoch) if e in core.links and not _has_come(core, e)]
-            if seats and not chains.successors(ledger):
-                found[ledger] = seats
+            validators = [e for e in nodes_of(epoch) if e in core.links and not _has_come(core, e)]
+            if validators and not chains.successors(ledger):
+                found[ledger] = validators
     return found
 
 
@@ -46,7 +46,11 @@ def _has_come(core: Core, device: bytes) -> bool:
 
 def rival_findings(node: NodePort) -> Iterator[NodeFinding]:
     """That the mesh also goes on in another successor, whose validators are connected."""
-    if seats := [each for seats in rival_successors(node.inner.core).values() for each in seats]:
-        says = say("the mesh was recovered twice, and also goes on at: {0}", names_of(node, seats))
+    if validators := [
+        each for validators in rival_successors(node.inner.core).values() for each in validators
+    ]:
+        says = say(
+            "the mesh was recovered twice, and also goes on at: {0}", names_of(node, validators)
+        )
         do = say("on every device of the side that has done less: `p2pmed mesh recover --rewind`")
         yield NodeFinding("mesh", "mesh_split", "fail", says, do)

@@ -213,11 +213,12 @@ class DeviceNews(Component):
         home = self._ledgers.home
         if home is None or home.halted:
             return False
-        seats = nodes_of(home.epoch)
-        new = (each for each in seats if each in self._links and each not in self._caught_up)
+        validators = nodes_of(home.epoch)
+        new = (each for each in validators if each in self._links and each not in self._caught_up)
         self._caught_up.update([each for each in new if self._has_caught_up_with(each)])
         return (
-            sum(each == self._me or each in self._caught_up for each in seats) >= home.epoch.quorum
+            sum(each == self._me or each in self._caught_up for each in validators)
+            >= home.epoch.quorum
         )
 
     def _has_caught_up_with(self, peer: bytes) -> bool:

@@ -99,7 +99,7 @@ class Scope:
         self._intake, self._links, self._logs, self._me = intake, links, logs, me
         self._moved_devices, self._policy, self._registry = moved_devices, policy, registry
         self._trust, self._watches, self._by_need = trust, watches, by_need
-        self._is_opened, self._places_sent, self._seats = is_opened, places_sent, seats
+        self._is_opened, self._places_sent, self._county_servers = is_opened, places_sent, seats
         self._shared_logs, self._state, self._urgent = shared_logs, state, urgent
         self._enrolled = trust.opener(identity.chain, me)
         self._disk = disk
@@ -171,7 +171,7 @@ class Scope:
         if self._by_need().is_on:  # it holds no other village's copy log
             members = (row for _, row in MEMBERS.scan(state))
             villages = {each.place for each in members if VILLAGE_ROLES.issuperset(each.roles)}
-            villages -= {shared.home(seat) for seat in self._seats()}
+            villages -= {shared.home(validator) for validator in self._county_servers()}
         for patient in patients:
             villages -= shared.readers(state, patient)[1]
             villages -= {shared.home(each.author) for each in self._logs.about(patient)}
@@ -228,13 +228,13 @@ class Scope:
 
     def _is_villages(self, log_key: LogKey) -> bool:
         """Whether a log is this device's own, a validator's, or a colleague's."""
-        if self._is_own_or_seats(log_key):
+        if self._is_own_or_servers(log_key):
             return True
         author = self._moved_devices.author(self._logs.entry(log_key, 0))
         return author is not None and place_covers(self.place, author.place)
 
-    def _is_own_or_seats(self, log_key: LogKey) -> bool:
-        return log_key.author == self._me or log_key.author in self._seats()
+    def _is_own_or_servers(self, log_key: LogKey) -> bool:
+        return log_key.author == self._me or log_key.author in self._county_servers()
 
     def is_needed(self, log_key: LogKey) -> bool:
         """Whether a log is this device's own, a seat's, or ordered further than it is here."""
@@ -244,8 +244,8 @@ class Scope:
             and self._by_need().is_on
             and ordered[log_key] <= self._logs.next_seq(log_key)
         ):
-            return self._is_own_or_seats(log_key)
-        return self._is_own_or_seats(log_key) or log_key in ordered
+            return self._is_own_or_servers(log_key)
+        return self._is_own_or_servers(log_key) or log_key in ordered
 
     def holds(self, log_key: LogKey) -> bool:
         """Whether more of this log is to be fetched than its first entry."""

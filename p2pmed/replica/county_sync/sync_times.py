@@ -209,8 +209,8 @@ class SyncTimes(Component):
 
     def _speaks_for_county(self) -> bool:
         home = self._ledgers.home
-        is_seat = home and home.ledger in self.counties() and self._me in nodes_of(home.epoch)
-        return bool(is_seat) and self._answering.can_answer
+        is_validator = home and home.ledger in self.counties() and self._me in nodes_of(home.epoch)
+        return bool(is_validator) and self._answering.can_answer
 
     def counties(self) -> list[bytes]:
         """The ledgers whose word counts as the county's.
@@ -282,8 +282,8 @@ class SyncTimes(Component):
         if (known := self._moved_devices.peer(peer)) is None:
             return False
         is_ours = place_covers(self._scope.place or self._scope.own_place, known.place)
-        is_seat = peer in self._ledgers.validators.seats
-        return is_ours or is_seat or not COUNTY_ROLES.isdisjoint(known.roles)
+        is_validator = peer in self._ledgers.validators.seats
+        return is_ours or is_validator or not COUNTY_ROLES.isdisjoint(known.roles)
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Forget what it was asked, and what it has promised."""

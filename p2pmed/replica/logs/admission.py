@@ -232,8 +232,8 @@ class Admission(Component):
         """Ask for what a block orders of a forked log; validators first, they voted for it."""
         if not self._logs.wanted and self.forks.deadline is None:
             return
-        seats = self._ledgers.validators.seats
-        peers = sorted(self._links, key=lambda peer: peer not in seats)
+        validators = self._ledgers.validators.seats
+        peers = sorted(self._links, key=lambda peer: peer not in validators)
         asked = self.forks.turn(peers, effects.now)
         if asked is not None:
             effects.send(asked[0], asked[1], control=False)

@@ -197,7 +197,7 @@ class Bootstrap(Component):
             self.formation.survives = (home.ledger, known.height, known.head_digest)
             self.formation.kept_ms = self._ledgers.time.kept_ms(known.time_ms)
         chains = self._ledgers.chains
-        seated = {
+        validators = {
             validator.node
             for ledger, _ in chains.heads()
             if (founding := chains.founding(ledger)) is not None
@@ -214,7 +214,7 @@ class Bootstrap(Component):
                     node=node,
                     vote_key=self._vote_key_of(node, opening),
                     roles=self._sights.roles(node, chain),
-                    free=home is not None or node not in seated,
+                    free=home is not None or node not in validators,
                 )
             )
         self._form(effects, formation.Neighbours(tuple(nodes)))

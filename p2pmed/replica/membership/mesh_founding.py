@@ -328,8 +328,8 @@ class Formation:
             return [Sign(offer.genesis, offer.patience_ms)]
         if self._me not in offer.consents:
             return []
-        seats = [validator.node for validator in offer.genesis.validators]
-        lack = [node for node in seats if node in came and node not in offer.consents]
+        validators = [validator.node for validator in offer.genesis.validators]
+        lack = [node for node in validators if node in came and node not in offer.consents]
         return [SendFormation(node, GenesisOffer(genesis=offer.genesis)) for node in lack]
 
     def _eligible(self, seen: Mapping[bytes, Neighbour]) -> list[bytes]:
@@ -356,8 +356,8 @@ class Formation:
         self._offer, self._since = None, now
         effects: list[FormationEffect] = [Release(ledger)]
         if offer.proposer == self._me:
-            seats = [validator.node for validator in offer.genesis.validators]
-            self._passed_over = {node: None for node in seats if node not in offer.consents}
+            validators = [validator.node for validator in offer.genesis.validators]
+            self._passed_over = {node: None for node in validators if node not in offer.consents}
             self._edition = (self._edition + 1) % len(self._rules)
             effects += self._to_others(offer.genesis, GenesisWithdraw(ledger=ledger))
         return effects
@@ -428,13 +428,13 @@ class Formation:
 
     def _complete(self, offer: _Offer) -> list[FormationEffect]:
         """The founding, once everybody has signed."""
-        seats = [validator.node for validator in offer.genesis.validators]
-        if any(node not in offer.consents for node in seats):
+        validators = [validator.node for validator in offer.genesis.validators]
+        if any(node not in offer.consents for node in validators):
             return []
         founding = Founding(
             genesis=offer.genesis,
-            signatures=tuple(offer.consents[node][0] for node in seats),
-            chains=tuple(offer.consents[node][1] for node in seats),
+            signatures=tuple(offer.consents[node][0] for node in validators),
+            chains=tuple(offer.consents[node][1] for node in validators),
         )
         done = GenesisDone(founding=founding)
         return [Complete(founding), *self._to_others(offer.genesis, done)]

@@ -189,8 +189,10 @@ class Migration(Component):
         """Hold the logs of another mesh's seats, also on a device that holds only its own place."""
         epochs = self._ledgers.chains.epochs(ledger)
         height = self._ledgers.chains.height(ledger)
-        seats = nodes_of(epochs.at(max(1, height))) if epochs else []
-        self._logs.ordered |= {log.key: NO_END for log in self._logs if log.key.author in seats}
+        validators = nodes_of(epochs.at(max(1, height))) if epochs else []
+        self._logs.ordered |= {
+            log.key: NO_END for log in self._logs if log.key.author in validators
+        }
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Take the next step."""

@@ -57,7 +57,7 @@ QUARANTINE: Final = (
     "see p2pmed evidence list"
 )
 
-SEAT_OFFER: Final = b"seat offer"
+VALIDATOR_OFFER: Final = b"seat offer"
 """Row of ``Space.LOCAL``: this device has offered itself only to fill a wanted number of seats."""
 
 _Word = tuple[MeshChange | MeshElect | None, int]
@@ -126,7 +126,9 @@ class Reconfiguration:
         time_ms = home.chain.time_ms
         if self._voted == period_of(time_ms):
             return
-        if self._disk.get(Space.LOCAL, SEAT_OFFER):  # a ballot would make it a candidate for more
+        if self._disk.get(
+            Space.LOCAL, VALIDATOR_OFFER
+        ):  # a ballot would make it a candidate for more
             return
         due = partial(ballot_due, epoch=home.epoch, device=self._me, time_ms=time_ms)
         ballot = due(home.chain.state)
@@ -162,6 +164,6 @@ class Reconfiguration:
 
     def _before_me(self, home: LocalLedger) -> int:
         """How many seats in sight speak before this one."""
-        state, seated = home.chain.state, nodes_of(home.epoch)
-        earlier = seated[: seated.index(self._me)]
+        state, validators = home.chain.state, nodes_of(home.epoch)
+        earlier = validators[: validators.index(self._me)]
         return sum(node in self._links and not is_barred(state, node) for node in earlier)

@@ -252,16 +252,20 @@ class Restart(Component):
         epoch = self._chains.epoch(home.ledger)
         if epoch is None or len(epoch.validators) > 1 or home.proven.end is not None:
             return None
-        is_seat = nodes_of(epoch) == [self._me]
+        is_validator = nodes_of(epoch) == [self._me]
         for ledger in reversed(self._chains.relatives(home.ledger)):
             founding = self._chains.founding(ledger)
             assert founding is not None
-            goes_on = self._has_other_seats(ledger) if is_seat else self._is_later(home, founding)
+            goes_on = (
+                self._has_other_validators(ledger)
+                if is_validator
+                else self._is_later(home, founding)
+            )
             if ledger != home.ledger and goes_on and self._ledgers.succession.holds_line(founding):
                 return founding
         return None
 
-    def _has_other_seats(self, ledger: bytes) -> bool:
+    def _has_other_validators(self, ledger: bytes) -> bool:
         epoch = self._chains.epoch(ledger)
         return epoch is not None and any(node in self._links for node in nodes_of(epoch))
 

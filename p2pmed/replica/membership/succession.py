@@ -125,7 +125,7 @@ class Succession:
     def places_of(self, founding: Founding) -> list[str]:
         """The places of a ledger's founders."""
         signers = zip(founding.chains, founding.genesis.validators, strict=False)
-        members = (self._opener(tuple(chain), seat.node) for chain, seat in signers)
+        members = (self._opener(tuple(chain), validator.node) for chain, validator in signers)
         return list(dict.fromkeys(each.place for each in members if each))
 
     def present_ledgers(self) -> dict[str, bytes]:
@@ -300,9 +300,9 @@ class Succession:
         return self._me not in old and (founders <= old or not (left or last.liars))
 
     def _is_believed(self, founding: Founding, last: Epoch) -> bool:
-        seats = set(nodes_of(founding.genesis.epoch())).intersection(nodes_of(last))
+        validators = set(nodes_of(founding.genesis.epoch())).intersection(nodes_of(last))
         roles = {role for chain in founding.chains for role in self._roles_of(chain)}
-        return len(seats) > last.liars or not SUPERVISORS.isdisjoint(roles)
+        return len(validators) > last.liars or not SUPERVISORS.isdisjoint(roles)
 
     def rivals(self, home: LocalLedger, *, believed: bool = False) -> list[bytes]:
         """The connected seats of successors that this node has not followed.

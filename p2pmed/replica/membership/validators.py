@@ -27,7 +27,7 @@ from p2pmed.ledger.execution import clock_in
 from p2pmed.limits import HLC_AHEAD_MS_MAX, PEERS_MAX
 from p2pmed.mesh.rule_changes import MeshReady
 from p2pmed.mesh.seat_changes import KEYS_TOLD_MAX, MeshChange, MeshKeys
-from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_seats, nodes_of
+from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_validators, nodes_of
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.replica import events
 from p2pmed.replica.component import Component, MessageType
@@ -109,8 +109,8 @@ class Validators(Component):
         self._lived_at, self._asked = {}, False  # its engine is a new one, and has heard nobody
         self._repeated = self._awaits_keys = False
         self.seats = {
-            validator.node: seat
-            for seat, validator in enumerate(home.epoch.validators)
+            validator.node: validator_index
+            for validator_index, validator in enumerate(home.epoch.validators)
             if validator.node != self._me
         }
         self._clock_at = Instant(0)
@@ -119,13 +119,13 @@ class Validators(Component):
 
     def lives(self, effects: StepEffects, peer: bytes, message: Wire) -> None:
         """``peer`` said something that is not for the engine: if it has a seat, it lives."""
-        home, seat = self._ledgers.home, self.seats.get(peer)
-        if home is None or seat is None:
+        home, validator = self._ledgers.home, self.seats.get(peer)
+        if home is None or validator is None:
             return
-        at = self._lived_at.get(seat)
+        at = self._lived_at.get(validator)
         if at is None or effects.now - at >= LIVES_MS or type(message) in (Ping, Pong):
-            self._lived_at[seat] = effects.now
-            home.run(effects, Heard(seat))
+            self._lived_at[validator] = effects.now
+            home.run(effects, Heard(validator))
 
     def receive(self, effects: StepEffects, peer: bytes, frame: ConsensusFrame) -> None:
         """An engine's message: for ours if it is of this epoch, else one of us is behind."""
@@ -133,9 +133,9 @@ class Validators(Component):
         if home is None or frame.ledger != home.ledger:
             return
         if frame.epoch == home.epoch.number:
-            seat = self.seats.get(peer)
-            if seat is not None:
-                home.run(effects, Receive(seat, frame.message))
+            validator = self.seats.get(peer)
+            if validator is not None:
+                home.run(effects, Receive(validator, frame.message))
         elif effects.now >= self._told_at.get(peer, effects.now):
             if len(self._told_at) > PEERS_MAX:
                 self._told_at.clear()
@@ -165,8 +165,8 @@ class Validators(Component):
         self.speak(effects)
         if not decided_here:
             return
-        seated = {v.node for v in (*old.validators, *home.epoch.validators)}
-        for peer in sorted(seated):
+        validators = {v.node for v in (*old.validators, *home.epoch.validators)}
+        for peer in sorted(validators):
             if peer != self._me:
                 self._offer_seal(effects, peer, old.number)
 
@@ -282,7 +282,7 @@ class Validators(Component):
         lost = [key for key in ahead if key in final and self._is_lost(home, key)]
         wanted = keys_wanted(home.epoch, home.founding.genesis.engine)
         lacking = min(wanted - len(ahead) + len(lost), KEYS_TOLD_MAX)
-        if keyless and home.seat is not None and self._me not in lost_seats(state, home.epoch):
+        if keyless and home.seat is not None and self._me not in lost_validators(state, home.epoch):
             lost.append(home.epoch.validators[home.seat].vote_key)
         drafts: list[Draft] = []
         if lacking > 0 or lost:

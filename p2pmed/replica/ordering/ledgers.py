@@ -437,11 +437,11 @@ class Ledgers(Component):
         self._world.disk.stage(Space.META, HOME, ledger)
         self._world.disk.stage(Space.LOCAL, GENESIS, None)
         self.live_in(founding)
-        seat = founding.genesis.epoch().index_of(self._me)
+        validator = founding.genesis.epoch().index_of(self._me)
         request = self._settled()
 
         def then(later: StepEffects) -> None:
-            later.notify(events.LedgerFounded(ledger, seat))
+            later.notify(events.LedgerFounded(ledger, validator))
             if request is not None:
                 later.effects.append(events.Reply(request, ledger=ledger))
             later.work = True

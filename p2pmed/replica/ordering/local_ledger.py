@@ -280,8 +280,8 @@ class LocalLedger:
         if not all(each.kind in self._skippable and each.author in self._links for each in entries):
             return False
         leader = self.engine.status()["leader"]
-        seats = (self.epoch.index_of(each.author) for each in entries)
-        return leader != -1 and all(seat not in (None, leader) for seat in seats)
+        validators = (self.epoch.index_of(each.author) for each in entries)
+        return leader != -1 and all(validator not in (None, leader) for validator in validators)
 
     @property
     def deadline(self) -> Instant | None:
@@ -314,11 +314,11 @@ class LocalLedger:
             if record.key == lost:
                 self._intact = None
 
-    def send(self, effects: StepEffects, seat: int | None, message: bytes) -> None:
+    def send(self, effects: StepEffects, validator_index: int | None, message: bytes) -> None:
         """Send a consensus message to one validator, or to all the others."""
         frame = ConsensusFrame(self.ledger, self.epoch.number, message)
-        if seat is not None:
-            effects.send(self.epoch.validators[seat].node, frame, control=True)
+        if validator_index is not None:
+            effects.send(self.epoch.validators[validator_index].node, frame, control=True)
             return
         for validator in self.epoch.validators:
             if validator.node != self._me:
@@ -369,9 +369,9 @@ class LocalLedger:
         at, count = self._gave_way
         if effects.now < at + GIVE_WAY_MS or self.seat is None or not self.leads:
             return
-        seats = self.epoch.validators
-        after = ((self.seat + step) % len(seats) for step in range(1, len(seats)))
-        if near := [seat for seat in after if seats[seat].node in self._links]:
+        validators = self.epoch.validators
+        after = ((self.seat + step) % len(validators) for step in range(1, len(validators)))
+        if near := [validator for validator in after if validators[validator].node in self._links]:
             self._gave_way, self._is_standing_in = (effects.now, count + 1), False
             if not count:
                 effects.notify(
@@ -519,8 +519,8 @@ class LocalLedger:
     def forget(self, epoch: Epoch) -> None:
         """Stage the end of all that this node voted with in an epoch that is over."""
         forget_rows(self._world.disk, epoch)
-        if (seat := epoch.index_of(self._me)) is not None:
-            self._vote_keys.forget(epoch.validators[seat].vote_key)
+        if (validator := epoch.index_of(self._me)) is not None:
+            self._vote_keys.forget(epoch.validators[validator].vote_key)
 
     def retire(self, reason: str = SUCCEEDED) -> None:
         """Something else takes its place, as ``reason`` says."""

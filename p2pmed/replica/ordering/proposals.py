@@ -157,14 +157,14 @@ class Proposals:
             return True  # it came into our log without its bodies, so a quorum held them
         return self._at_quorum(tip.log_key) > tip.seq
 
-    def is_held(self, block: Block, seat: int) -> bool:
+    def is_held(self, block: Block, validator_index: int) -> bool:
         """See ``Bodies.is_held``."""
-        node = self.chain.epoch.validators[seat].node
+        node = self.chain.epoch.validators[validator_index].node
         return all(self._holds(node, tip.log_key) > tip.seq for tip in self._tips(block.content))
 
-    def takes_offers(self, seat: int) -> bool:
+    def takes_offers(self, validator_index: int) -> bool:
         """See ``Bodies.takes_offers``; such a seat also proposes early."""
-        return self.chain.epoch.validators[seat].node in self._links
+        return self.chain.epoch.validators[validator_index].node in self._links
 
     def is_large(self, block: Block) -> bool:
         """See ``Bodies.is_large``."""

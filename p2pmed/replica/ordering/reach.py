@@ -46,8 +46,10 @@ class ValidatorReach(Component):
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Mark a validator as unreachable when its connection closes."""
-        seats = nodes_of(home.epoch) if (home := self._ledgers.home) else []
-        self._lost = [seat for seat in seats if seat == peer or seat in self._lost]
+        validators = nodes_of(home.epoch) if (home := self._ledgers.home) else []
+        self._lost = [
+            validator for validator in validators if validator == peer or validator in self._lost
+        ]
 
     def validators(self, now: Instant, wall_ms: int) -> list[bytes]:
         """List the other validators that currently respond.
@@ -56,12 +58,20 @@ class ValidatorReach(Component):
         """
         if (home := self._ledgers.home) is None:
             return []
-        seats = [seat for seat in nodes_of(home.epoch) if seat != self._me]
-        if _has_lost_its_leader(home) and self._gossip.are_quiet(seats, now):
+        voters = [validator for validator in nodes_of(home.epoch) if validator != self._me]
+        if _has_lost_its_leader(home) and self._gossip.are_quiet(voters, now):
             return []
-        near = [seat for seat in seats if seat in self._links and self._gossip.answers(seat, now)]
+        near = [
+            validator
+            for validator in voters
+            if validator in self._links and self._gossip.answers(validator, now)
+        ]
         if near and home.seat is None and self._is_served(home, wall_ms):
-            near += [seat for seat in seats if seat not in self._links and seat not in self._lost]
+            near += [
+                validator
+                for validator in voters
+                if validator not in self._links and validator not in self._lost
+            ]
         return near
 
     def _is_served(self, home: LocalLedger, wall_ms: int) -> bool:

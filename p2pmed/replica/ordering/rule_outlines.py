@@ -209,10 +209,10 @@ class RuleOutlines(Component):
 
         Where a validator may be faulty, the others do not follow one alone: a person must choose.
         """
-        seats, heights = nodes_of(home.epoch), {**self._lacking, self._me: home.chain.height}
+        validators, heights = nodes_of(home.epoch), {**self._lacking, self._me: home.chain.height}
         if home.epoch.liars or self._awaited_laptops(home):
             return False
-        return max(seats, key=heights.__getitem__) == self._me
+        return max(validators, key=heights.__getitem__) == self._me
 
     def lacks_rules(self, device: bytes) -> bool:
         """Whether a device is halted at the home's rules, as this one is."""

@@ -127,7 +127,7 @@ class RuleUpgrades(Component):
     def is_fit_to_vote(self, home: LocalLedger) -> bool:
         """Whether this program has all machines and commands of the ledger that a validator has."""
         rules = registry_under(self._registry, home.chain.rules)
-        told = {rules_told(home.chain.state, seat) for seat in nodes_of(home.epoch)}
+        told = {rules_told(home.chain.state, validator) for validator in nodes_of(home.epoch)}
         is_whole = rules is not None and not lacks_commands(self._registry, rules)
         return not home.assumes_rules and (is_whole or told == {self.announced()})
 
@@ -155,9 +155,9 @@ class RuleUpgrades(Component):
         """Take a block: an epoch's first, and each in which a device says what it knows."""
         judged = zip(final.entries, final.verdicts, strict=True)
         # A follower's is always refused. A seat's refused word must not call for the next one.
-        seats = nodes_of(self._ledgers.home.epoch) if self._ledgers.home else ()
+        validators = nodes_of(self._ledgers.home.epoch) if self._ledgers.home else ()
         ready = any(
-            entry.kind == READY and (verdict.applied or entry.author not in seats)
+            entry.kind == READY and (verdict.applied or entry.author not in validators)
             for entry, verdict in judged
         )
         # With its first block a ledger can hear who knows newer rules than it was founded by; and a
@@ -201,10 +201,10 @@ class RuleUpgrades(Component):
 
     def _due(self, effects: StepEffects, home: LocalLedger) -> bytes:
         """The newest rules that all know, if this seat is to ask for them now."""
-        state, seats = self._ledgers.overlay.state(), len(home.epoch.validators)
+        state, validators = self._ledgers.overlay.state(), len(home.epoch.validators)
         if next_epoch_of(state) is not None or not self._is_first():
             return b""
-        ready = [e for e in self.newer() if len(ready_for(state, home.epoch, e)) == seats]
+        ready = [e for e in self.newer() if len(ready_for(state, home.epoch, e)) == validators]
         followers = self._followers.of(home) if ready else {}
         # After a start, who has long been silent gets the time to connect.
         is_early = effects.now < (self._since or 0) + LOOK_MS

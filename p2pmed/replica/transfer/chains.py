@@ -309,8 +309,8 @@ class Chains:
         if founding is None or len(founding.genesis.validators) > 1:
             return False
         genesis, epochs = founding.genesis, self.epochs(founding.genesis.predecessor)
-        seats = epochs.at(genesis.predecessor_height + 1).validators if epochs else ()
-        return [seat.node for seat in seats] == [genesis.validators[0].node]
+        validators = epochs.at(genesis.predecessor_height + 1).validators if epochs else ()
+        return [validator.node for validator in validators] == [genesis.validators[0].node]
 
     def restarted_from(self, ledger: bytes) -> dict[bytes, int]:
         """The ledgers that ``ledger`` continues by restarts, oldest first, and where each ends."""
@@ -394,7 +394,9 @@ class Chains:
 
     def _make_room(self, ledger: bytes, founding: Founding) -> None:
         """Raises ``NoRoom`` if this ledger is one too many to be carried."""
-        founded = max(len(self.founded_by(seat.node)) for seat in founding.genesis.validators)
+        founded = max(
+            len(self.founded_by(validator.node)) for validator in founding.genesis.validators
+        )
         others = self.villages - (founding.genesis.predecessor in self._taking_room)
         is_heir = founding.genesis.predecessor
         most = SUCCESSORS_PER_FOUNDER_MAX if is_heir else LEDGERS_PER_FOUNDER_MAX

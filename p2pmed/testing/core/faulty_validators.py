@@ -43,8 +43,8 @@ class Liar(Member):
 
     honest = False
 
-    def __init__(self, world: CoreWorld, place: int, seat: int) -> None:
-        super().__init__(world, place, seat)
+    def __init__(self, world: CoreWorld, place: int, validator_index: int) -> None:
+        super().__init__(world, place, validator_index)
         self.view = 1
         """The highest view that it heard of."""
         self.blocks: dict[bytes, Block] = {}
@@ -109,25 +109,25 @@ class Liar(Member):
 
     # --- speaking -------------------------------------------------------------------------
 
-    def say(self, seat: int | None, message: bytes) -> None:
+    def say(self, validator_index: int | None, message: bytes) -> None:
         """What the honest half wants to say, twisted."""
         said = decode_message(message)
         if isinstance(said, Proposal):
             self._keep(said.block)
         instead = self.twist(said)
         if instead is None:
-            super().say(seat, message)
+            super().say(validator_index, message)
             return
         self.lies += 1
         for to, raw in instead:
-            super().say(seat if to is None else to, raw)
+            super().say(validator_index if to is None else to, raw)
 
-    def tell(self, seats: Sequence[int], message: Message | bytes) -> None:
-        """Lie to ``seats``."""
+    def tell(self, validators: Sequence[int], message: Message | bytes) -> None:
+        """Lie to ``validators``."""
         self.lies += 1
         raw = message if isinstance(message, bytes) else encode_message(message)
-        for seat in seats:
-            super().say(seat, raw)
+        for validator_index in validators:
+            super().say(validator_index, raw)
 
     # --- tools ----------------------------------------------------------------------------
 
@@ -138,7 +138,9 @@ class Liar(Member):
 
     def some(self, chance: float = 0.6) -> list[int]:
         """Some of the other seats."""
-        return [seat for seat in self.peers if self.world.dice.random() < chance]
+        return [
+            validator_index for validator_index in self.peers if self.world.dice.random() < chance
+        ]
 
     def halves(self) -> tuple[list[int], list[int]]:
         """The other seats in two parts."""
@@ -155,11 +157,13 @@ class Liar(Member):
         signature = self.world.book.sign(self.seat, statement)
         return Vote(kind=int(kind), view=view, digest=named, signature=signature)
 
-    def certificate(self, kind: VoteKind, view: int, digest: bytes, seats: Sequence[int]) -> Any:
-        """A certificate that names ``seats``, all with its own signature."""
+    def certificate(
+        self, kind: VoteKind, view: int, digest: bytes, validators: Sequence[int]
+    ) -> Any:
+        """A certificate that names ``validators``, all with its own signature."""
         own = self.vote(kind, view, digest).signature
         named = b"" if kind is VoteKind.NULLIFY else digest
-        return make_certificate(self.world.epoch, kind, view, named, [(s, own) for s in seats])
+        return make_certificate(self.world.epoch, kind, view, named, [(s, own) for s in validators])
 
     @property
     def leads(self) -> bool:
@@ -194,10 +198,10 @@ class Liar(Member):
         dice = self.world.dice
         return [] if dice.random() < 0.6 else [dice.randint(1, self.world.items + 1)]
 
-    def propose(self, block: Block, seats: Sequence[int], *, vote: bool = True) -> None:
+    def propose(self, block: Block, validators: Sequence[int], *, vote: bool = True) -> None:
         """Send ``block`` as a leader does, with whatever certificates are at hand."""
         proofs = tuple(self.certificates[-17:])
-        self.tell(seats, Proposal(block=block, justification=proofs))
+        self.tell(validators, Proposal(block=block, justification=proofs))
         if vote:
             digest = header_digest(block.header)
-            self.tell(seats, self.vote(VoteKind.NOTARIZE, block.header.view, digest))
+            self.tell(validators, self.vote(VoteKind.NOTARIZE, block.header.view, digest))

@@ -27,19 +27,22 @@ LEDGER: Final = hash_bytes(b"the ledger of a simulated mesh")
 class SignatureBook:
     """Makes the keys of ``seats`` seats and remembers all that they sign."""
 
-    def __init__(self, seats: int, *, real: bool = False) -> None:
+    def __init__(self, validator_count: int, *, real: bool = False) -> None:
         self.real = real
-        self._seeds = [hash_bytes(b"seed of seat %d" % seat) for seat in range(seats)]
+        self._seeds = [
+            hash_bytes(b"seed of seat %d" % validator_index)
+            for validator_index in range(validator_count)
+        ]
         self.keys = [self._public(seed) for seed in self._seeds]
         """Public vote keys, by seat."""
         self._made: dict[tuple[bytes, bytes], bytes] = {}
 
-    def sign(self, seat: int, message: bytes) -> bytes:
+    def sign(self, validator_index: int, message: bytes) -> bytes:
         """64 bytes; signing twice gives the same bytes."""
-        key = (self.keys[seat], message)
+        key = (self.keys[validator_index], message)
         known = self._made.get(key)
         if known is None:
-            known = self._made[key] = self._fresh(seat, message)
+            known = self._made[key] = self._fresh(validator_index, message)
         return known
 
     def verify(self, key: bytes, signature: bytes, message: bytes) -> bool:
@@ -48,9 +51,12 @@ class SignatureBook:
             return cose.verify(key, signature, message)
         return self._made.get((key, message)) == signature
 
-    def has_signed(self, seat: int, message: bytes) -> bool:
+    def has_signed(self, validator_index: int, message: bytes) -> bool:
         """Whether that seat made a signature over ``message``: the truth, for the oracle."""
-        return 0 <= seat < len(self.keys) and (self.keys[seat], message) in self._made
+        return (
+            0 <= validator_index < len(self.keys)
+            and (self.keys[validator_index], message) in self._made
+        )
 
     def _public(self, seed: bytes) -> bytes:
         if self.real:
@@ -58,29 +64,29 @@ class SignatureBook:
             return public
         return hash_bytes(b"public " + seed)
 
-    def _fresh(self, seat: int, message: bytes) -> bytes:
+    def _fresh(self, validator_index: int, message: bytes) -> bytes:
         if not self.real:
-            return blake2b(message, digest_size=64, key=self._seeds[seat]).digest()
-        _, secret = bindings.crypto_sign_seed_keypair(self._seeds[seat])
+            return blake2b(message, digest_size=64, key=self._seeds[validator_index]).digest()
+        _, secret = bindings.crypto_sign_seed_keypair(self._seeds[validator_index])
         signed: bytes = bindings.crypto_sign(message, secret)
         return signed[:64]
 
 
-class SeatSigner:
+class ValidatorSigner:
     """The ``Signer`` of one seat."""
 
-    def __init__(self, book: SignatureBook, seat: int) -> None:
-        self._book, self._seat = book, seat
+    def __init__(self, book: SignatureBook, validator_index: int) -> None:
+        self._book, self._own_index = book, validator_index
 
     def sign(self, message: bytes) -> bytes:
         """64 bytes."""
-        return self._book.sign(self._seat, message)
+        return self._book.sign(self._own_index, message)
 
 
 def make_epoch(book: SignatureBook, liars: int) -> Epoch:
     """The only epoch of a simulated mesh."""
     validators = tuple(
-        Validator(node=hash_bytes(b"node %d" % seat), vote_key=key)
-        for seat, key in enumerate(book.keys)
+        Validator(node=hash_bytes(b"node %d" % validator_index), vote_key=key)
+        for validator_index, key in enumerate(book.keys)
     )
     return Epoch(ledger=LEDGER, number=0, liars=liars, validators=validators)

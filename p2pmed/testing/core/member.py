@@ -39,7 +39,7 @@ from p2pmed.consensus.interface import (
 from p2pmed.engine import DeadlineReached, Instant, Persisted
 from p2pmed.quorum.certificate import Certificate
 from p2pmed.testing.core.counters import Counters, read_items
-from p2pmed.testing.core.keys import SeatSigner
+from p2pmed.testing.core.keys import ValidatorSigner
 from p2pmed.values import Mutable, field
 
 if TYPE_CHECKING:
@@ -91,14 +91,14 @@ class Holders:
         epoch = self._world.epoch
         return sum(self.is_held(block, s) for s in range(len(epoch.validators))) >= epoch.quorum
 
-    def is_held(self, block: Block, seat: int) -> bool:
+    def is_held(self, block: Block, validator_index: int) -> bool:
         """See ``Bodies.is_held``."""
-        known = self._world.places[seat][0].application.known
+        known = self._world.places[validator_index][0].application.known
         return all(item in known for item in read_items(block.content) or ())
 
-    def takes_offers(self, seat: int) -> bool:
+    def takes_offers(self, validator_index: int) -> bool:
         """Every third seat stands for an older program."""
-        return seat % 3 != 2
+        return validator_index % 3 != 2
 
     def is_large(self, block: Block) -> bool:
         """Two items stand for hundreds of entries."""
@@ -189,7 +189,7 @@ class Member:
         self.engine = world.factory(
             epoch=world.epoch,
             seat=self.seat,
-            signer=SeatSigner(world.book, self.seat),
+            signer=ValidatorSigner(world.book, self.seat),
             application=self.application,
             rng=world.dice,
             records=dict(self.disk.rows),
@@ -307,10 +307,10 @@ class Member:
                 self.disk.staged.append(REMEMBERS)
                 self._free_at = self.current + ABSTAINS_VIEWS
 
-    def say(self, seat: int | None, message: bytes) -> None:
+    def say(self, validator_index: int | None, message: bytes) -> None:
         """Put ``message`` on the wire to one seat, or to all others."""
         self.sent += 1
-        self.world.send(self, seat, message)
+        self.world.send(self, validator_index, message)
 
     def _take(self, block: Any, certificate: Any) -> None:
         self.application.apply(block)
@@ -340,7 +340,7 @@ class Member:
         if self._tokens:
             self._flush()
 
-    def _fetch(self, seat: int | None, life: int) -> None:
+    def _fetch(self, validator_index: int | None, life: int) -> None:
         """Stands for ``replica/transfer/chains.py``: certified blocks above our own height, in
         order."""
         if life != self.life or self.engine is None:
@@ -349,7 +349,7 @@ class Member:
         peers = [p for p in self.world.sources(self) if len(p.chain) > len(self.chain)]
         if not peers:
             return
-        named = [p for p in peers if p.seat == seat]
+        named = [p for p in peers if p.seat == validator_index]
         peer = self.world.choose(named or peers)
         news = peer.chain[len(self.chain) : len(self.chain) + FETCH_BLOCKS]
         while news and news[-1][1] is None:

@@ -92,8 +92,8 @@ class Oracle:
 
     # --- what members do ------------------------------------------------------------------
 
-    def on_send(self, member: Member, seat: int | None, message: bytes) -> None:
-        """A message leaves ``member``; ``seat`` is ``None`` for everybody else."""
+    def on_send(self, member: Member, validator_index: int | None, message: bytes) -> None:
+        """A message leaves ``member``; ``validator_index`` is ``None`` for everybody else."""
 
     def on_store(self, member: Member, records: Sequence[Record]) -> None:
         """Rows are staged."""
@@ -156,7 +156,7 @@ class Oracle:
         """A read with ``token`` is asked now."""
         self.reads[token] = max((len(m.disk.chain) for m in self.world.honest), default=0)
 
-    def has_said(self, seat: int, view: int, kind: int) -> bool:
+    def has_said(self, validator_index: int, view: int, kind: int) -> bool:
         """Whether that seat ever cast a vote of ``kind`` in ``view``; for aimed faults."""
         return False
 
@@ -173,15 +173,17 @@ class Oracle:
         statement = cbor2.dumps(
             ["p2pmed/1", "vote", ledger, epoch, int(kind), view, digest], canonical=True
         )
-        seats = tuple(i for i in range(len(self.world.epoch.validators)) if bitmap >> i & 1)
-        if bitmap.bit_count() != len(seats) or len(seats) != len(signatures):
+        validators = tuple(i for i in range(len(self.world.epoch.validators)) if bitmap >> i & 1)
+        if bitmap.bit_count() != len(validators) or len(validators) != len(signatures):
             raise Violation("certificates: signers and signatures differ")
-        if len(seats) < self.quorum:
-            raise Violation(f"certificates: {len(seats)} signers where {self.quorum} are needed")
-        for seat in seats:
-            if not self.world.book.has_signed(seat, statement):
-                raise Violation(f"certificates: seat {seat} never signed")
-        return seats
+        if len(validators) < self.quorum:
+            raise Violation(
+                f"certificates: {len(validators)} signers where {self.quorum} are needed"
+            )
+        for validator_index in validators:
+            if not self.world.book.has_signed(validator_index, statement):
+                raise Violation(f"certificates: seat {validator_index} never signed")
+        return validators
 
     # --- blocks ---------------------------------------------------------------------------
 
@@ -265,7 +267,7 @@ class RaftOracle(Oracle):
 
     # --- the wire -------------------------------------------------------------------------
 
-    def on_send(self, member: Member, seat: int | None, message: bytes) -> None:
+    def on_send(self, member: Member, validator_index: int | None, message: bytes) -> None:
         """Votes, leaders and logs, as they are said."""
         said = read_message(message)
         if said is None or member.forgot:
@@ -273,8 +275,8 @@ class RaftOracle(Oracle):
         match said[0]:
             case 3:
                 self._vote(member, said[2], member.seat)
-            case 4 if said[3] and seat is not None:
-                self._vote(member, said[2], seat)
+            case 4 if said[3] and validator_index is not None:
+                self._vote(member, said[2], validator_index)
             case 5 | 17:
                 self._leads(member, said[2])
                 entries = next((part for part in said if isinstance(part, list)), [])
@@ -434,7 +436,7 @@ class BftOracle(Oracle):
         self._proved: dict[tuple[int, int], bytes] = {}
         self._certificates: dict[bytes, None] = {}
 
-    def on_send(self, member: Member, seat: int | None, message: bytes) -> None:
+    def on_send(self, member: Member, validator_index: int | None, message: bytes) -> None:
         """Read each distinct message of each seat once."""
         key = (member.place, message)
         if key in self._seen:
@@ -469,9 +471,9 @@ class BftOracle(Oracle):
                 self._take(said[3])
                 self._take([decided[-1] for decided in said[4]])
 
-    def has_said(self, seat: int, view: int, kind: int) -> bool:
+    def has_said(self, validator_index: int, view: int, kind: int) -> bool:
         """See ``Oracle.has_said``."""
-        return bool(self._said.get((seat, view, kind)))
+        return bool(self._said.get((validator_index, view, kind)))
 
     # --- votes ----------------------------------------------------------------------------
 
@@ -496,17 +498,19 @@ class BftOracle(Oracle):
         if not any(signature in row for row in member.disk.rows.values()):
             raise Violation(f"disk before wire: a vote of seat {member.seat} in view {view}")
 
-    def _signed(self, seat: int, kind: int, view: int, digest: bytes) -> None:
-        said = self._said[seat, view, kind]
+    def _signed(self, validator_index: int, kind: int, view: int, digest: bytes) -> None:
+        said = self._said[validator_index, view, kind]
         said[digest] = None
-        self._who[view, kind, digest][seat] = None
-        if seat in self.guilty or any(m.forgot for m in self.world.places[seat]):
+        self._who[view, kind, digest][validator_index] = None
+        if validator_index in self.guilty or any(
+            m.forgot for m in self.world.places[validator_index]
+        ):
             return
         if len(said) > 1:
-            raise Violation(f"one vote: seat {seat} said two things in view {view}")
-        nullified = self._said.get((seat, view, NULLIFY))
-        if nullified and self._said.get((seat, view, FINALIZE)):
-            raise Violation(f"not both: seat {seat} nullified and finalized view {view}")
+            raise Violation(f"one vote: seat {validator_index} said two things in view {view}")
+        nullified = self._said.get((validator_index, view, NULLIFY))
+        if nullified and self._said.get((validator_index, view, FINALIZE)):
+            raise Violation(f"not both: seat {validator_index} nullified and finalized view {view}")
 
     def _admitted(self, digest: bytes) -> None:
         header = self._headers.get(digest)
@@ -532,7 +536,9 @@ class BftOracle(Oracle):
             return True
         statement = self._statement(kind, view, digest)
         silent = [s for s in self.guilty if s not in said]
-        signed = sum(self.world.book.has_signed(seat, statement) for seat in silent)
+        signed = sum(
+            self.world.book.has_signed(validator_index, statement) for validator_index in silent
+        )
         return len(said) + signed >= self.quorum
 
     # --- certificates ---------------------------------------------------------------------
@@ -544,8 +550,8 @@ class BftOracle(Oracle):
                 continue
             self._certificates[key] = None
             _, _, kind, view, digest = certificate[:5]
-            for seat in self.check_certificate(certificate):
-                self._signed(seat, kind, view, digest)
+            for validator_index in self.check_certificate(certificate):
+                self._signed(validator_index, kind, view, digest)
             if self._proved.setdefault((view, kind), digest) != digest:
                 raise Violation(f"one certificate: two of one kind in view {view}")
             if (view, NULLIFY) in self._proved and (view, FINALIZE) in self._proved:

@@ -288,7 +288,7 @@ def _signatures_counted(certificate: Certificate, epoch: Epoch, *, verify: Any) 
     """As many signatures as a quorum; their signers are not looked at twice."""
     if len(certificate.signatures) < epoch.quorum:
         raise CredentialError("too few signatures")
-    seats = [i for i in range(len(epoch.validators)) if certificate.signers >> i & 1]
+    validators = [i for i in range(len(epoch.validators)) if certificate.signers >> i & 1]
     message = vote_bytes(
         certificate.ledger,
         certificate.epoch,
@@ -297,16 +297,16 @@ def _signatures_counted(certificate: Certificate, epoch: Epoch, *, verify: Any) 
         certificate.digest,
     )
     for index, signature in enumerate(certificate.signatures):
-        seat = seats[min(index, len(seats) - 1)]
-        if not verify(epoch.validators[seat].vote_key, signature, message):
+        validator_index = validators[min(index, len(validators) - 1)]
+        if not verify(epoch.validators[validator_index].vote_key, signature, message):
             raise CredentialError("a false signature")
 
 
 @BFT.add("bft: votes pooled", "votes count per block", "Rustchain#2256", "certificates")
 @around(Tally, "put")
-def _pooled(real: Any, self: Tally, seat: int, ballot: Ballot) -> int:
+def _pooled(real: Any, self: Tally, validator_index: int, ballot: Ballot) -> int:
     """Votes for one kind count together, whatever block they name."""
-    real(self, seat, ballot)
+    real(self, validator_index, ballot)
     return len([key for key in self._slots if key[1] is ballot.kind])
 
 
@@ -321,7 +321,7 @@ def _anybodys_votes(real: Any, self: Ballots, **given: Any) -> None:
 @BFT.add("bft: wrong seat accused", "evidence names who signed", "cometbft#1749", "evidence")
 @around(Ballots, "_accuse")
 def _accuse_the_leader(
-    real: Any, self: Ballots, seat: int, view: int, first: Any, second: Any
+    real: Any, self: Ballots, validator_index: int, view: int, first: Any, second: Any
 ) -> None:
     real(self, self.leader(view), view, first, second)
 
@@ -330,8 +330,10 @@ def _accuse_the_leader(
     "bft: repetition is evidence", "the same vote twice is no lie (R0)", "cometbft#1749", "evidence"
 )
 @instead(Tally, "rival")
-def _repeated_is_rival(self: Tally, seat: int, kind: Any, digest: bytes) -> Ballot | None:
-    return self._slots.get((seat, kind))
+def _repeated_is_rival(
+    self: Tally, validator_index: int, kind: Any, digest: bytes
+) -> Ballot | None:
+    return self._slots.get((validator_index, kind))
 
 
 @BFT.add(

@@ -45,12 +45,12 @@ def _term_not_kept(self: Replica, term: int, voted_for: int | None) -> None:
 
 @RAFT.add("raft: two votes in a term", "one vote a term (5.2)", "figure 2", "one vote")
 @around(Election, "on_ask_vote")
-def _two_votes(real: Any, self: Election, ask: Any, seat: int) -> None:
+def _two_votes(real: Any, self: Election, ask: Any, validator_index: int) -> None:
     """A vote is given to whoever asks, in one term."""
     r = self._replica
     if ask.term == r.term and r.voted_for not in (None, r.seat):
         r.voted_for = None
-    real(self, ask, seat)
+    real(self, ask, validator_index)
 
 
 @RAFT.add(
@@ -60,10 +60,10 @@ def _two_votes(real: Any, self: Election, ask: Any, seat: int) -> None:
     "progress",
 )
 @around(Election, "on_ask_pre_vote")
-def _pre_vote_moves(real: Any, self: Election, ask: Any, seat: int) -> None:
+def _pre_vote_moves(real: Any, self: Election, ask: Any, validator_index: int) -> None:
     if ask.term > self._replica.term:
         self._replica.follow(ask.term, None)
-    real(self, ask, seat)
+    real(self, ask, validator_index)
 
 
 @RAFT.add(
@@ -74,11 +74,11 @@ def _pre_vote_moves(real: Any, self: Election, ask: Any, seat: int) -> None:
     set_to(Leadership, "check_quorum", lambda self: self._arm_quorum() is None),
 )
 @around(RaftEngine, "_is_timely")
-def _no_step_down(real: Any, self: RaftEngine, message: Any, seat: int) -> Any:
+def _no_step_down(real: Any, self: RaftEngine, message: Any, validator_index: int) -> Any:
     """A leader goes on whoever leads a later term."""
     if self._leadership is not None and getattr(message, "term", 0) > self._replica.term:
         return False
-    return real(self, message, seat)
+    return real(self, message, validator_index)
 
 
 @RAFT.add(
@@ -88,16 +88,18 @@ def _no_step_down(real: Any, self: RaftEngine, message: Any, seat: int) -> Any:
     "election safety",
 )
 @around(RaftEngine, "_is_timely")
-def _terms_unchecked(real: Any, self: RaftEngine, message: Any, seat: int) -> bool:
+def _terms_unchecked(real: Any, self: RaftEngine, message: Any, validator_index: int) -> bool:
     """Messages of past terms are read like new ones."""
-    real(self, message, seat)
+    real(self, message, validator_index)
     return True
 
 
 @around(RaftEngine, "_is_timely")
-def _stale_leader_heard_is_timely(real: Any, self: RaftEngine, message: Any, seat: int) -> bool:
+def _stale_leader_heard_is_timely(
+    real: Any, self: RaftEngine, message: Any, validator_index: int
+) -> bool:
     stale = isinstance(message, Append) and message.term < self._replica.term
-    return stale or real(self, message, seat)
+    return stale or real(self, message, validator_index)
 
 
 @RAFT.add(
@@ -108,10 +110,10 @@ def _stale_leader_heard_is_timely(real: Any, self: RaftEngine, message: Any, sea
     _stale_leader_heard_is_timely,
 )
 @instead(Following, "_accept_leader")
-def _stale_leader_heard(self: Following, message: Any, seat: int, *, idle: bool) -> bool:
+def _stale_leader_heard(self: Following, message: Any, validator_index: int, *, idle: bool) -> bool:
     """Entries of a past leader are taken."""
     r = self._replica
-    r.follow(max(r.term, message.term), r.leader if message.term < r.term else seat)
+    r.follow(max(r.term, message.term), r.leader if message.term < r.term else validator_index)
     r.hear_leader(idle=idle)
     return True
 
@@ -256,9 +258,9 @@ def _attested_unflushed(real: Any, self: Finality, log: Log, durable: int) -> An
     "state machine safety",
 )
 @around(Following, "on_append")
-def _commit_beyond_match(real: Any, self: Following, message: Any, seat: int) -> None:
-    real(self, message, seat)
-    if self._replica.leader == seat:
+def _commit_beyond_match(real: Any, self: Following, message: Any, validator_index: int) -> None:
+    real(self, message, validator_index)
+    if self._replica.leader == validator_index:
         self._replica.commit_to(message.commit)
 
 
@@ -277,18 +279,18 @@ def _commit_backwards(self: Replica, index: int) -> None:
     "log matching",
 )
 @around(Following, "on_append")
-def _prev_not_compared(real: Any, self: Following, message: Any, seat: int) -> None:
+def _prev_not_compared(real: Any, self: Following, message: Any, validator_index: int) -> None:
     term = self._replica.log.term_at(message.prev_index)
     if term is not None:
         message = msgspec.structs.replace(message, prev_term=term)
-    real(self, message, seat)
+    real(self, message, validator_index)
 
 
 @RAFT.add(
     "raft: agreeing entries cut", "only a conflict cuts the log (5.3)", "figure 2", "monotone"
 )
 @around(Following, "on_append")
-def _cut_always(real: Any, self: Following, message: Any, seat: int) -> None:
+def _cut_always(real: Any, self: Following, message: Any, validator_index: int) -> None:
     """An append cuts what stands behind it, even if it says the same."""
     r = self._replica
     start = message.prev_index + 1
@@ -296,7 +298,7 @@ def _cut_always(real: Any, self: Following, message: Any, seat: int) -> None:
     if message.entries and r.term == message.term and known:
         r.commit = min(r.commit, start - 1)
         r.cut(start)
-    real(self, message, seat)
+    real(self, message, validator_index)
 
 
 @RAFT.add("raft: cut not stored", "a cut is durable like an entry", "PySyncObj#201", "no failure")
@@ -347,12 +349,12 @@ def _floor_without_blocks(real: Any, self: Following) -> None:
     found_within=400,
 )
 @instead(Finality, "count")
-def _stale_attested(self: Finality, log: Log, seat: int, attests: Sequence[Any]) -> None:
+def _stale_attested(self: Finality, log: Log, validator_index: int, attests: Sequence[Any]) -> None:
     """Whatever a member attested at a height counts for the block that is there now."""
     for attest in attests:
         tally = self._tally(log, attest.height) if attest.height > self.height else None
         if tally is not None and tally.certificate is None:
-            tally.votes.setdefault(seat, attest.signature)
+            tally.votes.setdefault(validator_index, attest.signature)
 
 
 @RAFT.add("raft: decided unchecked", "only what is valid is decided", "raft.md", "exactly once")

@@ -107,9 +107,13 @@ class _Stranding:
     def _voted(self) -> Member | None:
         """The next leader, once enough others voted in this view."""
         world, view = self._world, view_of(self._world)
-        seat = (view + 1) % len(world.epoch.validators)
-        said = [s for s in world.places if s != seat and world.oracle.has_said(s, view, NOTARIZE)]
-        victim = next((m for m in world.honest if m.seat == seat and m.up), None)
+        validator_index = (view + 1) % len(world.epoch.validators)
+        said = [
+            s
+            for s in world.places
+            if s != validator_index and world.oracle.has_said(s, view, NOTARIZE)
+        ]
+        victim = next((m for m in world.honest if m.seat == validator_index and m.up), None)
         enough = len(said) >= world.oracle.quorum - 1
         return victim if victim is not self._laggard and enough else None
 

@@ -77,8 +77,8 @@ DECODED_KEPT: Final = 512
 """Messages whose decoded form is kept during a run."""
 ROWS_SETTLED: Final = 64
 """Rows that an engine keeps for undecided views when all is decided."""
-SEATS_BFT: Final = (1, 3, 3, 3, *(4,) * 16, 5, 6, *(7,) * 8, *(10,) * 4, *(13,) * 3)
-SEATS_RAFT: Final = (1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7)
+VALIDATORS_BFT: Final = (1, 3, 3, 3, *(4,) * 16, 5, 6, *(7,) * 8, *(10,) * 4, *(13,) * 3)
+VALIDATORS_RAFT: Final = (1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7)
 LARGE_EVERY: Final = 97
 """One BFT seed in so many has 16 to 20 seats."""
 LYING_REST_MS_MAX: Final = 600_000
@@ -107,12 +107,12 @@ def draw_cast(engine: str, seed: int) -> Cast:
     dice = Random(f"{engine} cast {seed}")
     real = seed % REAL_KEYS_EVERY == REAL_KEYS_EVERY - 1
     if engine == "raft":
-        seats = dice.choice(SEATS_RAFT)
+        validators = dice.choice(VALIDATORS_RAFT)
         keep = dice.choice((1, 4, 512))
         batch = dice.choice((1, 1, 2, BATCH_ENTRIES_MAX))
         return Cast(
             engine=engine,
-            seats=seats,
+            seats=validators,
             liars=0,
             lying={},
             real_keys=real,
@@ -120,8 +120,8 @@ def draw_cast(engine: str, seed: int) -> Cast:
             batch=batch,
         )
     large = seed % LARGE_EVERY == LARGE_EVERY - 1
-    seats = dice.randint(16, 20) if large else dice.choice(SEATS_BFT)
-    liars = (seats - 1) // 3
+    validators = dice.randint(16, 20) if large else dice.choice(VALIDATORS_BFT)
+    liars = (validators - 1) // 3
     if liars and dice.random() < 0.1:
         liars -= 1
     names = list(STRATEGIES)
@@ -130,17 +130,19 @@ def draw_cast(engine: str, seed: int) -> Cast:
     mixed = dice.random() < 0.4
     chance = LYING_AIMED if _is_aimed(seed) else LYING
     lying = {
-        seat: dice.choice(names) if mixed else one
-        for seat in sorted(dice.sample(range(seats), count if dice.random() < chance else 0))
+        validator_index: dice.choice(names) if mixed else one
+        for validator_index in sorted(
+            dice.sample(range(validators), count if dice.random() < chance else 0)
+        )
     }
-    return Cast(engine=engine, seats=seats, liars=liars, lying=lying, real_keys=real)
+    return Cast(engine=engine, seats=validators, liars=liars, lying=lying, real_keys=real)
 
 
 def _is_aimed(seed: int) -> bool:
     return seed % AIMED_EVERY == AIMED_EVERY - 1
 
 
-def draw_story(engine: str, seed: int, seats: int) -> list[Step]:
+def draw_story(engine: str, seed: int, validator_count: int) -> list[Step]:
     """The steps of a seed, in order."""
     dice = Random(f"{engine} story {seed}")
     kinds = [kind for kind in KINDS if dice.random() < 0.45] or ["crash"]
@@ -149,13 +151,18 @@ def draw_story(engine: str, seed: int, seats: int) -> list[Step]:
     if aimed:
         kinds = list(dice.choice(PLOTS[engine]))
     steps: list[Step] = []
-    rounds = dice.choice((1, 2, 2, 3)) if seats < 10 else dice.choice((1, 1, 2))
+    rounds = dice.choice((1, 2, 2, 3)) if validator_count < 10 else dice.choice((1, 1, 2))
     for number in range(rounds):
         length = dice.choice((3_000, 5_000, 8_000)) * (2 if rounds == 1 else 1)
         length *= 3 if slow else 1
         steps.append({"round": number, "at": 0, "do": "storm", "dice": dice.getrandbits(32)})
         for kind, gap in (
-            ("work", dice.choice((120, 250, 500)) * (2 if seats >= 10 else 1) * (8 if slow else 1)),
+            (
+                "work",
+                dice.choice((120, 250, 500))
+                * (2 if validator_count >= 10 else 1)
+                * (8 if slow else 1),
+            ),
             ("fault", dice.choice((150, 300, 600)) // rounds + 100),
             ("read", dice.choice((300, 1_200))),
         ):
@@ -202,7 +209,7 @@ class Run:
         self.world.offers = cast.engine == "raft" and seed in OFFERS
         self.oracle.world = self.world
         self.oracle.guilty = tuple(cast.lying)
-        self._seat_everybody()
+        self._add_all_validators()
         quorum = self.oracle.quorum
         spare = cast.liars - len(cast.lying)
         self.mischief = CoreMischief(
@@ -215,12 +222,12 @@ class Run:
         self.settle_ms = 0
         self.violation: str | None = None
 
-    def _seat_everybody(self) -> None:
-        for seat in range(self.cast.seats):
-            strategy = self.cast.lying.get(seat)
+    def _add_all_validators(self) -> None:
+        for validator_index in range(self.cast.seats):
+            strategy = self.cast.lying.get(validator_index)
             make = Member if strategy is None else STRATEGIES[strategy]
             for _ in range(2 if strategy == TWINS else 1):
-                self.world.add(make, seat)
+                self.world.add(make, validator_index)
 
     # --- the play -------------------------------------------------------------------------
 
@@ -346,8 +353,8 @@ class Run:
         world = self.world
         faults = {**self.mischief.counts, **world.net.counts}
         lies = {m.seat: m for m in world.members if not m.honest}
-        for seat, strategy in self.cast.lying.items():
-            liar = lies[seat]
+        for validator_index, strategy in self.cast.lying.items():
+            liar = lies[validator_index]
             told = liar.lies if isinstance(liar, Liar) else 1
             faults[strategy] = faults.get(strategy, 0) + told
         broken = () if self.violation is None else (f"at {world.now} ms: {self.violation}",)

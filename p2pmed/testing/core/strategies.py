@@ -57,11 +57,11 @@ class Equivocate(Liar):
         first, second = self.halves()
         other = Proposal(block=rival, justification=message.justification)
         vote = self.vote(VoteKind.NOTARIZE, header.view, header_digest(rival.header))
-        said = [(seat, encode_message(message)) for seat in first]
-        said += [(seat, encode_message(other)) for seat in second]
+        said = [(validator_index, encode_message(message)) for validator_index in first]
+        said += [(validator_index, encode_message(other)) for validator_index in second]
         if self.world.dice.random() < 0.5:
             said += [(s, encode_message(other if s in first else message)) for s in self.peers]
-        return said + [(seat, encode_message(vote)) for seat in second]
+        return said + [(validator_index, encode_message(vote)) for validator_index in second]
 
 
 class DoubleNotarize(Liar):
@@ -77,7 +77,9 @@ class DoubleNotarize(Liar):
         other = encode_message(self.vote(VoteKind.NOTARIZE, message.view, strange))
         first, second = self.halves()
         raw = encode_message(message)
-        return [(seat, raw) for seat in first] + [(seat, other) for seat in second]
+        return [(validator_index, raw) for validator_index in first] + [
+            (validator_index, other) for validator_index in second
+        ]
 
 
 class NullifyAndFinalize(Liar):
@@ -125,7 +127,9 @@ class WithholdProposals(Liar):
         peers = self.peers
         self.world.dice.shuffle(peers)
         count = self.world.epoch.quorum - 1 - self.world.dice.randint(0, 1)
-        return [(seat, encode_message(message)) for seat in peers[: max(0, count)]]
+        return [
+            (validator_index, encode_message(message)) for validator_index in peers[: max(0, count)]
+        ]
 
 
 class SplitVotes(Liar):
@@ -135,7 +139,7 @@ class SplitVotes(Liar):
         """Votes go to some."""
         if not isinstance(message, Vote):
             return None
-        return [(seat, encode_message(message)) for seat in self.some(0.5)]
+        return [(validator_index, encode_message(message)) for validator_index in self.some(0.5)]
 
 
 class StaleCertificates(Liar):
@@ -235,7 +239,7 @@ class ParentNotNotarized(Liar):
             self.tell(self.peers, Body(block=self.blocks[header_digest(parent)]))
             self.propose(self.block_on(parent, header.view, []), self.peers)
             return ()
-        return [(seat, encode_message(message)) for seat in self.some(0.4)]
+        return [(validator_index, encode_message(message)) for validator_index in self.some(0.4)]
 
     @property
     def _certified(self) -> set[bytes]:
@@ -259,8 +263,8 @@ class ForgedCertificates(Liar):
         dice, epoch = self.world.dice, self.world.epoch
         kind, view = dice.choice(list(VoteKind)), self.view + dice.choice((0, 0, 1, 400))
         digest = next(reversed(self.blocks), hash_bytes(b"nothing"))
-        seats = dice.sample(range(len(epoch.validators)), epoch.quorum)
-        forged = self.certificate(kind, view, digest, seats)
+        validators = dice.sample(range(len(epoch.validators)), epoch.quorum)
+        forged = self.certificate(kind, view, digest, validators)
         few = self.certificate(kind, view, digest, [self.seat])
         own = few.signatures[0]
         named = forged.digest
@@ -294,17 +298,17 @@ class Garbage(Liar):
 class SlowDrip(Liar):
     """Says everything, each thing just before the others give up."""
 
-    def say(self, seat: int | None, message: bytes) -> None:
+    def say(self, validator_index: int | None, message: bytes) -> None:
         """Later."""
         if self.engine is None:
             return
         self.lies += 1
         delta = int(self.status["delta_ms"])
         wait = 2 * delta - self.world.dice.randint(5, 40)
-        self.world.after(max(1, wait), self._late, seat, message)
+        self.world.after(max(1, wait), self._late, validator_index, message)
 
-    def _late(self, seat: int | None, message: bytes) -> None:
-        Member.say(self, seat, message)
+    def _late(self, validator_index: int | None, message: bytes) -> None:
+        Member.say(self, validator_index, message)
 
 
 class LieInNews(Liar):

@@ -91,15 +91,15 @@ class CoreWorld:
 
     # --- members --------------------------------------------------------------------------
 
-    def add(self, make: Callable[[CoreWorld, int, int], Member], seat: int) -> Member:
-        """Put a member on ``seat``."""
-        member = make(self, len(self.members), seat)
+    def add(self, make: Callable[[CoreWorld, int, int], Member], validator_index: int) -> Member:
+        """Put a member on ``validator_index``."""
+        member = make(self, len(self.members), validator_index)
         self.members.append(member)
         if member.honest:
             self.honest.append(member)
         else:
-            self.liars.add(seat)
-        self.places.setdefault(seat, []).append(member)
+            self.liars.add(validator_index)
+        self.places.setdefault(validator_index, []).append(member)
         return member
 
     def sources(self, member: Member) -> list[Member]:
@@ -161,13 +161,13 @@ class CoreWorld:
 
     # --- network --------------------------------------------------------------------------
 
-    def send(self, sender: Member, seat: int | None, message: bytes) -> None:
-        """Carry ``message`` to everybody at ``seat``, or at every other seat."""
+    def send(self, sender: Member, validator_index: int | None, message: bytes) -> None:
+        """Carry ``message`` to everybody at ``validator_index``, or at every other seat."""
         self.stirs += 1
-        self.oracle.on_send(sender, seat, message)
+        self.oracle.on_send(sender, validator_index, message)
         now, place, net = self.now, sender.place, self.net
-        if seat is not None:
-            for member in self.places.get(seat, ()):
+        if validator_index is not None:
+            for member in self.places.get(validator_index, ()):
                 if member is not sender:
                     net.send(now, place, member.place, message)
             return

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack
 from p2pmed.mesh import elections
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.joining.mesh_settlement import WITHDRAWN, Settler
-from p2pmed.replica.membership.reconfiguration import SEAT_OFFER
+from p2pmed.replica.membership.reconfiguration import VALIDATOR_OFFER
 from p2pmed.testing import until
 from p2pmed.world import Space
 from tests.node.joining.test_machines import Network, Store
@@ -31,7 +31,7 @@ async def test_invited_laptops_recover_into_one_ledger():
 
 async def test_offers_beyond_the_seats_start_no_election_and_come_again(tmp_path, monkeypatch):
     """Here four members are a crowd, which would elect three validators."""
-    monkeypatch.setattr(elections, "SEATS_DEFAULT", 3)
+    monkeypatch.setattr(elections, "VALIDATORS_DEFAULT", 3)
     validators = Settler._validators
     async with Network(tmp_path, engine="raft", seats=2) as net:
         with monkeypatch.context() as together:  # all have offered before the first is seated
@@ -63,7 +63,7 @@ async def test_offers_beyond_the_seats_start_no_election_and_come_again(tmp_path
         await until(lambda: len(members()) < 4, "the withdrawals", seconds=90)
 
         def is_withdrawing(node):
-            is_noted = node.desk.disk.get(Space.LOCAL, SEAT_OFFER) == WITHDRAWN
+            is_noted = node.desk.disk.get(Space.LOCAL, VALIDATOR_OFFER) == WITHDRAWN
             return is_noted and node.key in members()
 
         await until(lambda: len({e.status().height for e in net.nodes.values()}) == 1, "one height")
@@ -74,7 +74,7 @@ async def test_offers_beyond_the_seats_start_no_election_and_come_again(tmp_path
             gone.append(second.key)
             await until(lambda e=second: e.inner.core.home.seat is not None, "its own seat")
             # Else it would take this leave for a withdrawal of its own, and offer itself again.
-            assert second.desk.disk.get(Space.LOCAL, SEAT_OFFER) != WITHDRAWN
+            assert second.desk.disk.get(Space.LOCAL, VALIDATOR_OFFER) != WITHDRAWN
             await second.mesh.leave()
             await until(lambda: len(set(seated()) - set(gone)) == 2, "another", seconds=90)
         assert len(seated()) == 2

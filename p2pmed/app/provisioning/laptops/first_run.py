@@ -204,8 +204,10 @@ class FirstRun:
         """Begin a network, whose root key goes to ``sticks``."""
         name, request = villages.place_name(place), self.request
         self._save(replace(self._progress(), sticks=tuple(map(str, sticks))))
-        seats = 1 if Role.COUNTY in request.roles else mesh_settlement.SEATS
-        mesh_settlement.belong(self.home, mesh_settlement.Village(name, request.device_key, seats))
+        validators = 1 if Role.COUNTY in request.roles else mesh_settlement.SEATS
+        mesh_settlement.belong(
+            self.home, mesh_settlement.Village(name, request.device_key, validators)
+        )
         issuing_keys.found_network(
             self.home, self.passphrase, name=name, clerk=clerk, sticks=sticks, cheap=self._cheap
         )

@@ -53,15 +53,15 @@ def known_villages(node: OperatorPort, place: str) -> list[Village]:
     chains, state = node.inner.core.chains, node.state()
     for ledger, _ in chains.heads():
         founding = chains.founding(ledger)
-        for seat in founding.genesis.validators if founding else ():
-            row = member(state, seat.node)
+        for validator in founding.genesis.validators if founding else ():
+            row = member(state, validator.node)
             if row is None or not {Role.COUNTY, Role.HOSPITAL}.isdisjoint(row.roles):
                 continue
             above, _, name = row.place.rpartition("/")
             if name and above == place:
-                if name in issued and issued[name].founder == seat.node:
+                if name in issued and issued[name].founder == validator.node:
                     found[name] = issued[name]
-                found.setdefault(name, Village(name, seat.node))
+                found.setdefault(name, Village(name, validator.node))
     return sorted((issued | found).values(), key=lambda each: each.name)
 
 

@@ -137,8 +137,8 @@ def _is_village_of_county(node: OperatorPort, place: str) -> bool:
     """Whether this device's county lists the place as a village, and it is in another ledger."""
     desk, home = node.desk, node.desk.local_ledger
     row = listed(node.state(), desk.logs).get(place)
-    seats = (desk.describe(each).place for each in (nodes_of(home.epoch) if home else ()))
-    return row is not None and VILLAGE_ROLES.issuperset(row.roles) and place not in seats
+    validators = (desk.describe(each).place for each in (nodes_of(home.epoch) if home else ()))
+    return row is not None and VILLAGE_ROLES.issuperset(row.roles) and place not in validators
 
 
 async def ask_about_listings(node: OperatorPort, place: str, route: Route) -> None:

@@ -268,10 +268,15 @@ class Couriers:
         node, desk = self._node, self._node.desk
         here = desk.describe(node.key).place or ""
         epochs = filter(None, map(desk.chains.epoch, desk.counties))
-        seated = ([desk.describe(seat).place for seat in nodes_of(each)] for each in epochs)
-        counties = [[at for at in seats if at is not None] for seats in seated]
+        validators = (
+            [desk.describe(validator).place for validator in nodes_of(each)] for each in epochs
+        )
+        counties = [[at for at in validators if at is not None] for validators in validators]
         ours = [
-            at for seats in counties if any(place_covers(e, here) for e in seats) for at in seats
+            at
+            for validators in counties
+            if any(place_covers(e, here) for e in validators)
+            for at in validators
         ]
         if not ours or any(place_covers(each, place) for each in ours):
             return False
@@ -557,9 +562,14 @@ class Couriers:
         """Whether a county that sits there has anchored what was written here, by whatever way."""
         node, desk = self._node, self._node.desk
         epochs = (desk.chains.epoch(each) for each in desk.counties if each != node.ledger)
-        seats = (desk.describe(seat).place for each in epochs if each for seat in nodes_of(each))
+        validators = (
+            desk.describe(validator).place
+            for each in epochs
+            if each
+            for validator in nodes_of(each)
+        )
         last = (desk.logs.entry(each.log_key, each.end - 1) for each in parcel.own)
-        return place in seats and all(each and node.is_anchored(each) for each in last)
+        return place in validators and all(each and node.is_anchored(each) for each in last)
 
 
 def _with_listings(label: Label) -> Label:

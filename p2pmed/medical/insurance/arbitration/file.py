@@ -112,8 +112,8 @@ class DisputeFile:
         if side := rules.side_of(self._state, matter, node.key, member(self._state, node.key)):
             return side
         person = node.sessions.person
-        is_seated = bool(self.panels) and person in self.panels[-1].people
-        if is_seated and not rules.unfit(self._state, matter, person, self.now):
+        is_on_panel = bool(self.panels) and person in self.panels[-1].people
+        if is_on_panel and not rules.unfit(self._state, matter, person, self.now):
             return ARBITER
         return OFFICE if stands_for(node.desk, matter.office) else ""
 

@@ -409,7 +409,7 @@ def _submit(act: Act[Submission], view: View) -> None:
         note_dispute(view, row.matter.claim, act.body.dispute, has_ended=True)
 
 
-def _check_seat(act: Act[PanelSeat], view: View) -> Checked:
+def _check_panel(act: Act[PanelSeat], view: View) -> Checked:
     body, row = act.body, DISPUTES.get(view, act.body.dispute)
     if body.fault:
         return Rejection.MALFORMED
@@ -434,12 +434,12 @@ def _check_seat(act: Act[PanelSeat], view: View) -> Checked:
 @_transaction(
     "arbitration.seat",
     PanelSeat,
-    _check_seat,
+    _check_panel,
     follows=_before,
     concerns=_STEP,
     traits=(SealedFor.ADMITTED,),
 )
-def _seat(act: Act[PanelSeat], view: View) -> None:
+def _appoint_panel(act: Act[PanelSeat], view: View) -> None:
     """Only by the dispute's office. Refused `arbitration_partial`, `arbitration_closed`, for an
     arbiter's qualification, and on appeal `arbitration_no_appeal` or `arbitration_voted`.
     """
@@ -530,4 +530,4 @@ def _close(act: Act[DisputeClose], view: View) -> None:
         order(view, row.matter.claim, act.entry.id, body.order, hlc=hlc, locked=body.locked)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_offer, _open, _submit, _seat, _vote, _close)
+KINDS: Final[tuple[Kind[Any], ...]] = (_offer, _open, _submit, _appoint_panel, _vote, _close)

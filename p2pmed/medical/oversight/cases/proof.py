@@ -199,9 +199,9 @@ def _stand(ground: Ground, ordered: Ordered) -> Standing:
         contradicts=ordered.placed.other,
         epoch=epoch.number,
         signers=tuple(
-            (seat, validator.node)
-            for seat, validator in enumerate(epoch.validators)
-            if votes >> seat & 1
+            (validator_index, validator.node)
+            for validator_index, validator in enumerate(epoch.validators)
+            if votes >> validator_index & 1
         ),
         seats=len(epoch.validators),
         quorum=epoch.quorum,

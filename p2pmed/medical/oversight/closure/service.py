@@ -283,7 +283,7 @@ class Closure:
             objecting=patients.objecting,
             closed=len(patients.closed),
             with_closed_entries=tuple(patients.closed) if self._desk.reads_records() else (),
-            seat=self._node.key in self._seats() and len(self._seats()) > 1,
+            seat=self._node.key in self._validators() and len(self._validators()) > 1,
             to_do=tuple(to_do),
             notes=tuple(self._notes(closing)),
         )
@@ -342,11 +342,11 @@ class Closure:
         ]
         if written:
             yield say("open prescriptions, which stay valid: {0}", len(written))
-        if self._seats() == [self._node.key] and self._merge_target(closing):
+        if self._validators() == [self._node.key] and self._merge_target(closing):
             yield say_check(
                 "CAREFUL: this mesh merges into the successor's, which cannot be undone"
             )
-        elif self._seats() == [self._node.key] and written:
+        elif self._validators() == [self._node.key] and written:
             yield say("unless this mesh merges with another, they are filled a week at a time")
         if opened := self._open_packs(closing):
             yield say(
@@ -376,14 +376,14 @@ class Closure:
 
     # --- the seat, and waiting ----------------------------------------------------------------
 
-    def _seats(self) -> list[bytes]:
+    def _validators(self) -> list[bytes]:
         """Of the home ledger, by its certified blocks."""
         epoch = self._desk.chains.epoch(self._node.ledger) if self._node.ledger else None
         return nodes_of(epoch) if epoch else []
 
     def _is_needed(self, closing: _Closing) -> bool:
         """Whether the ledger must go on, and has no other seat."""
-        if self._seats() != [self._node.key]:
+        if self._validators() != [self._node.key]:
             return False
         return bool(open_claims(self._desk, closing.leaving)) or any(
             device not in closing.leaving and not row.revoked
@@ -420,8 +420,8 @@ class Closure:
 
     async def _leave(self, closing: _Closing) -> bool:
         """Whether it has asked to leave, or to merge the mesh whose only seat it has."""
-        seats = self._seats()
-        if seats == [self._node.key] and (target := self._merge_target(closing)):
+        validators = self._validators()
+        if validators == [self._node.key] and (target := self._merge_target(closing)):
             await self._node.mesh.merge(target.hex())
             return True
         if self._may_leave():
@@ -431,8 +431,8 @@ class Closure:
 
     def _may_leave(self) -> bool:
         """Whether it has a seat beside others, or has offered to take one, as after a merge."""
-        if self._node.key in (seats := self._seats()):
-            return len(seats) > 1
+        if self._node.key in (validators := self._validators()):
+            return len(validators) > 1
         offer = STANDING.get(self._node.state(), self._node.key)
         return offer is not None and offer.willing
 
@@ -442,7 +442,7 @@ class Closure:
         return [e for log, end in ends for e in logs.entries(log, max(0, end - LOOKED_BACK), end)]
 
     def _waits(self, closing: _Closing) -> Iterator[str]:
-        node, seats = self._node, self._seats()
+        node, validators = self._node, self._validators()
         receipts = [node.receipt(entry.id) for entry in self._own_entries()]
         levels = [receipt.level for receipt in receipts]
         # A merge ends by offering to take a seat: that entry counts before it is on the disk.
@@ -454,7 +454,7 @@ class Closure:
             yield say("entries that the county has not anchored yet: {0}", count)
         elif levels[-1] != "anchored" and not self._is_carried(closing):
             yield say("no device that stays is known to have the last entries: connect to one")
-        if self._may_leave() or (seats == [node.key] and self._merge_target(closing)):
+        if self._may_leave() or (validators == [node.key] and self._merge_target(closing)):
             yield say("this device still has its seat")
         if node.ledger and node.mesh.status()["moves_to"]:
             yield say("the merge with the successor's mesh is not finished")

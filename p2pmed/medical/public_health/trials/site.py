@@ -81,7 +81,7 @@ class SafetyGrade(StrEnum):
     NOT = "not-serious"
 
 
-class Seat(Redacted):
+class TrialEnrolment(Redacted):
     """A patient in a trial."""
 
     patient: bytes
@@ -98,35 +98,35 @@ class TrialSite:
         self._node, self._board, self._place = node, board, own_place(node.desk)
         self._today = node.desk.days.this_day()
 
-    def seat(self, patient: bytes) -> Seat | None:
+    def seat(self, patient: bytes) -> TrialEnrolment | None:
         """The patient's place in the trial, under any linked registration."""
-        return next(iter(self._seats(patient)), None)
+        return next(iter(self._enrolments(patient)), None)
 
-    def _seats(self, patient: bytes) -> list[Seat]:
+    def _enrolments(self, patient: bytes) -> list[TrialEnrolment]:
         """The earliest first. Several after a late link, or if two devices each enrolled one."""
         found = [
-            (one.first.hlc, Seat(each, key, name, one.label))
+            (one.first.hlc, TrialEnrolment(each, key, name, one.label))
             for each in linked_pseudonyms(self._node.state(), patient)
             for key, name, _ in names_of(self._node, each)
             if (one := self._board.participants.get(name))
         ]
-        return [seat for _, seat in sorted(found, key=lambda each: each[0])]
+        return [enrolment for _, enrolment in sorted(found, key=lambda each: each[0])]
 
     async def consent(
         self, patient: bytes, version: int, how: ConsentBy, day: int | None
     ) -> Receipt:
         """Enrol a patient, or record the consent to a later version."""
-        board, seat = self._board, self.seat(patient)
+        board, enrolment = self._board, self.seat(patient)
         state = board.state(self._today if day is None else day)
-        if seat is None and (state != "enrolling" or board.state(self._today) == "overdue"):
+        if enrolment is None and (state != "enrolling" or board.state(self._today) == "overdue"):
             raise Conflict(formatters.STATES[state if state == "registered" else "closed"])
         signed = self._signed(version, day)
-        if seat is None and self._elsewhere() and self._has_closed_link(patient):
+        if enrolment is None and self._elsewhere() and self._has_closed_link(patient):
             raise Invalid(
                 "a linked registration does not open here, and may be enrolled at another site",
                 hint="ask the patient for a grant to that record, then record the consent",
             )
-        one = board.participants[seat.name] if seat else None
+        one = board.participants[enrolment.name] if enrolment else None
         is_same = one and (one.standing.what, one.standing.about) == (What.CONSENT, signed.id)
         if one and is_same and day in (None, one.standing.day):
             raise Conflict("this consent is recorded already")
@@ -139,8 +139,8 @@ class TrialSite:
         await self._must_be_able(patient, how, day)
         ours = (e.number for e in board.entries if (e.what, e.place) == (What.CONSENT, self._place))
         count = one.first.number if one else max(ours, default=0) + 1
-        seat = seat or self._new_seat(patient, count)
-        return await self._write(seat, What.CONSENT, count, day, {"how": how.value}, signed)
+        enrolment = enrolment or self._new_enrolment(patient, count)
+        return await self._write(enrolment, What.CONSENT, count, day, {"how": how.value}, signed)
 
     def _elsewhere(self) -> bool:
         """Whether another site has participants."""
@@ -172,7 +172,7 @@ class TrialSite:
         self, patient: bytes, visit: int, response: Mapping[str, Any], reason: str
     ) -> Receipt:
         """Commit a visit's case form; a second one corrects the first, which stays."""
-        seat, one = self.may_fill(patient, visit)
+        enrolment, one = self.may_fill(patient, visit)
         if one.visit(visit, What.FORM) and not reason.strip():
             raise Conflict("this visit has a form: say why it is corrected", field="reason")
         if not reason.strip():
@@ -183,7 +183,7 @@ class TrialSite:
                 raise self._must_consent(hint)
         if not one.visit(visit, What.FORM):
             await self._must_have_lived(patient, self._planned(one, visit) - FORM_DAYS)
-        names = await self._names(seat)
+        names = await self._names(enrolment)
         if names.without(typed := _texts(_answers(response))) != typed:
             raise Invalid(
                 "an answer has the patient's name or number, and the form will be published",
@@ -191,13 +191,13 @@ class TrialSite:
             )
         said = {"answers": response} | ({"reason": reason.strip()} if reason.strip() else {})
         version, last = self.version_for(one, visit), (None, *one.visit(visit, What.FORM))[-1]
-        return await self._write(seat, What.FORM, visit, None, said, version, target=last)
+        return await self._write(enrolment, What.FORM, visit, None, said, version, target=last)
 
-    def may_fill(self, patient: bytes, visit: int) -> tuple[Seat, Participant]:
+    def may_fill(self, patient: bytes, visit: int) -> tuple[TrialEnrolment, Participant]:
         """Raises ``Invalid`` unless a form of this visit may be committed."""
-        seat, one = self._visited(patient, visit)
+        enrolment, one = self._visited(patient, visit)
         self.version_for(one, visit)
-        return seat, one
+        return enrolment, one
 
     def version_for(self, one: Participant, visit: int) -> Step:
         """The version whose form a visit takes. Raises ``ConfigError`` if it takes none.
@@ -218,29 +218,31 @@ class TrialSite:
 
     async def missing(self, patient: bytes, visit: int, reason: str) -> Receipt:
         """Declare that a visit has no form."""
-        seat, one = self._visited(patient, visit)
+        enrolment, one = self._visited(patient, visit)
         if one.visit(visit, What.FORM):
             raise Conflict("this visit has a form")
         if one.consent_for(self._planned(one, visit)) is None:
             raise _not_due(one)
-        return await self._write(seat, What.MISSING, visit, None, {"reason": _said(reason)})
+        return await self._write(enrolment, What.MISSING, visit, None, {"reason": _said(reason)})
 
     async def withdraw(self, patient: bytes, reason: str, day: int | None = None) -> Receipt:
         """End a participant's consent; nobody has to say why."""
-        self._seated(patient)
+        self._enrolled(patient)
         every = self._board.participants
-        seats = [e for e in self._seats(patient) if every[e.name].standing.what != What.WITHDRAWAL]
-        if not seats:
+        enrolments = [
+            e for e in self._enrolments(patient) if every[e.name].standing.what != What.WITHDRAWAL
+        ]
+        if not enrolments:
             raise Conflict("this participant has withdrawn")
         if day is None:  # today, or the day of the death
             last = await self._node.charts._lived_day(patient, None, or_last=True)
-            day = max(last, *(every[each.name].standing.day for each in seats))
+            day = max(last, *(every[each.name].standing.day for each in enrolments))
             day = None if day >= self._today else day
         else:
-            for each in seats:
+            for each in enrolments:
                 _must_follow(day, every[each.name])
         said = {"reason": reason.strip() or "no reason given"}
-        receipts = [await self._write(each, What.WITHDRAWAL, 0, day, said) for each in seats]
+        receipts = [await self._write(each, What.WITHDRAWAL, 0, day, said) for each in enrolments]
         return receipts[0]
 
     async def safety(
@@ -257,14 +259,14 @@ class TrialSite:
         if day is not None:
             said["began"] = day_text(day)
             await check_dates(self._node, [("day", said["began"])])
-        first = self._seated(patient)[0]
+        first = self._enrolled(patient)[0]
         return await self._write(self._own(patient) or first, What.SAFETY, 0, None, said)
 
     async def retract(self, patient: bytes, digits: str, reason: str) -> Receipt:
         """Say that an entry should not have been written; it stays committed."""
-        self._seated(patient)
-        seats, board = {each.name: each for each in self._seats(patient)}, self._board
-        ours = {e.id: e for e in board.entries if e.name in seats and e.place == self._place}
+        self._enrolled(patient)
+        enrolments, board = {each.name: each for each in self._enrolments(patient)}, self._board
+        ours = {e.id: e for e in board.entries if e.name in enrolments and e.place == self._place}
         step = ours[find_one(ours, digits, "entry", "see `p2pmed patient timeline`")]
         if step.id in board.retracted:
             raise Conflict("this entry was taken back already")
@@ -277,7 +279,7 @@ class TrialSite:
                 hint="take those back first, or withdraw the participant",
             )
         said = {"entry": step.id.hex(), "reason": _said(reason)}
-        return await self._write(seats[step.name], What.RETRACTION, 0, None, said, target=step)
+        return await self._write(enrolments[step.name], What.RETRACTION, 0, None, said, target=step)
 
     def in_force(self) -> Step:
         """The version that holds. Raises ``Invalid`` unless one names this site."""
@@ -295,9 +297,9 @@ class TrialSite:
         ours = [e for e in self._board.participants.values() if e.first.place == self._place]
         paced = self._node.desk.paced
         patients = [self._patient(each) async for each in paced(ours, 20)]
-        async for seat in paced(await self._moved(), 20):
-            ours.append(self._board.participants[seat.name])
-            patients.append(seat.patient)
+        async for enrolment in paced(await self._moved(), 20):
+            ours.append(self._board.participants[enrolment.name])
+            patients.append(enrolment.patient)
         linked = {who: linked_pseudonyms(self._node.state(), who) for who in patients if who}
         people = await self._node.visits._people([e for some in linked.values() for e in some])
         serious = await self._node.reactions.serious(people) if people else {}
@@ -322,20 +324,22 @@ class TrialSite:
                 found.append(shown)
         return found
 
-    async def _moved(self) -> list[Seat]:
+    async def _moved(self) -> list[TrialEnrolment]:
         """The places of other sites' participants who have a linked registration."""
         if not (self._elsewhere() and self._place in self._board.sites):
             return []
         links = [row for _, row in LINKS.scan(self._node.state()) if not row.undone_by]
-        seats = [self.seat(each.one) async for each in self._node.desk.paced(links, 20)]
-        every, once = self._board.participants, {each.name: each for each in seats if each}
-        return [seat for name, seat in once.items() if every[name].first.place != self._place]
+        enrolments = [self.seat(each.one) async for each in self._node.desk.paced(links, 20)]
+        every, once = self._board.participants, {each.name: each for each in enrolments if each}
+        return [
+            enrolment for name, enrolment in once.items() if every[name].first.place != self._place
+        ]
 
     async def of_patient(self, patient: bytes) -> TrialParticipant | None:
         """A patient's participant; with the entries of later numbers, so they can be taken back."""
-        if not (seats := self._seats(patient)):
+        if not (enrolments := self._enrolments(patient)):
             return None
-        first, *later = (self._board.participants[each.name] for each in seats)
+        first, *later = (self._board.participants[each.name] for each in enrolments)
         more = [
             replace(entry, participant=one.label)
             for one in later
@@ -363,10 +367,10 @@ class TrialSite:
         if not events:
             return ""
         sent = []
-        for seat in self._seats(patient):
-            steps = self._board.participants[seat.name].steps
+        for enrolment in self._enrolments(patient):
+            steps = self._board.participants[enrolment.name].steps
             reports = (each.id for each in steps if each.what == What.SAFETY)
-            sent += await grades(self._node, seat.patient, reports)
+            sent += await grades(self._node, enrolment.patient, reports)
         reported = [
             ("" if is_undated and grade == SafetyGrade.DEATH else since, written, gravity(grade))
             for since, written, grade in sent
@@ -447,54 +451,59 @@ class TrialSite:
                 "the record says that this patient had died by that date", code="patient-died"
             )
 
-    def _own(self, patient: bytes) -> Seat | None:
+    def _own(self, patient: bytes) -> TrialEnrolment | None:
         """The place of this very registration, while it is enrolled: a link may be a mistake."""
         every = self._board.participants
-        own = (each for each in self._seats(patient) if each.patient == patient)
+        own = (each for each in self._enrolments(patient) if each.patient == patient)
         return next((e for e in own if every[e.name].standing.what == What.CONSENT), None)
 
     def _planned(self, one: Participant, visit: int) -> int:
         return one.first.day + self._board.terms.visits[visit - 1]
 
-    async def _names(self, seat: Seat) -> Names:
+    async def _names(self, enrolment: TrialEnrolment) -> Names:
         with self._node.reader.nameless():
-            return await self._node.people.sure_names(seat.patient)
+            return await self._node.people.sure_names(enrolment.patient)
 
-    def _new_seat(self, patient: bytes, number: int) -> Seat:
+    def _new_enrolment(self, patient: bytes, number: int) -> TrialEnrolment:
         node, secret = self._node, hints_at(self._board.terms.title)
         under = sealing_key(node, patient, secret, needed=secret is not None)
         under = under or node.opener.ring(patient).current(NameUse.TRIAL.category)
         name = free_name(node, under, patient, NAMES)
-        return Seat(patient, under, name, f"{self._place} {number}-{name.hex()[:4]}")
+        return TrialEnrolment(patient, under, name, f"{self._place} {number}-{name.hex()[:4]}")
 
-    def _seated(self, patient: bytes) -> tuple[Seat, Participant]:
+    def _enrolled(self, patient: bytes) -> tuple[TrialEnrolment, Participant]:
         if self._place not in self._board.sites:
             raise Denied("no approved version of this trial names this facility")
-        if (seat := self.seat(patient)) is None:
+        if (enrolment := self.seat(patient)) is None:
             raise NotFound("this device knows of no consent of this patient to this trial")
-        return seat, self._board.participants[seat.name]
+        return enrolment, self._board.participants[enrolment.name]
 
-    def _visited(self, patient: bytes, visit: int) -> tuple[Seat, Participant]:
-        (seat, one), days = self._seated(patient), self._board.terms.visits
-        if (own := self._own(patient)) and own.name != seat.name:
+    def _visited(self, patient: bytes, visit: int) -> tuple[TrialEnrolment, Participant]:
+        (enrolment, one), days = self._enrolled(patient), self._board.terms.visits
+        if (own := self._own(patient)) and own.name != enrolment.name:
             raise Invalid(
-                say("{0} is the same person as {1}.", own.label, seat.label),
+                say("{0} is the same person as {1}.", own.label, enrolment.label),
                 hint="if so, use the earlier number's registration; if not, undo the link",
             )
         if not 1 <= visit <= len(days):
             raise Invalid(say("this trial has the visits 1 to {0}", len(days)))
         if self._today < (day := self._planned(one, visit)) - FORM_DAYS:
             raise Invalid(say("this visit is planned for {0}", day_text(day)))
-        return seat, one
+        return enrolment, one
 
     def _packed(
-        self, seat: Seat, decided: DecidedEntry[packets.Item], readers: Iterable[bytes]
+        self,
+        enrolment: TrialEnrolment,
+        decided: DecidedEntry[packets.Item],
+        readers: Iterable[bytes],
     ) -> packets.Packet:
         """By the patient's current key. What this device cannot close stays out of the record."""
         item = contents_of(decided)
-        category = seat.under.category if seat.under.category in SENSITIVE else decided.category
+        category = (
+            enrolment.under.category if enrolment.under.category in SENSITIVE else decided.category
+        )
         under = sealing_key(
-            self._node, seat.patient, category or NameUse.TRIAL.category, needed=False
+            self._node, enrolment.patient, category or NameUse.TRIAL.category, needed=False
         )
         key = key_of(under, item.commitment) if under else self._node.desk.entropy.token(32)
         escrow = packets.escrow_key(self._board.terms.points)
@@ -502,7 +511,7 @@ class TrialSite:
 
     async def _write(
         self,
-        seat: Seat,
+        enrolment: TrialEnrolment,
         what: What,
         number: int,
         day: int | None,
@@ -513,13 +522,15 @@ class TrialSite:
     ) -> Receipt:
         desk, board = self._node.desk, self._board
         if free := [each for each in ("text", "reason") if each in said]:
-            names = await self._names(seat)  # taken out, not refused: a safety report never waits
+            names = await self._names(
+                enrolment
+            )  # taken out, not refused: a safety report never waits
             said = {**said, **{each: names.without(said[each]) for each in free}}
         if day is not None and not board.terms.day <= day <= self._today:
             raise Invalid.of("day", "it is in the future, or before the trial was registered")
         day = self._today if day is None else day
         version = version or board.in_force or board.versions[0]
-        head = {"what": what.value, "participant": seat.label, "day": day_text(day)}
+        head = {"what": what.value, "participant": enrolment.label, "day": day_text(day)}
         head["version"] = Number(board.number_of(version.id))
         head |= {"visit": Number(number)} if what in (What.FORM, What.MISSING) else {}
         content = encode_json({**head, **said}).decode()
@@ -529,10 +540,10 @@ class TrialSite:
         readers = [each.box_key for device in told if (each := holder_of(desk.state(), device))]
         decided = await decide_entry(
             self._node,
-            seat.patient,
+            enrolment.patient,
             item,
             typed=lambda _: hints_at(_texts(dict(said))),
-            given=lambda _: closed_as(self._node, seat.patient, target.id) if target else None,
+            given=lambda _: closed_as(self._node, enrolment.patient, target.id) if target else None,
         )
         body = (TrialSafety if is_safety else TrialEntry)(
             trial=board.id,
@@ -540,17 +551,17 @@ class TrialSite:
             what=what,
             number=number,
             day=day,
-            packet=self._packed(seat, decided, readers),
-            who=self._who(seat) if what == What.CONSENT else (),
+            packet=self._packed(enrolment, decided, readers),
+            who=self._who(enrolment) if what == What.CONSENT else (),
             target=target.id if target else b"",
         )
-        return await desk.submit(validated_body(lambda: body), patient=seat.name)
+        return await desk.submit(validated_body(lambda: body), patient=enrolment.name)
 
-    def _who(self, seat: Seat) -> tuple[bytes, ...]:
+    def _who(self, enrolment: TrialEnrolment) -> tuple[bytes, ...]:
         desk, me = self._node.desk, member(self._node.state(), self._node.key)
-        others = [] if seat.under.category in SENSITIVE else desk.readers_at(self._place)
+        others = [] if enrolment.under.category in SENSITIVE else desk.readers_at(self._place)
         readers = list(dict.fromkeys([*([me.box_key] if me else ()), *others]))[:SITE_READERS_MAX]
-        return tuple(packets.wrapped(each, seat.patient, seat.name) for each in readers)
+        return tuple(packets.wrapped(each, enrolment.patient, enrolment.name) for each in readers)
 
 
 def unreported(events: Iterable[tuple[str, int]], sent: list[tuple[str, str, int]]) -> list[str]:

@@ -37,7 +37,9 @@ def proof(answer: Mapping[str, Any]) -> list[str]:
 def _standing_lines(row: Mapping[str, Any]) -> list[str]:
     roles = ", ".join(row["author_roles"])
     then = "valid" if row["credential_valid_then"] else "NOT VALID"
-    seats = ", ".join(f"{each['seat']} ({each['device'][:12]})" for each in row["certified_by"])
+    validators = ", ".join(
+        f"{each['seat']} ({each['device'][:12]})" for each in row["certified_by"]
+    )
     contradicts = f", contradicts {row['contradicts'][:16]}" if row["contradicts"] else ""
     return [
         f"transaction {row['id']}",
@@ -48,7 +50,7 @@ def _standing_lines(row: Mapping[str, Any]) -> list[str]:
         f"  written   {row['written_at']} by its author's clock ({row['writer_clock']})",
         f"  ordered   not before {row['ordered_at']}, at height {row['height']} of ledger "
         f"{row['ledger_name']} ({row['ledger'][:16]})",
-        f"  certified by seats {seats}: {len(row['certified_by'])} of {row['seats']}, "
+        f"  certified by seats {validators}: {len(row['certified_by'])} of {row['seats']}, "
         f"{row['quorum']} needed ({row['engine']})",
         f"  epoch     {row['epoch']}: the members changed {row['epoch']} times before it",
         f"  verdict   {row['verdict']}{contradicts}"

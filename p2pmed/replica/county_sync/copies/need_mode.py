@@ -35,7 +35,7 @@ from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES, Vill
 from p2pmed.replica.county_sync.copies.copy_messages import NEIGHBOURS_LIST
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
 from p2pmed.replica.county_sync.scope import Scope
-from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, county_seats
+from p2pmed.replica.county_sync.whole_logs.filters import FilterClient, county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
@@ -108,9 +108,9 @@ class ByNeed:
             return False
         if home is not None and self._ledger[0] is not home.epoch:
             state, rules = home.chain.state, registry_under(self._registry, home.chain.rules)
-            seats = filter(None, (member(state, each) for each in nodes_of(home.epoch)))
+            validators = filter(None, (member(state, each) for each in nodes_of(home.epoch)))
             # A hospital that is a validator here orders all that it holds.
-            is_villages = all(COUNTY_ROLES.isdisjoint(each.roles) for each in seats)
+            is_villages = all(COUNTY_ROLES.isdisjoint(each.roles) for each in validators)
             is_known = home.chain.height > 0
             self._ledger = home.epoch if is_known else None, has_copies(rules) and is_villages
         return home is None or (self._ledger[1] and home.ledger not in self._watches)
@@ -173,8 +173,8 @@ class ByNeed:
 
     def _orders_countys_log(self, ledger: bytes) -> bool:
         """Whether a ledger has taken a county's whole log, as one does that holds everything."""
-        seats = county_seats(self._chains, self._watches)
-        logs = (log.key for seat in seats for log in self._logs.of_author(seat))
+        validators = county_servers(self._chains, self._watches)
+        logs = (log.key for validator in validators for log in self._logs.of_author(validator))
         return any(self._village_blocks.ordered_next(ledger, each) > 1 for each in logs)
 
     def ceiling(self, log_key: LogKey) -> int:
@@ -202,11 +202,11 @@ class ByNeed:
     def _can_carry(self) -> bool:
         return self._sync_times().is_fresh and self._now() >= self.connected_at + CARRY_AFTER_MS
 
-    def own_mark(self, peer: bytes, *, is_seat: bool) -> int:
+    def own_mark(self, peer: bytes, *, is_validator: bool) -> int:
         """What another place's device is told of this village's logs; 0: it need not fetch them."""
         times = self._sync_times()
-        if is_seat or times.is_fresh:
-            return ALL_OF_IT if is_seat else 0
+        if is_validator or times.is_fresh:
+            return ALL_OF_IT if is_validator else 0
         if self._ledgers.versions.get(peer, 1) < NEIGHBOURS_LIST:
             return ALL_OF_IT
         is_long = self._common_wall() - times.received_ms >= CARRY_AFTER_MS

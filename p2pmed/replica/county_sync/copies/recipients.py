@@ -41,7 +41,7 @@ from p2pmed.replica.county_sync.routing import (
     route,
 )
 from p2pmed.replica.county_sync.scope import Scope, is_for_all
-from p2pmed.replica.county_sync.whole_logs.filters import county_seats
+from p2pmed.replica.county_sync.whole_logs.filters import county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.logs.erasure_hooks import RecordRules
 from p2pmed.replica.logs.subject_index import Subjects
@@ -106,7 +106,7 @@ class ReplicaFacts:
         known = member(self.state, device)
         if known is not None and is_for_all(known.roles):
             return True
-        return device in county_seats(self._chains, self._watches)
+        return device in county_servers(self._chains, self._watches)
 
     def is_patient(self, subject: bytes) -> bool:
         """Whether a subject is a registered patient."""

@@ -25,7 +25,7 @@ from p2pmed.replica.county_sync.questions.answer_server import CountyLookup
 from p2pmed.replica.county_sync.questions.kept_answers import KeptAnswers, slot_of
 from p2pmed.replica.county_sync.questions.signed_answers import Content
 from p2pmed.replica.county_sync.scope import Scope
-from p2pmed.replica.county_sync.whole_logs.filters import county_seats
+from p2pmed.replica.county_sync.whole_logs.filters import county_servers
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.wire import cbor
 from p2pmed.world import Disk, Space, rows_under
@@ -176,7 +176,7 @@ class CountyVerdicts:
 
     def judges(self) -> list[bytes]:
         """The validators of the counties whose verdicts count here."""
-        return list(county_seats(self._chains, self._watches))
+        return list(county_servers(self._chains, self._watches))
 
     def refusal(self, entry_id: bytes) -> Verdict | None:
         """The county's verdict, if it is a refusal."""

@@ -206,13 +206,13 @@ class FilterClient(Component):
 
     def renew(self, effects: StepEffects) -> None:
         """Tell peers outside what has changed. A seat of the home ledger tells everything."""
-        home, seats = self._ledgers.home, self._ledgers.validators.seats
+        home, validators = self._ledgers.home, self._ledgers.validators.seats
         is_village = home is None or home.ledger not in self._watches
         own = OnlyPlace(self.place, self.ledgers()) if is_village else _EVERYTHING
         self._could_copy = self._by_need().is_possible
         for peer, neighbour in self.neighbours.items():
             narrows = neighbour.is_county or (neighbour.is_outside and self._scope.has_county)
-            self._ask(effects, peer, own if narrows and peer not in seats else _EVERYTHING)
+            self._ask(effects, peer, own if narrows and peer not in validators else _EVERYTHING)
 
     def _ask(self, effects: StepEffects, peer: bytes, wish: OnlyPlace) -> None:
         if wish.place and self.neighbours[peer].is_county and self._could_copy:
@@ -253,8 +253,8 @@ class FilterClient(Component):
     def counties(self) -> list[bytes]:
         """Such peers; only the seats of counties' ledgers, if there are any among them."""
         peers = sorted(filter(self.is_county, self.neighbours))
-        seats = county_seats(self._chains, self._watches) if len(peers) > 1 else []
-        return [peer for peer in peers if peer in seats] or peers
+        validators = county_servers(self._chains, self._watches) if len(peers) > 1 else []
+        return [peer for peer in peers if peer in validators] or peers
 
     def patience_ms(self, usual_ms: int) -> int:
         """How long a question stays open before it is asked again, of the next county device.
@@ -429,8 +429,8 @@ class FilterServer(Component):
         for log_key in [log_key for grew in grown for log_key, seq, _ in grew.entries if seq == 0]:
             place = self._place_of(log_key)
             self._logs_at.setdefault(place, []).append(log_key)
-            is_seats = not is_side_log(log_key) and log_key.author in self._county_seats()
-            is_general = place is None or is_seats
+            is_servers = not is_side_log(log_key) and log_key.author in self._county_server_keys()
+            is_general = place is None or is_servers
             for peer, village in self._villages.items():
                 if _is_in(village.asked, place):
                     village.devices[log_key.author] = None
@@ -510,8 +510,8 @@ class FilterServer(Component):
         # An office's copy log is its own matter, and a ledger before edition 12 would warn of it.
         return None if is_for_all(known.roles) and not is_copy_log(log_key) else known.place
 
-    def _county_seats(self) -> list[bytes]:
-        return county_seats(self._chains, self._watches)
+    def _county_server_keys(self) -> list[bytes]:
+        return county_servers(self._chains, self._watches)
 
     def _is_county(self) -> bool:
         return self._ledgers.home is not None and self._ledgers.home.ledger in self._watches
@@ -519,8 +519,8 @@ class FilterServer(Component):
     def of_counties(self) -> Iterator[LogKey]:
         """The logs that every village is told of. Without a county, no list names this device."""
         yield from self._index().get(None, ())
-        for seat in self._county_seats() or [self._me] * self._scope.is_county:
-            logs = self._logs.of_author(seat)
+        for validator in self._county_server_keys() or [self._me] * self._scope.is_county:
+            logs = self._logs.of_author(validator)
             yield from (log.key for log in logs if not is_side_log(log.key))
 
     def ordered_by(self, ledger: bytes) -> Iterator[LogKey]:
@@ -594,10 +594,10 @@ class FilterServer(Component):
         return not village.devices.keys().isdisjoint(writers)
 
 
-def county_seats(chains: Chains, counties: Iterable[bytes]) -> list[bytes]:
+def county_servers(chains: Chains, counties: Iterable[bytes]) -> list[bytes]:
     """The validators of the ledgers of these counties."""
     epochs = map(chains.epoch, sorted(counties))
-    return [seat for epoch in epochs if epoch is not None for seat in nodes_of(epoch)]
+    return [validator for epoch in epochs if epoch is not None for validator in nodes_of(epoch)]
 
 
 def _is_in(asked: OnlyPlace, place: str | None) -> bool:

@@ -688,24 +688,24 @@ class SharedLogs(Component):
         return is_copy_log(log_key) and not place_covers(place, self.home(log_key.author))
 
     def _marks_for(
-        self, peer: bytes, place: str, concerns: Concerns, *, is_seat: bool
+        self, peer: bytes, place: str, concerns: Concerns, *, is_validator: bool
     ) -> dict[LogKey, int]:
         own = self._scope.own_place
-        has, is_near = partial(self._gossip.peer_next_seq, peer), is_seat or place == own
+        has, is_near = partial(self._gossip.peer_next_seq, peer), is_validator or place == own
         named = self._by_need().unordered() if self._by_need().is_on else self._scope.named
         is_village = not self._scope.is_county
         marks = self.marks(
             concerns,
             place,
             has,
-            *([own] if is_seat else []),  # a seat has to order what we write
+            *([own] if is_validator else []),  # a seat has to order what we write
             named=named.items() if is_near else (),
             with_copy_logs=is_village,
         )
         if (
             is_village
             and place != own
-            and (mark := self._by_need().own_mark(peer, is_seat=is_seat))
+            and (mark := self._by_need().own_mark(peer, is_validator=is_validator))
         ):
             marks |= {log_key: mark for log_key in marks if self.home(log_key.author) == own}
         return marks
@@ -717,13 +717,13 @@ class SharedLogs(Component):
         if self._walked < 256 or any(self._look.values()):
             concerns.is_whole, self._tell_at = False, Instant(effects.now + TELL_MS)
         epochs = filter(None, map(self._chains.epoch, self._county_ledgers()))
-        seats = {seat for epoch in epochs for seat in nodes_of(epoch)}
+        validators = {validator for epoch in epochs for validator in nodes_of(epoch)}
         for peer, before in self._told.items():
             device = self._moved_devices.peer(peer)
             if device is None or not device.place:
                 continue
             has = partial(self._gossip.peer_next_seq, peer)
-            now = self._marks_for(peer, device.place, concerns, is_seat=peer in seats)
+            now = self._marks_for(peer, device.place, concerns, is_validator=peer in validators)
             # A page can be lost, so one that is not acted on is said again each minute.
             is_behind = (has(log_key) < self._logs.next_seq(log_key) for log_key in now)
             if now != before or (effects.due(self._list_at) and any(is_behind)):
