@@ -42,7 +42,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.ballot_count import approvals, one_step
 from p2pmed.mesh.motions import Motion, carries
-from p2pmed.mesh.seat_changes import Devices, Liars, check_devices
+from p2pmed.mesh.seat_changes import Devices, FaultyCount, check_devices
 from p2pmed.mesh.seats import (
     STANDING,
     Standing,
@@ -80,7 +80,7 @@ class MeshElect(Wire):
 
     epoch: Count
     seats: Annotated[int, msgspec.Meta(ge=1, le=VALIDATORS_MAX)]
-    liars: Liars
+    liars: FaultyCount
 
     @property
     def motion(self) -> Motion:
@@ -194,10 +194,10 @@ def _foreseen(
     if winners is None:
         return None, None
     most, before = (len(winners) - 1) // 3, (len(epoch.validators) - 1) // 3
-    liars = most if epoch.liars == before else min(epoch.liars, most)
+    faulty_count = most if epoch.liars == before else min(epoch.liars, most)
     if engine_of(view) == "raft":
-        liars = 0
-    body = MeshElect(epoch=epoch.number, seats=validators, liars=liars)
+        faulty_count = 0
+    body = MeshElect(epoch=epoch.number, seats=validators, liars=faulty_count)
     return body, outcome(view, epoch, body, time_ms, count=lambda *_: winners)
 
 

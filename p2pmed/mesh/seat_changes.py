@@ -68,7 +68,7 @@ DEVICES_MAX: Final = 256
 _transaction: Final = Family(local=True, traits=(Trait.AUTOMATIC,))
 
 Devices = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=VALIDATORS_MAX)]
-Liars = Annotated[int, msgspec.Meta(ge=0, le=(VALIDATORS_MAX - 1) // 3)]
+FaultyCount = Annotated[int, msgspec.Meta(ge=0, le=(VALIDATORS_MAX - 1) // 3)]
 
 
 # --- what is written ------------------------------------------------------------------------
@@ -112,7 +112,7 @@ class MeshChange(Wire):
     add: Devices
     remove: Devices
     """They become learners."""
-    liars: Liars
+    liars: FaultyCount
 
     def __post_init__(self) -> None:
         check_devices("add", self.add)
@@ -305,10 +305,14 @@ def dismissal(view: Readable, epoch: Epoch) -> MeshChange | None:
     if engine_of(view) == "raft":
         barred = barred[:1]
     left = [device for device in validators if device not in barred]
-    liars = min(epoch.liars, (len(left) - 1) // 3)
-    if not barred or not left or isinstance(following_epoch(view, epoch, left, liars), Rejection):
+    faulty_count = min(epoch.liars, (len(left) - 1) // 3)
+    if (
+        not barred
+        or not left
+        or isinstance(following_epoch(view, epoch, left, faulty_count), Rejection)
+    ):
         return None
-    return MeshChange(epoch=epoch.number, add=(), remove=tuple(sorted(barred)), liars=liars)
+    return MeshChange(epoch=epoch.number, add=(), remove=tuple(sorted(barred)), liars=faulty_count)
 
 
 _LEAVE: Final = Kind(

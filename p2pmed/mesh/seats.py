@@ -107,7 +107,7 @@ def lost_validators(view: Readable, epoch: Epoch) -> list[bytes]:
 
 
 def following_epoch(
-    view: Readable, epoch: Epoch, wanted: Sequence[bytes], liars: int
+    view: Readable, epoch: Epoch, wanted: Sequence[bytes], faulty_count: int
 ) -> Epoch | Rejection:
     """The next epoch with the seats ``wanted``, each with a fresh key."""
     validators: list[Validator] = []
@@ -117,7 +117,10 @@ def following_epoch(
             return Rejection.VOTE_KEY_MISSING
         validators.append(Validator(node=device, vote_key=ahead[0]))
     following = Epoch(
-        ledger=epoch.ledger, number=epoch.number + 1, liars=liars, validators=tuple(validators)
+        ledger=epoch.ledger,
+        number=epoch.number + 1,
+        liars=faulty_count,
+        validators=tuple(validators),
     )
     try:
         following.check()
@@ -184,14 +187,14 @@ def exclude(view: View, device: bytes) -> bool:
         can = engine_of(view) == "bft" and bool(left)
         if len(left) == len(pending.validators) or not can:
             return False
-        liars = min(pending.liars, (len(left) - 1) // 3)
-        seal(view, msgspec.structs.replace(pending, liars=liars, validators=tuple(left)))
+        faulty_count = min(pending.liars, (len(left) - 1) // 3)
+        seal(view, msgspec.structs.replace(pending, liars=faulty_count, validators=tuple(left)))
         return True
     kept = [node for node in nodes_of(epoch) if node != device]
     if len(kept) == len(epoch.validators) or not kept:
         return False
-    liars = min(epoch.liars, (len(kept) - 1) // 3)
-    following = following_epoch(view, epoch, kept, liars)
+    faulty_count = min(epoch.liars, (len(kept) - 1) // 3)
+    following = following_epoch(view, epoch, kept, faulty_count)
     if isinstance(following, Rejection):
         return False
     seal_with(view, epoch, following)

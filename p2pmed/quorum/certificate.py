@@ -38,9 +38,9 @@ class VoteKind(IntEnum):
     FINALIZE = 3
 
 
-def quorum_size(members: int, liars: int) -> int:
-    """Votes that make a certificate, among ``members`` of whom ``liars`` may lie."""
-    return (members + liars) // 2 + 1
+def quorum_size(members: int, faulty_count: int) -> int:
+    """Votes that make a certificate, among ``members`` of whom ``faulty_count`` may lie."""
+    return (members + faulty_count) // 2 + 1
 
 
 class Validator(Wire):

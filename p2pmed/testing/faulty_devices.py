@@ -174,78 +174,78 @@ class Liar:
 # --- engines' messages ------------------------------------------------------------------------
 
 
-def _followed(liar: Liar, vote: bft.Vote) -> bft.Vote | None:
+def _followed(faulty: Liar, vote: bft.Vote) -> bft.Vote | None:
     """The vote for what was proposed instead."""
-    other = liar.others.get(vote.digest)
-    return None if other is None else liar.vote(vote.kind, vote.view, other)
+    other = faulty.others.get(vote.digest)
+    return None if other is None else faulty.vote(vote.kind, vote.view, other)
 
 
-def _equivocate(liar: Liar, target: int, message: Any) -> Sequence[Any] | None:
+def _equivocate(faulty: Liar, target: int, message: Any) -> Sequence[Any] | None:
     """Two valid blocks in one view, and a vote for each to its half."""
-    if target not in liar.far:
+    if target not in faulty.far:
         return None
     if isinstance(message, bft.Proposal):
-        other = _built_again(liar, message.block)
+        other = _built_again(faulty, message.block)
         return None if other is None else [msgspec.structs.replace(message, block=other)]
     if isinstance(message, bft.Vote) and message.kind != VoteKind.NULLIFY:
-        made_up = liar.vote(message.kind, message.view, bytes([liar.node.number]) * 32)
-        return [_followed(liar, message) or made_up]
+        made_up = faulty.vote(message.kind, message.view, bytes([faulty.node.number]) * 32)
+        return [_followed(faulty, message) or made_up]
     return None
 
 
-def _built_again(liar: Liar, block: Block) -> Block | None:
+def _built_again(faulty: Liar, block: Block) -> Block | None:
     """A block as valid as ``block``, made a second later."""
-    chain = liar.node.home.chain
-    liar.node.clock.offset_ms += 1_000
+    chain = faulty.node.home.chain
+    faulty.node.clock.offset_ms += 1_000
     try:
         content = chain.build(block.header.parent, block.header.view)
     finally:
-        liar.node.clock.offset_ms -= 1_000
+        faulty.node.clock.offset_ms -= 1_000
     if content is None:
         return None
     header = msgspec.structs.replace(block.header, content=content.hash)
     other = Block(header=header, content=content.data)
-    liar.others[header_digest(block.header)] = header_digest(header)
+    faulty.others[header_digest(block.header)] = header_digest(header)
     return other
 
 
-def _split_votes(liar: Liar, target: int, message: Any) -> Sequence[Any] | None:
+def _split_votes(faulty: Liar, target: int, message: Any) -> Sequence[Any] | None:
     """*Notarize* and *finalize* to some, *nullify* to the others."""
-    if isinstance(message, bft.Vote) and target in liar.far and message.kind != VoteKind.NULLIFY:
-        return [liar.vote(VoteKind.NULLIFY, message.view, b"")]
+    if isinstance(message, bft.Vote) and target in faulty.far and message.kind != VoteKind.NULLIFY:
+        return [faulty.vote(VoteKind.NULLIFY, message.view, b"")]
     return None
 
 
-def _withhold(liar: Liar, target: int, message: Any) -> Sequence[Any] | None:
+def _withhold(faulty: Liar, target: int, message: Any) -> Sequence[Any] | None:
     """Blocks, certificates and the last vote of a view reach only some."""
     last = isinstance(message, bft.Vote) and message.kind == VoteKind.FINALIZE
     kinds = (bft.Proposal, bft.Certificates, bft.Decided, bft.Body)
-    return [] if target in liar.far and (last or isinstance(message, kinds)) else None
+    return [] if target in faulty.far and (last or isinstance(message, kinds)) else None
 
 
-def _stale(liar: Liar, _: int, message: Any) -> Sequence[Any] | None:
+def _stale(faulty: Liar, _: int, message: Any) -> Sequence[Any] | None:
     """With each message an old one: certificates and votes of views that are over."""
-    return [liar.dice.choice(liar.old), message]
+    return [faulty.dice.choice(faulty.old), message]
 
 
-def _forge(liar: Liar, target: int, message: Any) -> Sequence[Any] | None:
+def _forge(faulty: Liar, target: int, message: Any) -> Sequence[Any] | None:
     """Certificates that nobody else signed, of this view, of the next, and of a made-up block."""
-    if not isinstance(message, bft.Vote) or liar.dice.random() < 0.5:
+    if not isinstance(message, bft.Vote) or faulty.dice.random() < 0.5:
         return None
-    validators = len(liar.node.home.epoch.validators)
-    kind = liar.dice.choice((VoteKind.NOTARIZE, VoteKind.NULLIFY, VoteKind.FINALIZE))
+    validators = len(faulty.node.home.epoch.validators)
+    kind = faulty.dice.choice((VoteKind.NOTARIZE, VoteKind.NULLIFY, VoteKind.FINALIZE))
     digest = message.digest or bytes([target]) * 32
-    made_up = liar.dice.choice((digest, bytes([target]) * 32))
-    forged = liar.forged(
+    made_up = faulty.dice.choice((digest, bytes([target]) * 32))
+    forged = faulty.forged(
         kind,
-        message.view + liar.dice.randint(0, 3),
+        message.view + faulty.dice.randint(0, 3),
         b"" if kind == VoteKind.NULLIFY else made_up,
-        seats=liar.dice.choice((validators, validators, 1, 2)),
+        seats=faulty.dice.choice((validators, validators, 1, 2)),
     )
     return [message, bft.Certificates((forged,))]
 
 
-def _false_signature(liar: Liar, _: int, message: Any) -> Sequence[Any] | None:
+def _false_signature(faulty: Liar, _: int, message: Any) -> Sequence[Any] | None:
     """Votes that are not signed by the seat that sends them."""
     if not isinstance(message, bft.Vote):
         return None
@@ -253,36 +253,36 @@ def _false_signature(liar: Liar, _: int, message: Any) -> Sequence[Any] | None:
     return [msgspec.structs.replace(message, signature=signature)]
 
 
-def _far_views(liar: Liar, _: int, message: Any) -> Sequence[Any] | None:
+def _far_views(faulty: Liar, _: int, message: Any) -> Sequence[Any] | None:
     """Votes of a future that nobody lives to see."""
     if not isinstance(message, bft.Vote):
         return None
-    far = message.view + liar.dice.choice((3, 70, 600, FAR_VIEWS))
-    return [message, liar.vote(message.kind, far, message.digest)]
+    far = message.view + faulty.dice.choice((3, 70, 600, FAR_VIEWS))
+    return [message, faulty.vote(message.kind, far, message.digest)]
 
 
-def _garbage(liar: Liar, _: int, message: Any) -> Sequence[Any] | None:
+def _garbage(faulty: Liar, _: int, message: Any) -> Sequence[Any] | None:
     """Bytes that mean nothing, and bytes that nearly mean something."""
     raw = bft.encode_message(message)
-    cut = liar.dice.randint(0, len(raw))
-    return [message, liar.dice.choice((raw[:cut], raw + b"\x00", liar.dice.randbytes(40)))]
+    cut = faulty.dice.randint(0, len(raw))
+    return [message, faulty.dice.choice((raw[:cut], raw + b"\x00", faulty.dice.randbytes(40)))]
 
 
-def _invalid_block(liar: Liar, _: int, message: Any) -> Sequence[Any] | None:
+def _invalid_block(faulty: Liar, _: int, message: Any) -> Sequence[Any] | None:
     """A block that breaks one rule and has all its hashes right; own votes follow it."""
     if isinstance(message, bft.Vote):
-        followed = _followed(liar, message)
+        followed = _followed(faulty, message)
         return None if followed is None else [followed]
     if not isinstance(message, bft.Proposal):
         return None
-    known = liar.others.get(header_digest(message.block.header))
-    other = _broken(liar, message.block, Random(message.block.header.view))
+    known = faulty.others.get(header_digest(message.block.header))
+    other = _broken(faulty, message.block, Random(message.block.header.view))
     if known is not None and header_digest(other.header) != known:
         return []
     return [msgspec.structs.replace(message, block=other)]
 
 
-def _broken(liar: Liar, block: Block, dice: Random) -> Block:
+def _broken(faulty: Liar, block: Block, dice: Random) -> Block:
     """``block`` with one rule broken; the same for all targets."""
     header = block.header
     headers: list[dict[str, Any]] = [
@@ -305,17 +305,17 @@ def _broken(liar: Liar, block: Block, dice: Random) -> Block:
         {"time": 1},
         {"tips": body.summary.state},
     ]
-    choice = liar.theme if dice.random() < THEME_SHARE else dice.randrange(1 << 16)
-    if liar.in_turn:
-        choice = EACH_BLOCK[liar.next_way(header.view) % len(EACH_BLOCK)]
+    choice = faulty.theme if dice.random() < THEME_SHARE else dice.randrange(1 << 16)
+    if faulty.in_turn:
+        choice = EACH_BLOCK[faulty.next_way(header.view) % len(EACH_BLOCK)]
     sort, which = choice % 6, choice // 6
     if sort == 0:
-        return liar.block(block, **headers[which % len(headers)])
+        return faulty.block(block, **headers[which % len(headers)])
     bodies = _broken_tips(body) if sort == 1 else []
     if bodies:
-        return liar.with_body(block, bodies[which % len(bodies)])
+        return faulty.with_body(block, bodies[which % len(bodies)])
     summary = msgspec.structs.replace(body.summary, **summaries[which % len(summaries)])
-    return liar.with_body(block, msgspec.structs.replace(body, summary=summary))
+    return faulty.with_body(block, msgspec.structs.replace(body, summary=summary))
 
 
 def _broken_tips(body: Any) -> list[Any]:

@@ -69,8 +69,8 @@ def _others(mischief: Mischief, *some: SimNode) -> list[SimNode]:
     return [node for node in mischief.nodes if node not in some]
 
 
-def _victim(mischief: Mischief, liar: SimNode) -> SimNode:
-    return mischief.dice.choice(_others(mischief, liar))
+def _victim(mischief: Mischief, faulty: SimNode) -> SimNode:
+    return mischief.dice.choice(_others(mischief, faulty))
 
 
 def _misled(mischief: Mischief) -> None:
@@ -78,8 +78,8 @@ def _misled(mischief: Mischief) -> None:
     assert node is not None
     simulation, victim = mischief.simulation, _victim(mischief, node)
     simulation.struck("misled at a start")
-    liar = simulation.liar_of(node)
-    liar.on("lies in sync", mischief.dice, len(simulation.nodes))
+    faulty = simulation.liar_of(node)
+    faulty.on("lies in sync", mischief.dice, len(simulation.nodes))
 
     def keep_apart(*, apart: bool) -> None:
         for other in _others(mischief, node, victim):
@@ -94,7 +94,7 @@ def _misled(mischief: Mischief) -> None:
     mischief.later(off_ms, meet)
     mischief.later(off_ms + ALONE_MS, lambda: keep_apart(apart=False))
     mischief.at_the_end(lambda: keep_apart(apart=False))
-    mischief.at_the_end(lambda: liar.off("lies in sync"))
+    mischief.at_the_end(lambda: faulty.off("lies in sync"))
 
 
 def _torn_log(mischief: Mischief) -> None:
@@ -126,7 +126,7 @@ PLOTS: Final[Mapping[str, Fault]] = MappingProxyType(
 )
 
 
-class LiarVillage(Village):
+class FaultyVillage(Village):
     """One seed."""
 
     scenario = "liar"
@@ -146,4 +146,4 @@ class LiarVillage(Village):
 
 def play(seed: int, options: SeedOptions) -> SeedReport:
     """The scenario ``liar``. It is BFT that withstands liars."""
-    return run_village(seed, planted=options.planted, steps=options.steps, story=LiarVillage)
+    return run_village(seed, planted=options.planted, steps=options.steps, story=FaultyVillage)

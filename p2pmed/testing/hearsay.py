@@ -23,7 +23,7 @@ from p2pmed.wire import codec
 Lie = Callable[[Any, int, Any], "Sequence[Any] | None"]
 
 
-def _lie_in_sync(liar: Any, target: int, message: Any) -> Sequence[Any] | None:
+def _lie_in_sync(faulty: Any, target: int, message: Any) -> Sequence[Any] | None:
     """Blocks without proof, with a false one, or that are not what was decided."""
     if isinstance(message, Ping):
         heads = tuple(Head(ledger=h.ledger, height=h.height + 40) for h in message.heads)
@@ -31,13 +31,13 @@ def _lie_in_sync(liar: Any, target: int, message: Any) -> Sequence[Any] | None:
     if not isinstance(message, ChainBlocks) or not message.blocks:
         return None
     raws = list(message.blocks)
-    at = liar.dice.randrange(len(raws))
+    at = faulty.dice.randrange(len(raws))
     stored = codec.decode(raws[at], StoredBlock, limit=STORED_BYTES_MAX)
-    raws[at] = codec.encode(_false_block(liar, target, stored))
+    raws[at] = codec.encode(_false_block(faulty, target, stored))
     return [msgspec.structs.replace(message, blocks=tuple(raws))]
 
 
-def _false_block(liar: Any, target: int, stored: StoredBlock) -> StoredBlock:
+def _false_block(faulty: Any, target: int, stored: StoredBlock) -> StoredBlock:
     header, certificate = stored.block.header, stored.certificate
     body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
     summary = msgspec.structs.replace(body.summary, time=body.summary.time + 1)
@@ -45,10 +45,10 @@ def _false_block(liar: Any, target: int, stored: StoredBlock) -> StoredBlock:
         header=msgspec.structs.replace(header, content=content_hash(summary)),
         content=codec.encode(msgspec.structs.replace(body, summary=summary)),
     )
-    validators = len(liar.node.home.epoch.validators) if liar.node.home else 1
-    choice = (liar.theme if liar.dice.random() < 0.5 else liar.dice.randrange(7)) % 7
-    if liar.in_turn:
-        choice = liar.next_way() % 7
+    validators = len(faulty.node.home.epoch.validators) if faulty.node.home else 1
+    choice = (faulty.theme if faulty.dice.random() < 0.5 else faulty.dice.randrange(7)) % 7
+    if faulty.in_turn:
+        choice = faulty.next_way() % 7
     if choice == 0 or certificate is None:
         return msgspec.structs.replace(stored, block=other)
     if choice == 1:
@@ -76,7 +76,7 @@ def _false_block(liar: Any, target: int, stored: StoredBlock) -> StoredBlock:
     return msgspec.structs.replace(stored, block=Block(skipped, stored.block.content))
 
 
-def _forge_entries(liar: Any, _: int, message: Any) -> Sequence[Any] | None:
+def _forge_entries(faulty: Any, _: int, message: Any) -> Sequence[Any] | None:
     """Entries of others, changed on their way; growth of logs that did not grow."""
     if isinstance(message, Have):
         author_logs = tuple(
@@ -86,10 +86,10 @@ def _forge_entries(liar: Any, _: int, message: Any) -> Sequence[Any] | None:
     if not isinstance(message, Push | Entries) or not message.entries:
         return None
     raws = list(message.entries)
-    at = liar.dice.randrange(len(raws))
+    at = faulty.dice.randrange(len(raws))
     raw = bytearray(raws[at])
-    where = liar.dice.randint(max(0, len(raw) - liar.dice.choice((64, 400))), len(raw) - 1)
-    raw[where] ^= 1 << liar.dice.randrange(8)
+    where = faulty.dice.randint(max(0, len(raw) - faulty.dice.choice((64, 400))), len(raw) - 1)
+    raw[where] ^= 1 << faulty.dice.randrange(8)
     raws[at] = bytes(raw)
     return [msgspec.structs.replace(message, entries=tuple(raws))]
 

@@ -28,7 +28,7 @@ _LEDGERS: Final = "p2pmed.replica.ordering.ledgers:Ledgers"
 _BALLOTS: Final = "p2pmed.consensus.bft.ballots"
 
 
-FOR_LIARS: Final = Defects(found_within=40)
+FOR_FAULTY: Final = Defects(found_within=40)
 
 
 def _believes(*fields: str) -> Patch:
@@ -46,7 +46,7 @@ def _believes(*fields: str) -> Patch:
     return execute
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "another branch taken for a lie",
     "whose log forked is at fault, not who orders it",
     "author-log.md 5",
@@ -61,7 +61,7 @@ def _only_one_branch(real: Any, self: Any, below: Any, body: Any) -> Any:
     return BlockCheck.INVALID if found is BlockCheck.MISSING and forked else found
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "entries unchecked",
     "an entry's signature is checked before it is stored",
     "author-log.md",
@@ -72,7 +72,7 @@ def _taken_unchecked(real: Any, self: Any, token: Any, good: Any) -> Any:
     return real(self, token, (True,) * len(good))
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "parent in sync believed", "a block names the one below", "chains.md 3", "never halted"
 )
 @around(_PROOFS, "check_block")
@@ -80,7 +80,7 @@ def _parent_as_told(real: Any, stored: Any, epoch: Any, _: bytes, *rest: Any) ->
     return real(stored, epoch, stored.block.header.parent, *rest)
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "content in sync believed", "a content is what its header says", "summit#173", "never halted"
 )
 @instead(_CHAINS, "_check_content")
@@ -88,7 +88,7 @@ def _content_as_told(block: Any) -> Any:
     return decode_body(block.content, limit=1 << 24)
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "a lie halts the ledger",
     "whose fault it is decides who is dropped",
     "ava-labs/Simplex#544",
@@ -111,7 +111,7 @@ def _one_is_enough(self: Any) -> tuple[list[Any], int]:
     return [each for each in run if check(each.block) is BlockCheck.VALID], 0
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "final before its proof came",
     "an ancestor is final with its descendant",
     "chains.md 3",
@@ -126,7 +126,7 @@ def _loose_too(real: Any, self: Any, ledger: bytes, known: Any, raws: Any) -> An
     return (Verified(ledger, blocks), []) if blocks else (taken, loose)
 
 
-@FOR_LIARS.add(
+@FOR_FAULTY.add(
     "an assertion on equivocation",
     "nothing a peer sends stops a node",
     "tempo#1579",
@@ -138,56 +138,56 @@ def _asserts_honesty(real: Any, self: Any, effects: Any, effect: Any) -> None:
     real(self, effects, effect)
 
 
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "state root believed",
     "a voter compares the state with its own",
     "block.md 4",
     "final is true",
     _believes("state"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "verdicts believed",
     "a voter compares the verdicts with its own",
     "block.md 4",
     "final is true",
     _believes("verdicts"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "block time believed",
     "block time follows from the readings",
     "block.md 5",
     "final is true",
     _believes("time"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "entries believed",
     "the summary names what the tips order",
     "block.md 4",
     "final is true",
     _believes("entries"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "forks overlooked",
     "a log with two entries for one place is frozen",
     "author-log.md",
     "bounded",
     skipped(_LOGS, "freeze"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "branches not asked for",
     "what a block orders of a forked log is fetched",
     "author-log.md 5",
     "progress",
     skipped("p2pmed.replica.logs.admission:Admission", "seek_branches"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "proof in sync believed",
     "a certificate is checked before its block is taken",
     "tendermint#5139",
     "never halted",
     skipped(_PROOFS, "check_proof"),
 )
-FOR_LIARS.add(
+FOR_FAULTY.add(
     "certificates unchecked",
     "every signature of a certificate is checked",
     "cometbft#1749",

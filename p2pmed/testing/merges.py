@@ -175,8 +175,10 @@ class Merges:
             for name, size in zip("abc", story.sizes, strict=False)
         ]
         self.counties = [self._add("county", ("county", "hospital"))] if story.county else []
-        self._liar = None if story.lying is None else self.villages[story.lying][-1]
-        self.clinics = [n for village in self.villages for n in village if n is not self._liar]
+        self._faulty_node = None if story.lying is None else self.villages[story.lying][-1]
+        self.clinics = [
+            n for village in self.villages for n in village if n is not self._faulty_node
+        ]
         """The honest devices that are still open."""
         self.ledgers: list[bytes] = []
         self._closed: list[bytes] = []
@@ -234,7 +236,7 @@ class Merges:
                 self._install(node, programs()[0])
         simulation.run_for(2_000)
         for mesh in meshes:
-            engine = "bft" if self._liar in mesh else self._dice.choice(("bft", "raft"))
+            engine = "bft" if self._faulty_node in mesh else self._dice.choice(("bft", "raft"))
             simulation.found(mesh[0], mesh[1:], engine=engine)
         simulation.run_for(1_000)
         for first, *others in meshes:
@@ -318,13 +320,13 @@ class Merges:
 
     def _lie(self) -> None:
         """Let the faulty seat change its lie, and try to close its mesh or admit one alone."""
-        node, lies = self._liar, (*ENGINE_LIES, *NODE_LIES)
+        node, lies = self._faulty_node, (*ENGINE_LIES, *NODE_LIES)
         if node is None:
             return
-        liar, lie = self.simulation.liar_of(node), self._dice.choice(lies)
+        faulty, lie = self.simulation.liar_of(node), self._dice.choice(lies)
         for each in lies:
-            liar.off(each)
-        liar.on(lie, self._dice, len(self.simulation.nodes))
+            faulty.off(each)
+        faulty.on(lie, self._dice, len(self.simulation.nodes))
         self.simulation.struck(lie)
         if node.home is not None and self._is_updated(node) and self._dice.random() < 0.3:
             nowhere = self._dice.randbytes(32)
@@ -333,7 +335,7 @@ class Merges:
                 self.simulation.submit(node, Draft(body=self._dice.choice(alone)))
 
     def _honest(self, nodes: list[SimNode]) -> list[SimNode]:
-        return [node for node in nodes if node is not self._liar]
+        return [node for node in nodes if node is not self._faulty_node]
 
     def _work(self, node: SimNode) -> None:
         if node.replica is None:
@@ -470,7 +472,7 @@ class Merges:
         home = mesh[0].mesh
         node = self._dice.choice([each for each in self._honest(mesh) if each.mesh.seat is None])
         change = MeshChange(epoch=home.epoch.number, add=(node.key,), remove=(), liars=0)
-        if self._liar in mesh[:4] and self.story.lying == 0:
+        if self._faulty_node in mesh[:4] and self.story.lying == 0:
             change = replace(change, liars=home.epoch.liars)
         for voice in self._voices(mesh):
             self._write(voice, change)

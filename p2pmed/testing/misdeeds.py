@@ -85,10 +85,10 @@ def _lie(name: str) -> Fault:
             return
         simulation = mischief.simulation
         simulation.struck(name)
-        liar = simulation.liar_of(node)
-        liar.on(name, mischief.dice, len(simulation.nodes))
-        mischief.later(mischief.dice.randint(8_000, 40_000), lambda: liar.off(name))
-        mischief.at_the_end(lambda: liar.off(name))
+        faulty = simulation.liar_of(node)
+        faulty.on(name, mischief.dice, len(simulation.nodes))
+        mischief.later(mischief.dice.randint(8_000, 40_000), lambda: faulty.off(name))
+        mischief.at_the_end(lambda: faulty.off(name))
 
     return strike
 

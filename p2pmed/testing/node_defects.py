@@ -33,7 +33,7 @@ from p2pmed.replica.replica import Replica
 from p2pmed.replica.transfer.snapshot_server import PartRows
 from p2pmed.testing.defect_patches import Defects, Plant, around, instead, set_to, skipped
 from p2pmed.testing.defects import PATCHED
-from p2pmed.testing.lie_defects import FOR_LIARS
+from p2pmed.testing.lie_defects import FOR_FAULTY
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
@@ -322,7 +322,7 @@ _OWN.add(
 
 
 FOR_DICE: Final[Mapping[str, Plant]] = MappingProxyType({**PATCHED, **_OWN})
-PLANTED: Final[Mapping[str, Plant]] = MappingProxyType({**FOR_DICE, **FOR_LIARS})
+PLANTED: Final[Mapping[str, Plant]] = MappingProxyType({**FOR_DICE, **FOR_FAULTY})
 
 
 def plant(name: str) -> Plant:

@@ -39,7 +39,7 @@ SCENARIOS: Final[Mapping[str, Scenario]] = MappingProxyType(
         "liar": Scenario(
             about="the village of one device that tells every lie there is, one after another",
             play="p2pmed.testing.faulty_village:play",
-            planted="p2pmed.testing.lie_defects:FOR_LIARS",
+            planted="p2pmed.testing.lie_defects:FOR_FAULTY",
         ),
         "restored": Scenario(
             about="the village of one device whose disk goes back in time, with many snapshots",

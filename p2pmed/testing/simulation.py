@@ -139,7 +139,7 @@ class Simulation:
         self.network = SimNetwork(self.agenda, self._net, self, self.struck)
         self._by_key: dict[bytes, list[SimNode]] = {}
         """Devices by key: one, or two while it has a twin."""
-        self._liars: dict[int, Liar] = {}
+        self._faulty_devices: dict[int, Liar] = {}
         self.suspects: set[bytes] = set()
         """Keys of devices that may lie: what they say of themselves proves nothing."""
         self.truths = Truths()
@@ -233,7 +233,7 @@ class Simulation:
     def liar_of(self, node: SimNode) -> Liar:
         """Make ``node`` Byzantine: returns the object that alters its outgoing messages."""
         self.suspects.add(node.key)
-        return self._liars.setdefault(node.number, Liar(node))
+        return self._faulty_devices.setdefault(node.number, Liar(node))
 
     def twin_of(self, node: SimNode) -> SimNode | None:
         """The clone of ``node`` (another simulated device with the same key), or ``None``."""
@@ -592,9 +592,9 @@ class Simulation:
             tag = cbor.decode(message, limit=len(message))[0]
             self.violated("bounded", f"message {tag} is longer than a frame")
             return
-        liar = self._liars.get(node.number)
-        if liar is not None:
-            for said in liar.send(other.number, message):
+        faulty = self._faulty_devices.get(node.number)
+        if faulty is not None:
+            for said in faulty.send(other.number, message):
                 self.network.send(node.number, other.number, said, control=control)
             return
         home = node.home

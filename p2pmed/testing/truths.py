@@ -68,7 +68,7 @@ def sum_of_rows(rows: Iterable[tuple[bytes, bytes]]) -> bytes:
 
 
 def certificate_fault(
-    stored: bytes, validators: Sequence[bytes], liars: int, verify: Verify
+    stored: bytes, validators: Sequence[bytes], faulty_count: int, verify: Verify
 ) -> str | None:
     """What is wrong with the proof in a stored block, or ``None``; ``""`` if it has none.
 
@@ -87,7 +87,7 @@ def certificate_fault(
     names = [validator for validator in range(64) if signers >> validator & 1]
     if len(names) != len(signatures) or (names and names[-1] >= len(validators)):
         return "signers and signatures that do not match"
-    if len(names) < (len(validators) + liars) // 2 + 1:
+    if len(names) < (len(validators) + faulty_count) // 2 + 1:
         return f"{len(names)} signers are no quorum"
     message = _dumps(["p2pmed/1", "vote", ledger, epoch, kind, view, digest])
     for validator, signature in zip(names, signatures, strict=True):

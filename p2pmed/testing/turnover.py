@@ -64,7 +64,7 @@ CHANGE_MS: Final = (2_000, 14_000)
 # --- what a change may leave ------------------------------------------------------------------
 
 
-def _liars(mischief: Mischief, home: LocalLedger, validator_count: int, dice: Random) -> int:
+def _faulty_count(mischief: Mischief, home: LocalLedger, validator_count: int, dice: Random) -> int:
     """How many liars an epoch of so many seats is to withstand."""
     most = 0 if home.founding.genesis.engine == "raft" else (validator_count - 1) // 3
     return most if mischief.liar is not None else dice.randint(0, most)
@@ -74,15 +74,19 @@ def _goes_on(
     mischief: Mischief,
     home: LocalLedger,
     validators: Collection[bytes],
-    liars: int,
+    faulty_count: int,
     also: bytes = b"",
 ) -> bool:
     """Whether these seats decide though suspects, and ``also``, are silent, whatever they say."""
     lost = len(mischief.simulation.suspects.union((also,)).intersection(validators))
     lies = mischief.liar is not None and mischief.liar.key in validators
-    withstood = not lies or liars > 0 or home.founding.genesis.engine == "raft"
+    withstood = not lies or faulty_count > 0 or home.founding.genesis.engine == "raft"
     enough = VALIDATORS_MIN <= len(validators) <= VALIDATORS_MAX
-    return enough and withstood and lost + quorum_size(len(validators), liars) <= len(validators)
+    return (
+        enough
+        and withstood
+        and lost + quorum_size(len(validators), faulty_count) <= len(validators)
+    )
 
 
 def _ask(mischief: Mischief, node: SimNode, home: LocalLedger, body: Wire) -> None:
@@ -172,10 +176,10 @@ def _change(
 ) -> bool:
     """``node`` asks for other seats, if such a mesh could go on; whether it did."""
     validators = {*nodes_of(home.epoch), *add}.difference(remove)
-    liars = _liars(mischief, home, len(validators), dice)
-    if not _goes_on(mischief, home, validators, liars):
+    faulty_count = _faulty_count(mischief, home, len(validators), dice)
+    if not _goes_on(mischief, home, validators, faulty_count):
         return False
-    change = MeshChange(epoch=home.epoch.number, add=add, remove=remove, liars=liars)
+    change = MeshChange(epoch=home.epoch.number, add=add, remove=remove, liars=faulty_count)
     _move(mischief, node, home, change)
     return True
 
@@ -186,8 +190,8 @@ def _validator_resigned(mischief: Mischief) -> None:
         return
     node, home = found
     left = [validator for validator in nodes_of(home.epoch) if validator != node.key]
-    liars = min(home.epoch.liars, (len(left) - 1) // 3)
-    if _goes_on(mischief, home, left, liars):
+    faulty_count = min(home.epoch.liars, (len(left) - 1) // 3)
+    if _goes_on(mischief, home, left, faulty_count):
         mischief.simulation.struck("seat given back")
         _ask(mischief, node, home, MeshLeave(epoch=home.epoch.number))
 
@@ -229,16 +233,16 @@ def _count(mischief: Mischief, validator_count: int, dice: Random) -> None:
         return
     node, home = found
     members, now = _members(home), len(home.epoch.validators)
-    liars = _liars(mischief, home, validator_count, dice)
+    faulty_count = _faulty_count(mischief, home, validator_count, dice)
     # The worst outcome seats every suspect. Raft goes there by one seat, up or down.
     members.sort(key=lambda device: device not in mischief.simulation.suspects)
     sizes = (now - 1, now + 1) if home.founding.genesis.engine == "raft" else (validator_count,)
-    if all(_goes_on(mischief, home, members[:size], liars) for size in sizes):
+    if all(_goes_on(mischief, home, members[:size], faulty_count) for size in sizes):
         _move(
             mischief,
             node,
             home,
-            MeshElect(epoch=home.epoch.number, seats=validator_count, liars=liars),
+            MeshElect(epoch=home.epoch.number, seats=validator_count, liars=faulty_count),
         )
 
 

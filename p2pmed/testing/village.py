@@ -124,19 +124,19 @@ class Village:
             days_alone_max=30 if engine == "bft" else 0,
             kinds=self.kinds[engine],
             lies=LIES,
-            liar=self._liar(),
+            liar=self._choose_faulty(),
             apart=CHANGES,
         )
         self.settle_ms = 0
 
-    def _liar(self) -> SimNode | None:
+    def _choose_faulty(self) -> SimNode | None:
         """In most seeds one device may lie, or be copied, restored, or robbed."""
         dice = seeded(self.simulation.seed, "liar")
         if dice.random() < self.honest_share:
             return None
-        liar = dice.choice(self.nodes)
-        self.simulation.suspects.add(liar.key)
-        return liar
+        faulty = dice.choice(self.nodes)
+        self.simulation.suspects.add(faulty.key)
+        return faulty
 
     def form(self) -> bool:
         """Wait for the mesh that forms by itself; whether it did."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.testing.faulty_devices import ENGINE_LIES
-from p2pmed.testing.faulty_village import CRAFTS, PLOTS, LiarVillage, play
+from p2pmed.testing.faulty_village import CRAFTS, PLOTS, FaultyVillage, play
 from p2pmed.testing.scenario import SeedOptions
 
 
@@ -24,4 +24,4 @@ def test_every_lie_belongs_to_a_craft() -> None:
     """None is left out, and none misspelt."""
     told = {kind for craft in CRAFTS.values() for kind in craft}
     assert ENGINE_LIES.keys() | PLOTS.keys() | {"forged entries"} == told
-    assert told <= LiarVillage.kinds["bft"].keys()
+    assert told <= FaultyVillage.kinds["bft"].keys()

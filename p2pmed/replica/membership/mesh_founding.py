@@ -373,15 +373,15 @@ class Formation:
         unknown = [node for node in members if node not in self._seen]
         if unknown:
             raise Unavailable(f"{len(unknown)} of the named nodes are not in sight")
-        liars = word.liars
-        if liars is None:
-            liars = (len(members) - 1) // 3 if word.engine == "bft" else 0
+        faulty_count = word.liars
+        if faulty_count is None:
+            faulty_count = (len(members) - 1) // 3 if word.engine == "bft" else 0
         genesis = Genesis(
             version=1,
             network=self._network,
             name=word.name,
             engine=word.engine,
-            liars=liars,
+            liars=faulty_count,
             validators=tuple(
                 Validator(node=node, vote_key=self._seen[node].vote_key) for node in members
             ),

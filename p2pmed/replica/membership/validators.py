@@ -293,8 +293,10 @@ class Validators(Component):
             drafts.append(Draft(body=MeshKeys(keys=made, lost=tuple(sorted({*lost})))))
         following = next_epoch_of(state)  # after a seal it is the one that has just begun
         if keyless and (following is None or following.number <= home.epoch.number):
-            number, liars = home.epoch.number, home.epoch.liars
-            drafts.append(Draft(body=MeshChange(epoch=number, add=(), remove=(), liars=liars)))
+            number, faulty_count = home.epoch.number, home.epoch.liars
+            drafts.append(
+                Draft(body=MeshChange(epoch=number, add=(), remove=(), liars=faulty_count))
+            )
         if drafts:
             effects.staged = True
             with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more

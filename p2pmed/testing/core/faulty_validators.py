@@ -38,7 +38,7 @@ KEPT: Final = 40
 MISBEHAVE_MS: Final = (20, 160)
 
 
-class Liar(Member):
+class FaultyValidator(Member):
     """A validator that has given up honesty; by itself it changes nothing."""
 
     honest = False

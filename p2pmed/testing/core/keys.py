@@ -83,10 +83,10 @@ class ValidatorSigner:
         return self._book.sign(self._own_index, message)
 
 
-def make_epoch(book: SignatureBook, liars: int) -> Epoch:
+def make_epoch(book: SignatureBook, faulty_count: int) -> Epoch:
     """The only epoch of a simulated mesh."""
     validators = tuple(
         Validator(node=hash_bytes(b"node %d" % validator_index), vote_key=key)
         for validator_index, key in enumerate(book.keys)
     )
-    return Epoch(ledger=LEDGER, number=0, liars=liars, validators=validators)
+    return Epoch(ledger=LEDGER, number=0, liars=faulty_count, validators=validators)

@@ -30,7 +30,7 @@ from p2pmed.consensus.raft.engine import RaftEngine
 from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.testing.core import faulty_validators
 from p2pmed.testing.core.faults import DAY_MS, KINDS, CoreMischief, draw_weather
-from p2pmed.testing.core.faulty_validators import Liar
+from p2pmed.testing.core.faulty_validators import FaultyValidator
 from p2pmed.testing.core.keys import SignatureBook, make_epoch
 from p2pmed.testing.core.member import Member
 from p2pmed.testing.core.oracle import BftOracle, Oracle, RaftOracle
@@ -121,11 +121,11 @@ def draw_cast(engine: str, seed: int) -> Cast:
         )
     large = seed % LARGE_EVERY == LARGE_EVERY - 1
     validators = dice.randint(16, 20) if large else dice.choice(VALIDATORS_BFT)
-    liars = (validators - 1) // 3
-    if liars and dice.random() < 0.1:
-        liars -= 1
+    faulty_count = (validators - 1) // 3
+    if faulty_count and dice.random() < 0.1:
+        faulty_count -= 1
     names = list(STRATEGIES)
-    count = liars if dice.random() < 0.7 else dice.randint(0, liars)
+    count = faulty_count if dice.random() < 0.7 else dice.randint(0, faulty_count)
     one = dice.choice(names)
     mixed = dice.random() < 0.4
     chance = LYING_AIMED if _is_aimed(seed) else LYING
@@ -135,7 +135,7 @@ def draw_cast(engine: str, seed: int) -> Cast:
             dice.sample(range(validators), count if dice.random() < chance else 0)
         )
     }
-    return Cast(engine=engine, seats=validators, liars=liars, lying=lying, real_keys=real)
+    return Cast(engine=engine, seats=validators, liars=faulty_count, lying=lying, real_keys=real)
 
 
 def _is_aimed(seed: int) -> bool:
@@ -354,8 +354,8 @@ class Run:
         faults = {**self.mischief.counts, **world.net.counts}
         lies = {m.seat: m for m in world.members if not m.honest}
         for validator_index, strategy in self.cast.lying.items():
-            liar = lies[validator_index]
-            told = liar.lies if isinstance(liar, Liar) else 1
+            faulty = lies[validator_index]
+            told = faulty.lies if isinstance(faulty, FaultyValidator) else 1
             faults[strategy] = faults.get(strategy, 0) + told
         broken = () if self.violation is None else (f"at {world.now} ms: {self.violation}",)
         return SeedReport(

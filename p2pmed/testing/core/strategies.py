@@ -25,7 +25,7 @@ from p2pmed.consensus.bft.messages import (
 )
 from p2pmed.consensus.interface import header_digest
 from p2pmed.quorum.certificate import VoteKind
-from p2pmed.testing.core.faulty_validators import Liar
+from p2pmed.testing.core.faulty_validators import FaultyValidator
 from p2pmed.testing.core.member import Member
 from p2pmed.wire.hashing import hash_bytes
 
@@ -41,7 +41,7 @@ class Twin(Member):
     honest = False
 
 
-class Equivocate(Liar):
+class Equivocate(FaultyValidator):
     """As leader sends one block to half of the mesh and another to the rest, and votes both.
 
     Or both to everybody, to each half in another order.
@@ -64,7 +64,7 @@ class Equivocate(Liar):
         return said + [(validator_index, encode_message(vote)) for validator_index in second]
 
 
-class DoubleNotarize(Liar):
+class DoubleNotarize(FaultyValidator):
     """Votes for the leader's block, and in the same view for another that it made up."""
 
     def twist(self, message: Message) -> Twisted:
@@ -82,7 +82,7 @@ class DoubleNotarize(Liar):
         ]
 
 
-class NullifyAndFinalize(Liar):
+class NullifyAndFinalize(FaultyValidator):
     """Says of every view that it is over, and that its block is final."""
 
     def hear(self, sender: int, message: Message) -> None:
@@ -95,7 +95,7 @@ class NullifyAndFinalize(Liar):
                 self.tell(first, self.vote(VoteKind.NULLIFY, message.view))
 
 
-class WithholdCertificates(Liar):
+class WithholdCertificates(FaultyValidator):
     """Votes honestly, and never shows a certificate or answers a question."""
 
     def twist(self, message: Message) -> Twisted:
@@ -109,7 +109,7 @@ class WithholdCertificates(Liar):
         return None
 
 
-class SilentLeader(Liar):
+class SilentLeader(FaultyValidator):
     """Votes like everybody, and never proposes."""
 
     def twist(self, message: Message) -> Twisted:
@@ -117,7 +117,7 @@ class SilentLeader(Liar):
         return () if isinstance(message, Proposal) else None
 
 
-class WithholdProposals(Liar):
+class WithholdProposals(FaultyValidator):
     """Shows its block to as few as can still be a quorum with it, or to one fewer."""
 
     def twist(self, message: Message) -> Twisted:
@@ -132,7 +132,7 @@ class WithholdProposals(Liar):
         ]
 
 
-class SplitVotes(Liar):
+class SplitVotes(FaultyValidator):
     """Each of its votes reaches another half of the mesh."""
 
     def twist(self, message: Message) -> Twisted:
@@ -142,7 +142,7 @@ class SplitVotes(Liar):
         return [(validator_index, encode_message(message)) for validator_index in self.some(0.5)]
 
 
-class StaleCertificates(Liar):
+class StaleCertificates(FaultyValidator):
     """Tells again and again what is long over."""
 
     def act(self) -> None:
@@ -155,7 +155,7 @@ class StaleCertificates(Liar):
         self.tell(self.some(0.3), Ask(floor=0, start=0, blocks=()))
 
 
-class FutureVotes(Liar):
+class FutureVotes(FaultyValidator):
     """Votes in views that nobody has reached: the next ones, and huge ones."""
 
     def act(self) -> None:
@@ -167,7 +167,7 @@ class FutureVotes(Liar):
         self.tell(self.some(), self.vote(kind, self.view + ahead, digest))
 
 
-class InvalidBlock(Liar):
+class InvalidBlock(FaultyValidator):
     """As leader sends blocks that are well-formed and wrong in one thing: the disrupter."""
 
     def twist(self, message: Message) -> Twisted:
@@ -200,7 +200,7 @@ class InvalidBlock(Liar):
         return [(None, said), (None, encode_message(vote))]
 
 
-class SkippedViews(Liar):
+class SkippedViews(FaultyValidator):
     """As leader builds below what was certified last: over views that nobody nullified."""
 
     def twist(self, message: Message) -> Twisted:
@@ -216,7 +216,7 @@ class SkippedViews(Liar):
         return ()
 
 
-class ParentNotNotarized(Liar):
+class ParentNotNotarized(FaultyValidator):
     """Builds on a block that it proposed to few, so that nobody notarized it.
 
     The parent is offered again by itself, as an answer to a question that nobody asked, and as
@@ -246,7 +246,7 @@ class ParentNotNotarized(Liar):
         return {c.digest for c in self.certificates}
 
 
-class ReplayVotes(Liar):
+class ReplayVotes(FaultyValidator):
     """Says what others said, as if it were its own."""
 
     def hear(self, sender: int, message: Message) -> None:
@@ -255,7 +255,7 @@ class ReplayVotes(Liar):
             self.tell(self.some(0.5), self.world.choose(self.heard_raw))
 
 
-class ForgedCertificates(Liar):
+class ForgedCertificates(FaultyValidator):
     """Certificates that nobody signed, signed twice, or with too few signers."""
 
     def act(self) -> None:
@@ -282,7 +282,7 @@ class ForgedCertificates(Liar):
         self.tell(self.some(), cbor2.dumps([3, [doubled]], canonical=True))
 
 
-class Garbage(Liar):
+class Garbage(FaultyValidator):
     """Bytes that are no message: flipped, cut, and spelt in a second way."""
 
     def act(self) -> None:
@@ -295,7 +295,7 @@ class Garbage(Liar):
         self.tell(self.some(), dice.choice((second, b"", b"\x80", b"\x81\x02", b"\xff" * 40)))
 
 
-class SlowDrip(Liar):
+class SlowDrip(FaultyValidator):
     """Says everything, each thing just before the others give up."""
 
     def say(self, validator_index: int | None, message: bytes) -> None:
@@ -311,7 +311,7 @@ class SlowDrip(Liar):
         Member.say(self, validator_index, message)
 
 
-class LieInNews(Liar):
+class LieInNews(FaultyValidator):
     """Answers questions with what was not asked, and claims floors that nobody reached."""
 
     def hear(self, sender: int, message: Message) -> None:
@@ -345,7 +345,7 @@ class LieInNews(Liar):
         return () if isinstance(message, Body | Decided) else None
 
 
-class Disrupter(Liar):
+class Disrupter(FaultyValidator):
     """Something else each time: votes for what others proposed, rival blocks, old news."""
 
     def hear(self, sender: int, message: Message) -> None:
