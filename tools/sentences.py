@@ -84,7 +84,7 @@ def errors() -> Iterator[str]:
     yield from (each.value for each in StaffRole)
     yield "pip install 'p2pmed[{0}]'"
     for path, tree in _trees():
-        for said in _said_in(tree, is_telling=path.as_posix().endswith(TELLING)):
+        for said in _said_in(tree, is_distinctive=path.as_posix().endswith(TELLING)):
             inside = [each for each in ast.walk(said) if _is_say(each) and each is not said]
             yield from filter(None, map(_sentence, (said, *inside)))
 
@@ -97,7 +97,7 @@ def _trees() -> list[tuple[Path, ast.Module]]:
     return [(path, ast.parse(path.read_text(encoding="utf-8"))) for path in paths]
 
 
-def _said_in(tree: ast.Module, *, is_telling: bool) -> Iterator[ast.expr]:
+def _said_in(tree: ast.Module, *, is_distinctive: bool) -> Iterator[ast.expr]:
     """The expressions that a module raises or gives as hints; a constant stands for its name."""
     named = {
         target.id: each.value
@@ -107,7 +107,7 @@ def _said_in(tree: ast.Module, *, is_telling: bool) -> Iterator[ast.expr]:
         if isinstance(target, ast.Name)
     }
     for each in ast.walk(tree):
-        for said in _told(each, is_telling):
+        for said in _told(each, is_distinctive):
             for one in (said.body, said.orelse) if isinstance(said, ast.IfExp) else (said,):
                 yield named.get(one.id, one) if isinstance(one, ast.Name) else one
 
@@ -120,9 +120,9 @@ def _is_say(said: ast.AST) -> bool:
     return isinstance(said, ast.Call) and getattr(said.func, "id", "") in SAYS
 
 
-def _told(each: ast.AST, is_telling: bool) -> Iterator[ast.expr]:
+def _told(each: ast.AST, is_distinctive: bool) -> Iterator[ast.expr]:
     """What a statement or a call says to people."""
-    if is_telling and isinstance(each, ast.Return | ast.Yield) and each.value:
+    if is_distinctive and isinstance(each, ast.Return | ast.Yield) and each.value:
         is_one_of_two = isinstance(each.value, ast.IfExp)
         yield from (each.value.body, each.value.orelse) if is_one_of_two else (each.value,)
     if isinstance(each, ast.Assign) and ast.unparse(each.targets[0]) == "hint":
@@ -202,7 +202,7 @@ def answers() -> Iterator[str | tuple[str, str]]:
         if "from p2pmed.sentences import" not in text or path.as_posix().endswith(WARNING):
             continue
         tree = ast.parse(text)
-        raised = {part for said in _said_in(tree, is_telling=False) for part in ast.walk(said)}
+        raised = {part for said in _said_in(tree, is_distinctive=False) for part in ast.walk(said)}
         raised |= {call.args[1] for call in ast.walk(tree) if _is_about_a_field(call)}
         for call in ast.walk(tree):
             if (

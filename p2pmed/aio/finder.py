@@ -272,20 +272,20 @@ class Finder:
 
     async def attempt(self, address: str) -> str:
         """Dial ``address`` once; why it failed, empty if its node is connected."""
-        told = self._attempts.setdefault(address, asyncio.get_running_loop().create_future())
+        reported = self._attempts.setdefault(address, asyncio.get_running_loop().create_future())
         try:
             self._links.dial(address)
             async with asyncio.timeout(ATTEMPT_S):
-                return await asyncio.shield(told)
+                return await asyncio.shield(reported)
         except TimeoutError:
             return "timeout"
         finally:
             self._attempts.pop(address, None)
 
     def _came_to(self, address: str, reason: str) -> None:
-        told = self._attempts.get(address)
-        if told is not None and not told.done():
-            told.set_result(reason)
+        reported = self._attempts.get(address)
+        if reported is not None and not reported.done():
+            reported.set_result(reason)
 
     def forget(self, address: str) -> None:
         """A person says that nobody is there."""

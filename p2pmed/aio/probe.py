@@ -176,10 +176,10 @@ async def probe_address(
         return Probe(address=address, by_proxy=True)
     host, port = endpoint.host, endpoint.port
     try:
-        told = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        reported = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except OSError:
         return Probe(address=address, resolved=False)
-    family, *_, name = told[0]
+    family, *_, name = reported[0]
     ip = ipaddress.ip_address(str(name[0]).partition("%")[0])
     probe = Probe(
         address=address,

@@ -127,8 +127,8 @@ async def _recovery(mesh: Village, seconds: float) -> list[float]:
     """
     found = []
     for _ in range(min(KILLS_MAX, (len(mesh.nodes) - 1) // 3 or 1)):
-        told = await mesh.ask_all("status")
-        leader = next((i for i, status in enumerate(told) if status["leads"]), 1)
+        reported = await mesh.ask_all("status")
+        leader = next((i for i, status in enumerate(reported) if status["leads"]), 1)
         killed = mesh.nodes[leader]
         watcher = mesh.nodes[0 if leader else 1]
         watching = asyncio.create_task(watcher.ask("watch", seconds=BEFORE_S + seconds))

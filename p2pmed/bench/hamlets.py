@@ -128,7 +128,7 @@ class Core:
         self.received = self.sent = 0
         """Bytes of messages."""
         self._patient = b""
-        self._told, self._accounts_told = (0, 0), 0
+        self._announced, self._accounts_reported = (0, 0), 0
         self.perform(self.replica.start())
         road.settle()
         self.take(events.FoundMesh(0, Propose(members=(), engine="bft", liars=None, name=place)))
@@ -180,13 +180,13 @@ class Core:
         """Its own entries and blocks since the last call."""
         node, home = self.replica, self.replica.home
         assert home is not None  # founded at birth
-        seq, height = self._told
-        self._told = node.logs.next_seq(node.own_log), home.chain.height
+        seq, height = self._announced
+        self._announced = node.logs.next_seq(node.own_log), home.chain.height
         blocks = map(home.chain.block_at, range(height + 1, home.chain.height + 1))
-        entries = list(node.logs.read(node.own_log, seq, self._told[0], bytes_max=2**40))
+        entries = list(node.logs.read(node.own_log, seq, self._announced[0], bytes_max=2**40))
         if end := node.logs.next_seq(accounts := accounts_log_of(node.own_log)):
-            entries += node.logs.read(accounts, self._accounts_told, end, bytes_max=2**40)
-            self._accounts_told = end
+            entries += node.logs.read(accounts, self._accounts_reported, end, bytes_max=2**40)
+            self._accounts_reported = end
         return News(
             tuple(entries),
             home.ledger,
@@ -213,10 +213,10 @@ class Core:
             created_ms=self._road.wall_ms(),
         )
         yield writer.header()
-        seq, told = self._told
+        seq, reported = self._announced
         yield from writer.author_log(node.own_log, seq, self.news().entries)
         yield writer.ledger(codec.encode(home.founding))
-        for height in range(told + 1, home.chain.height + 1):
+        for height in range(reported + 1, home.chain.height + 1):
             stored = home.chain.block_at(height)
             assert stored is not None
             proven = stored.certificate and Proof(tail=stored.tail, certificate=stored.certificate)

@@ -22,7 +22,7 @@ from typing import Any, Final
 
 from p2pmed.cli.installed_commands import add_installed, claims, installed_rows
 from p2pmed.cli.output import harmless, take_every_character
-from p2pmed.cli.parser import Parser, teller
+from p2pmed.cli.parser import Parser, sentence_translator
 from p2pmed.errors import P2pmedError, from_system
 
 __all__ = ["add_all", "build_parser", "main"]
@@ -247,8 +247,8 @@ def _fail(error: P2pmedError, parsed: argparse.Namespace) -> int:
     if getattr(parsed, "json", False):
         answer = {"ok": False, "error": text, "hint": hint, **error.values()}
         print(harmless(json.dumps(answer, ensure_ascii=False)))
-    told = teller() or str
-    print(f"p2pmed: {harmless(told(text))}", file=sys.stderr)
+    result = sentence_translator() or str
+    print(f"p2pmed: {harmless(result(text))}", file=sys.stderr)
     if hint:
-        print(f"        {harmless(told(hint))}", file=sys.stderr)
+        print(f"        {harmless(result(hint))}", file=sys.stderr)
     return STATUS_FAILED

@@ -95,8 +95,8 @@ def ask_what_ended(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int
     if not can_be_asked(parsed) or not (answer["valid_tokens"] or answer["valid_staff"][1:]):
         return 0
     home = Path(answer["home"])
-    told = ["Tokens and staff are valid as they were at the backup."]
-    if not confirmed(parsed, told, "Was any of them revoked or removed since?"):
+    result = ["Tokens and staff are valid as they were at the backup."]
+    if not confirmed(parsed, result, "Was any of them revoked or removed since?"):
         return 0
     for file in (e for e, _ in every_staff(home) if e.name in answer["valid_staff"]):
         if confirmed(parsed, [f"staff: {file.name}"], "Remove this person, and their tokens?"):

@@ -215,7 +215,7 @@ def _print(found: Report) -> None:
         print(f"\n{name}", *columns(rows, right=(1, 2, 3)), sep="\n")
         for result in results:
             if result.details:
-                told = ", ".join(
+                reported = ", ".join(
                     f"{key.replace('_', ' ')} {value}" for key, value in result.details.items()
                 )
-                print(f"  {result.name}: {told}")
+                print(f"  {result.name}: {reported}")

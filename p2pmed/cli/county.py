@@ -50,8 +50,8 @@ def add(commands: Any) -> None:
     trial = command(verbs, "trial", _trial, "trial-county --villages 4", add_json)
     trial.add_argument("folder", nargs="?", type=Path, default=Path("trial-county"))
     for name, (usual, most) in SIZES.items():
-        choices, told = range(1, most + 1), f"of a new trial (default: {usual})"
-        trial.add_argument(f"--{name}", type=int, choices=choices, metavar="N", help=told)
+        choices, result = range(1, most + 1), f"of a new trial (default: {usual})"
+        trial.add_argument(f"--{name}", type=int, choices=choices, metavar="N", help=result)
     move = command(verbs, "move", _move, "--home seat-1 postgresql://p2pmed@db1,db2/shan", add_home)
     move.add_argument("database", help="its address, without a password")
     command(verbs, "gateway", _gateway, "--home gateway-1 --passphrase-file secret.txt", add_home)
@@ -76,7 +76,7 @@ def _need_extra() -> None:
         raise Extra.POSTGRES.missing()
 
 
-def _told_to_stop() -> asyncio.Event:
+def _is_stop_requested() -> asyncio.Event:
     import asyncio
 
     from p2pmed.system.processes import on_stop
@@ -103,11 +103,13 @@ def _trial(parsed: argparse.Namespace) -> int:
             print_answer(parsed, _describe(running), lines=_trial_lines)
             sys.stdout.flush()
             if any(len(getattr(running, name)) != number for name, number in asked.items()):
-                _tell(say("this trial keeps its first size: for other numbers, name a new folder"))
-            stop, alive = _told_to_stop(), running.processes
+                _print_line(
+                    say("this trial keeps its first size: for other numbers, name a new folder")
+                )
+            stop, alive = _is_stop_requested(), running.processes
             while not stop.is_set():
                 for each in (each for each in alive if each.has_ended):
-                    _tell(say("{0} has ended: see {1}", each.home.name, f"{each.home}.log"))
+                    _print_line(say("{0} has ended: see {1}", each.home.name, f"{each.home}.log"))
                 alive = [each for each in alive if not each.has_ended]
                 with suppress(TimeoutError):
                     await asyncio.wait_for(stop.wait(), LOOK_S)
@@ -116,7 +118,7 @@ def _trial(parsed: argparse.Namespace) -> int:
     return 0
 
 
-def _tell(line: str) -> None:
+def _print_line(line: str) -> None:
     with suppress(OSError):  # the terminal may be closed
         print(line, file=sys.stderr, flush=True)
 
@@ -167,19 +169,19 @@ def _gateway(parsed: argparse.Namespace) -> int:
     from p2pmed.county.server import serve_gateway
     from p2pmed.node.home.setup import load_keys
     from p2pmed.system.memory import shield
-    from p2pmed.system.processes import tell_supervisor
+    from p2pmed.system.processes import notify_supervisor
 
     async def run() -> None:
         from contextlib import nullcontext
 
         async with open_gateway(home, keys) as gateway:
-            port, asked = gateway.config.web, _told_to_stop()
+            port, asked = gateway.config.web, _is_stop_requested()
             async with serve_gateway(gateway, port) if port else nullcontext(0) as web:
                 ready = {"ready": True, "device": gateway.key.hex(), "port": gateway.links.port}
                 said = ready_line(gateway.links.port, web, is_practice=gateway.manifest.is_practice)
                 ready |= {"web": web} if web else {}
                 print(json.dumps(ready) if parsed.json else said, flush=True)
-                tell_supervisor("READY=1", f"STATUS={said}")
+                notify_supervisor("READY=1", f"STATUS={said}")
                 await asked.wait()
 
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(name)s %(message)s")
@@ -249,8 +251,10 @@ def _rebuild(parsed: argparse.Namespace) -> int:
         raise ConfigError("only a seat can fill the database again")
     if passphrase := "" if is_running(home) else passphrase_of(parsed):
         load_keys(home, passphrase)  # before anything is deleted
-    told = [] if parsed.views else ["What only the database has is lost; villages wait meanwhile."]
-    if not confirmed(parsed, told, "Empty it?"):
+    result = (
+        [] if parsed.views else ["What only the database has is lost; villages wait meanwhile."]
+    )
+    if not confirmed(parsed, result, "Empty it?"):
         return 1
     if not parsed.views:
         _must_be_in_store(parsed)
@@ -381,11 +385,11 @@ def _drop(parsed: argparse.Namespace) -> int:
     from p2pmed.county.months import drop_month, read_month
 
     month = read_month(parsed.month)
-    told = [
+    result = [
         "Analysts will no longer see its transactions.",
         "What seats have dropped of it is then in the store alone.",
     ]
-    if not confirmed(parsed, told, "Drop it?"):
+    if not confirmed(parsed, result, "Drop it?"):
         return 1
     _must_be_in_store(parsed)
     _run(parsed, partial(drop_month, month=month))

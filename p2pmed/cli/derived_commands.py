@@ -66,8 +66,8 @@ def add_operation(
     for parameter in operation["parameters"]:
         _add(parser, parameter, _place(operation, parameter))
     if any(map(_is_table, operation["parameters"])) and not _has_encoding(operation):
-        told = "the table's encoding, such as GBK, if it was misread"
-        parser.add_argument("--encoding", dest=_ENCODING, default="", metavar="NAME", help=told)
+        result = "the table's encoding, such as GBK, if it was misread"
+        parser.add_argument("--encoding", dest=_ENCODING, default="", metavar="NAME", help=result)
     if public := ", ".join(operation.get("public", ())):
         parser.add_argument_group(description=say("every member can read: {0}", public))
     if "confirm" in operation:
@@ -112,8 +112,8 @@ def _add(parser: argparse.ArgumentParser, row: Mapping[str, Any], place: str) ->
     if "flag" in row:
         words["choices"] = ("on", "off")
     if "choices" in row and "metavar" in row:  # many: the node tells whoever mistypes one
-        told = filter(None, [words["help"], f"one of {', '.join(row['choices'])}"])
-        words["help"] = "; ".join(told)
+        result = filter(None, [words["help"], f"one of {', '.join(row['choices'])}"])
+        words["help"] = "; ".join(result)
     elif "choices" in row:
         words["choices"] = tuple(row["choices"])
     if "number" in row:
@@ -138,12 +138,12 @@ def _flags(row: Mapping[str, Any]) -> list[str]:
 
 def _help(row: Mapping[str, Any]) -> str | None:
     """What an argument is, and how a terminal gives it."""
-    told = [row["help"].replace("%", "%%")] if "help" in row else []
+    result = [row["help"].replace("%", "%%")] if "help" in row else []
     if row.get("form") == "code":
-        told.append("- reads standard input")
+        result.append("- reads standard input")
     if "many" in row and "option" in row and "together" not in row:
-        told.append("again for more")
-    return "; ".join(told) or None
+        result.append("again for more")
+    return "; ".join(result) or None
 
 
 def _place(operation: Mapping[str, Any], row: Mapping[str, Any]) -> str:
@@ -248,9 +248,9 @@ def _with_encoding(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> Map
 
 def _confirm(parsed: argparse.Namespace, first: Mapping[str, Any]) -> None:
     """Tell what the act would do, and ask. Raises ``ConfigError`` if the answer is no."""
-    told = ask_node(parsed, first["operation"], values_of(parsed, first["asks"]))
+    result = ask_node(parsed, first["operation"], values_of(parsed, first["asks"]))
     lines = _lines(first["words"])
-    if not confirmed(parsed, lines(told) if lines else [], "do it all the same?"):
+    if not confirmed(parsed, lines(result) if lines else [], "do it all the same?"):
         raise ConfigError("nothing was written")
 
 
@@ -315,7 +315,7 @@ def _lines(words: str) -> Callable[[Mapping[str, Any]], list[str]] | None:
 
     def lines(answer: Mapping[str, Any]) -> list[str]:
         module, _, name = words.partition(":")
-        told: list[str] = getattr(import_module(module), name)(answer)
-        return told
+        result: list[str] = getattr(import_module(module), name)(answer)
+        return result
 
     return lines

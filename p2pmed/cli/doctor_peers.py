@@ -82,19 +82,19 @@ def check_multicast(patient: Patient) -> Iterator[Line]:
 
 def check_peers(patient: Patient) -> Iterator[Line]:
     """Who is there, who is not, and why."""
-    told = patient.told
+    result = patient.told
     heard = _listen(patient) if patient.config.discovery and patient.network else []
-    rows = told["peers"]
+    rows = result["peers"]
     if rows:
         yield Line("peers", OK, f"{len(rows)} connected: {', '.join(names_of(rows)[:8])}")
     yield from (
-        Line("peers", WARN, alarm_text(alarm), "see p2pmed peers") for alarm in told["alarms"]
+        Line("peers", WARN, alarm_text(alarm), "see p2pmed peers") for alarm in result["alarms"]
     )
-    yield from _credentials(told, time.time_ns() // 1_000_000)
+    yield from _credentials(result, time.time_ns() // 1_000_000)
     yield from _filtered(heard, has_ipv4=any(link.ipv4 for link in _interfaces(patient)))
     yield from _strangers(patient, heard, alone=not rows)
     asked = {f"{address}:{node.port}" for node in heard for address in node.addresses}
-    addresses = _doubtful(patient, told, _ours(patient, heard))
+    addresses = _doubtful(patient, result, _ours(patient, heard))
     yield from _probe(patient, addresses[:PROBES_MAX], frozenset(asked))
     if not rows and not heard and not addresses:
         yield from _nobody(patient)
@@ -152,15 +152,15 @@ def _ours(patient: Patient, heard: list[Any]) -> list[Any]:
 # --- what is known without a probe ------------------------------------------------------------
 
 
-def common_ms(told: Mapping[str, Any], now_ms: int) -> int:
+def common_ms(result: Mapping[str, Any], now_ms: int) -> int:
     """The time by this machine and its neighbours together: one clock may be years off."""
-    return int(told["wall_ms"]) if told["peers"] else now_ms
+    return int(result["wall_ms"]) if result["peers"] else now_ms
 
 
-def _credentials(told: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
+def _credentials(result: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
     """Who works with a credential that is over: its new records count for nothing."""
-    now = common_ms(told, now_ms)
-    for name, row in zip(names_of(told["peers"]), told["peers"], strict=True):
+    now = common_ms(result, now_ms)
+    for name, row in zip(names_of(result["peers"]), result["peers"], strict=True):
         if row["expires_ms"] < now:
             says = f"the credential of {name} ended {utc_text(row['expires_ms'])}"
             yield Line("peers", WARN, says, "it must ask the authority for a new one")
@@ -221,27 +221,27 @@ def _spelled(address: str) -> str:
     return read_endpoint(address, default_port=DEFAULT_PORT).text
 
 
-def _doubtful(patient: Patient, told: Mapping[str, Any], heard: list[Any]) -> list[str]:
+def _doubtful(patient: Patient, result: Mapping[str, Any], heard: list[Any]) -> list[str]:
     """Addresses worth a line, the asked ones first, and one for each device."""
     from p2pmed.discovery.records import format_address
 
     announced = [[format_address(host, node.port) for host in node.addresses] for node in heard]
     missing = [
         row["address"]
-        for row in told["trying"]
+        for row in result["trying"]
         if row.get("kind") != "other" or any(row["address"] in each for each in announced)
     ]
-    if told["peers"]:
+    if result["peers"]:
         return list(dict.fromkeys([*_asked(patient), *missing]))
-    named = {*missing, *_other_addresses(told)}
+    named = {*missing, *_other_addresses(result)}
     found = [each[0] for each in announced if each and named.isdisjoint(each)]
     typed = filterfalse(named.__contains__, map(_spelled, patient.config.peers))
     return list(dict.fromkeys([*_asked(patient), *typed, *missing, *found]))
 
 
-def _other_addresses(told: Mapping[str, Any]) -> list[str]:
+def _other_addresses(result: Mapping[str, Any]) -> list[str]:
     """Of the missing devices, beside the one that is shown for each."""
-    return [each for row in told["trying"] for each in row.get("also", "").split()]
+    return [each for row in result["trying"] for each in row.get("also", "").split()]
 
 
 def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Iterator[Line]:
@@ -289,14 +289,14 @@ def _dialled(patient: Patient, found: Probe) -> Probe:
     may_answer = found.port is Port.OPEN or (found.port is Port.SILENT and not found.on_our_lan)
     if patient.status is None or found.handshake or not (may_answer and found.routed):
         return found
-    told = ask_node(patient.parsed, "general.attempt", {"address": found.address})
-    has_answered = told.get("cause") in ("stalls", "turned away")
-    is_silent = told["why"] in ("timeout", "unreachable") and not has_answered
-    return _with_dial(found if is_silent else replace(found, port=Port.OPEN), told)
+    result = ask_node(patient.parsed, "general.attempt", {"address": found.address})
+    has_answered = result.get("cause") in ("stalls", "turned away")
+    is_silent = result["why"] in ("timeout", "unreachable") and not has_answered
+    return _with_dial(found if is_silent else replace(found, port=Port.OPEN), result)
 
 
-def _with_dial(found: Probe, told: Mapping[str, Any]) -> Probe:
+def _with_dial(found: Probe, result: Mapping[str, Any]) -> Probe:
     from p2pmed.discovery.diagnosis import Cause
 
-    cause = Cause(told["cause"]) if told.get("cause") else None
-    return replace(found, handshake=told["why"], cause=cause)
+    cause = Cause(result["cause"]) if result.get("cause") else None
+    return replace(found, handshake=result["why"], cause=cause)

@@ -198,13 +198,13 @@ def _set_up_safeguards(home: Path, device: bytes, passphrase: str) -> None:
     """Once, while somebody is at the screen; `status` says so where nobody was told."""
     from p2pmed.app.staff.reset_envelope import first_envelope
     from p2pmed.cli.recovery import words_lines
-    from p2pmed.node.home.recovery_words import tell_words, were_told
+    from p2pmed.node.home.recovery_words import show_recovery_words, were_words_shown
 
-    if were_told(home, device):
+    if were_words_shown(home, device):
         return
     print("\nBefore the first patient, prepare for the day when something is lost.")
     with suppress(*INPUT_ERRORS, Locked):  # enrolled again, by other people than the first time
-        paper = words_lines(tell_words(home, passphrase))
+        paper = words_lines(show_recovery_words(home, passphrase))
         print("\n1. The laptop:", *paper, sep="\n")
     with suppress(*INPUT_ERRORS, Locked):  # or it has an envelope
         words = first_envelope(home, passphrase, cheap=cheap_keystores())

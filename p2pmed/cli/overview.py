@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from p2pmed.cli.parser import teller
+from p2pmed.cli.parser import sentence_translator
 from p2pmed.cli.table import read_names
 from p2pmed.errors import P2pmedError
 from p2pmed.sentences import say
@@ -92,41 +92,44 @@ NAME_WIDTH: Final = 17
 
 def first_page(installed: Iterable[str]) -> str:
     """The first commands and the groups; ``installed`` are the commands of other packages."""
-    told, names = teller() or str, read_names()
+    result, names = sentence_translator() or str, read_names()
     groups = {name: group.about for name, group in GROUPS.items()} | {ALL: ALL_ABOUT}
     others = ", ".join(installed)
     return _page(
         ["usage: p2pmed [-h] [--version] COMMAND ..."],
-        [told(DESCRIPTION)],
-        [told(FIRST_TITLE), *_rows({name: names[name]["help"] for name in FIRST.split()}, told)],
-        [told(GROUPS_TITLE), *_rows(groups, told)],
-        _wrapped(told(say(INSTALLED, others))) if others else [],
-        [told(FOOT)],
+        [result(DESCRIPTION)],
+        [
+            result(FIRST_TITLE),
+            *_rows({name: names[name]["help"] for name in FIRST.split()}, result),
+        ],
+        [result(GROUPS_TITLE), *_rows(groups, result)],
+        _wrapped(result(say(INSTALLED, others))) if others else [],
+        [result(FOOT)],
     )
 
 
 def group_page(asked: str) -> str:
     """The commands of one group, or of all; those that this home's place does not need, by name."""
-    told = teller() or str
+    result = sentence_translator() or str
     is_needed, all_offered = _needs_of(os.environ.get("P2PMED_HOME"))
     parts: list[list[str]] = []
     others: list[str] = []
     for title, group in GROUPS.items():
         if asked in (title, ALL):
             commands = group.commands.split()
-            shown = {name: _described(name, told) for name in commands if is_needed(name)}
+            shown = {name: _described(name, result) for name in commands if is_needed(name)}
             others += [name for name in commands if name not in shown]
-            parts.append([f"{title}: {told(group.about)}", *_rows(shown, str)])
+            parts.append([f"{title}: {result(group.about)}", *_rows(shown, str)])
     if others:
-        parts.append(_wrapped(told(say(OTHERS if all_offered else NOT_HERE, ", ".join(others)))))
-    return _page(*parts, [told(FOOT)])
+        parts.append(_wrapped(result(say(OTHERS if all_offered else NOT_HERE, ", ".join(others)))))
+    return _page(*parts, [result(FOOT)])
 
 
-def _described(name: str, told: Callable[[str], str]) -> str:
+def _described(name: str, result: Callable[[str], str]) -> str:
     """What a command does, and its other names. Plurals work too, and need no mention."""
     row = read_names()[name]
     also = [each for each in row.get("also", ()) if each not in (f"{name}s", f"{name[:-1]}ies")]
-    return told(row["help"]) + (f" (= {', '.join(also)})" if also else "")
+    return result(row["help"]) + (f" (= {', '.join(also)})" if also else "")
 
 
 def _needs_of(home: str | None) -> tuple[Callable[[str], bool], bool]:
@@ -153,11 +156,11 @@ def _needs_of(home: str | None) -> tuple[Callable[[str], bool], bool]:
     return is_needed, ALL in chosen
 
 
-def _rows(rows: Mapping[str, str], told: Callable[[str], str]) -> list[str]:
+def _rows(rows: Mapping[str, str], result: Callable[[str], str]) -> list[str]:
     return [
         line
         for name, about in rows.items()
-        for line in _wrapped(told(about), f"  {name} ".ljust(NAME_WIDTH), " " * NAME_WIDTH)
+        for line in _wrapped(result(about), f"  {name} ".ljust(NAME_WIDTH), " " * NAME_WIDTH)
     ]
 
 

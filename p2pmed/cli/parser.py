@@ -24,7 +24,7 @@ OWN_PLACE: Final = "application:"
 """Before the name under which an application's argument is kept, apart from p2pmed's own."""
 
 
-def teller() -> Callable[[str], str] | None:
+def sentence_translator() -> Callable[[str], str] | None:
     """What says a sentence of ours in the language of this machine; ``None`` for English."""
     words = machine_words()
     return words.told if words else None
@@ -86,16 +86,16 @@ class Parser(argparse.ArgumentParser):
 
     def format_help(self) -> str:
         """In the language of this machine."""
-        told = teller()
-        if told is not None:
-            self.description = told(self.description or "")
-            self.epilog = told(self.epilog or "")
+        result = sentence_translator()
+        if result is not None:
+            self.description = result(self.description or "")
+            self.epilog = result(self.epilog or "")
             for group in self._action_groups:
-                group.description = group.description and told(group.description)
+                group.description = group.description and result(group.description)
             for each in self._actions:
                 named = getattr(each, "_choices_actions", ())
                 for one in (each, *named):
-                    one.help = told(one.help) if one.help else one.help
+                    one.help = result(one.help) if one.help else one.help
         return super().format_help()
 
     def spelled_like(self, word: str, known: list[str]) -> list[str]:

@@ -78,11 +78,11 @@ async def _out_of_reach(home: Path, named: list[tuple[str, str]]) -> list[tuple[
     if not await is_served(home) or not _is_mine(home):
         return []
     try:
-        told = await ask(home, "view", {"paths": [path for _, path in named]}, lambda _: None)
+        result = await ask(home, "view", {"paths": [path for _, path in named]}, lambda _: None)
     except P2pmedError:  # an older node knows no such question
         return []
     found = []
-    for (form, path), theirs in zip(named, told["views"], strict=True):
+    for (form, path), theirs in zip(named, result["views"], strict=True):
         compared = 3 if form == "new" else 2  # what is read may be read-only
         if theirs[:compared] != view_of(Path(path))[:compared]:
             found.append((form, path))

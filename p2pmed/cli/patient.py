@@ -11,7 +11,7 @@ from typing import Any
 from p2pmed.cli.codes import ask_pin, check_label, check_output, write_code
 from p2pmed.cli.derived_commands import add_function, ask_act, show_operation, values_of
 from p2pmed.cli.parser import machine_words
-from p2pmed.cli.recovery import NOT_TOLD
+from p2pmed.cli.recovery import NOT_REPORTED
 from p2pmed.cli.session import add_file, add_flag, ask_node, can_be_asked, confirmed, show_written
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
@@ -45,7 +45,7 @@ def _register(parsed: argparse.Namespace) -> int:
     answer = ask_node(parsed, parsed.operation, values)
     status = show_operation(parsed, answer)
     if not answer["recoverable"] and not parsed.json:
-        print(NOT_TOLD)
+        print(NOT_REPORTED)
     return status
 
 

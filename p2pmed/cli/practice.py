@@ -116,8 +116,8 @@ def _practice(parsed: argparse.Namespace) -> int:
     if not parsed.json:
         tasks, clinic = _tasks(home, SITES[parsed.site]), "practice clinic"
         print(tasks.replace(f'"{clinic}"', f'"{_called(clinic, parsed)}"'), flush=True)
-    told = {"wait": False, "locked": False, "idle": 0, "verbose": False, "json": parsed.json}
-    return run(argparse.Namespace(home=home, passphrase_file=home / SECRET, **told), _serve)
+    result = {"wait": False, "locked": False, "idle": 0, "verbose": False, "json": parsed.json}
+    return run(argparse.Namespace(home=home, passphrase_file=home / SECRET, **result), _serve)
 
 
 async def _serve(parsed: argparse.Namespace) -> str:

@@ -48,10 +48,10 @@ def _bar() -> Iterator[Report]:
         last = now
         done, of = progress.get("done", 0), progress.get("of")
         full = round(BAR * min(done / of, 1)) if of else 0
-        told = _in_megabytes(progress)
-        amount = f"{told.get('done', 0)}/{told.get('of')}"
+        result = _in_megabytes(progress)
+        amount = f"{result.get('done', 0)}/{result.get('of')}"
         bar = f"[{'=' * full}{' ' * (BAR - full)}]  {amount}" if of else str(done)
-        lines.show([f"{told.get('what', '')}  {bar}  {_figures(progress)}".strip()])
+        lines.show([f"{result.get('what', '')}  {bar}  {_figures(progress)}".strip()])
 
     try:
         yield report
@@ -71,8 +71,8 @@ class _Lines:
             return
         self._last, progress = now, _in_megabytes(progress)
         of = f" of {progress['of']}" if progress.get("of") else ""
-        told = f"{progress.get('done', '')}{of} {progress.get('what', '')}  {_figures(progress)}"
-        print(told.strip(), file=sys.stderr, flush=True)
+        result = f"{progress.get('done', '')}{of} {progress.get('what', '')}  {_figures(progress)}"
+        print(result.strip(), file=sys.stderr, flush=True)
 
 
 def _is_step(progress: dict[str, Any]) -> bool:

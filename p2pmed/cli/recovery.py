@@ -17,7 +17,7 @@ from p2pmed.cli.session import (
     read_secret,
 )
 
-NOT_TOLD: Final = (
+NOT_REPORTED: Final = (
     "if this device is lost, nobody can read its patients' records again: write down its recovery "
     "words, `p2pmed recovery words`"
 )
@@ -53,9 +53,9 @@ def words_lines(words: str) -> list[str]:
 
 def _words(parsed: argparse.Namespace) -> int:
     """What to write down: without it, records are lost with the device that registered."""
-    from p2pmed.node.home.recovery_words import tell_words
+    from p2pmed.node.home.recovery_words import show_recovery_words
 
-    words = tell_words(home_of(parsed), passphrase_of(parsed), name=parsed.name)
+    words = show_recovery_words(home_of(parsed), passphrase_of(parsed), name=parsed.name)
     return print_answer(parsed, {"words": words}, lines=lambda answer: words_lines(answer["words"]))
 
 

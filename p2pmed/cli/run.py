@@ -123,7 +123,7 @@ async def serve(
         from p2pmed.node.hosting.bundled import medical_modules
         from p2pmed.node.node import open_node
         from p2pmed.system.memory import shield
-        from p2pmed.system.processes import on_stop, tell_supervisor
+        from p2pmed.system.processes import notify_supervisor, on_stop
 
         for name in medical_modules() if has_medicine(home) else ():
             imported(name)
@@ -163,11 +163,11 @@ async def serve(
         )
         with suppress(OSError):  # the node is needed, also if nobody can read this
             print(json.dumps(ready) if as_json else said, flush=True)
-        tell_supervisor("READY=1", f"STATUS={said}")
+        notify_supervisor("READY=1", f"STATUS={said}")
         if on_ready is not None:
             await on_ready(site, web)
         async with meanwhile or nullcontext():  # it ends while the node still answers
-            await _until_told(node, asked, again)
+            await _until_stop_signal(node, asked, again)
     return passphrase if again.is_set() else ""
 
 
@@ -184,21 +184,23 @@ def _offer_device_secret(node: Node) -> None:
         node.desk.report("passphrase_stored", says, do, check="security")
 
 
-async def _until_told(node: Node, *events: asyncio.Event) -> None:
+async def _until_stop_signal(node: Node, *events: asyncio.Event) -> None:
     """Wait for one of ``events``. Raises what stopped the node before."""
     import asyncio
 
-    from p2pmed.app.updates.update_slots import keep_telling
+    from p2pmed.app.updates.update_slots import keep_announcing
 
     node.findings.reports_begin.set()
     with node.sessions.unattended():  # a task takes the context in which it was made
-        telling = asyncio.ensure_future(keep_telling(node) if node.has_medicine else node.ended())
+        revealing = asyncio.ensure_future(
+            keep_announcing(node) if node.has_medicine else node.ended()
+        )
     ended = asyncio.ensure_future(node.ended())
     waiting: set[asyncio.Future[Any]] = {asyncio.ensure_future(each.wait()) for each in events}
     try:
         await asyncio.wait(waiting | {ended}, return_when=asyncio.FIRST_COMPLETED)
     finally:
-        for future in waiting | {telling, ended}:
+        for future in waiting | {revealing, ended}:
             future.cancel()
     if ended.done():
         ended.result()
@@ -214,9 +216,9 @@ async def start_passphrase(parsed: argparse.Namespace) -> str:
     if known or not parsed.wait:
         return known or passphrase_of(parsed)
     from p2pmed.app.web.passphrase_wait import wait_for_passphrase
-    from p2pmed.system.processes import tell_supervisor
+    from p2pmed.system.processes import notify_supervisor
 
-    tell_supervisor("READY=1", "STATUS=waits for its passphrase: p2pmed unlock")
+    notify_supervisor("READY=1", "STATUS=waits for its passphrase: p2pmed unlock")
     return await wait_for_passphrase(home_of(parsed))
 
 

@@ -59,11 +59,11 @@ def command(
     """Declare a command that ``run`` carries out; its help is the first paragraph of ``run``'s
     docstring, and ends in an example. ``shared`` declare options, such as ``add_home``.
     """
-    told = help or help_of(run)
+    result = help or help_of(run)
     parser: argparse.ArgumentParser = commands.add_parser(
         name,
-        help=told,
-        description=told,
+        help=result,
+        description=result,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.epilog = f"example:\n  {parser.prog} {example}".rstrip()
@@ -204,13 +204,13 @@ def can_be_asked(parsed: argparse.Namespace) -> bool:
     return can_type() and sys.stderr.isatty() and not parsed.json and not parsed.yes
 
 
-def confirmed(parsed: argparse.Namespace, told: Sequence[str], question: str) -> bool:
+def confirmed(parsed: argparse.Namespace, result: Sequence[str], question: str) -> bool:
     """Whether to go on with what cannot be taken back: asked where a person sits, who is shown
-    ``told`` first. Scripts, ``--json`` and ``--yes`` go on.
+    ``result`` first. Scripts, ``--json`` and ``--yes`` go on.
     """
-    if not told or not can_be_asked(parsed):
+    if not result or not can_be_asked(parsed):
         return True
-    print("\n".join(map(harmless, told)), file=sys.stderr)
+    print("\n".join(map(harmless, result)), file=sys.stderr)
     return input(f"{question} [y/N] ").strip().casefold() in ("y", "yes")
 
 
@@ -355,9 +355,9 @@ def print_answer(
     if parsed.json:
         print(harmless(json.dumps(answer, ensure_ascii=False)))
         return 0
-    told, words = answer_lines(answer, lines or field_lines), machine_words()
-    for line in lines_in(told, words) if words else told:
-        print(harmless(line, document=len(told) == 1 and line in answer.values()))
+    result, words = answer_lines(answer, lines or field_lines), machine_words()
+    for line in lines_in(result, words) if words else result:
+        print(harmless(line, document=len(result) == 1 and line in answer.values()))
     if then:
         print(f"{'next':<{max(map(len, answer), default=0)}}  {then}")
     return 0

@@ -109,7 +109,7 @@ def _many(parsed: argparse.Namespace, seeds: int) -> int:
         if total["played"] % KEEP_EVERY == 0:
             _keep(parsed.resume, everything)
     _keep(parsed.resume, everything)
-    _tell(parsed, total)
+    _print_total(parsed, total)
     return 1 if total["violations"] else 0
 
 
@@ -205,7 +205,7 @@ def _add(total: dict[str, Any], report: SeedReport) -> None:
     total["violations"] += [f"seed {report.seed}: {text}" for text in report.violations]
 
 
-def _tell(parsed: argparse.Namespace, total: dict[str, Any]) -> None:
+def _print_total(parsed: argparse.Namespace, total: dict[str, Any]) -> None:
     seeds, seconds = total["seeds"], max(total["seconds"], 0.001)
     bound = None if total["violations"] or not seeds else round(3 / seeds, 6)
     answer = {
@@ -237,8 +237,8 @@ def _tell(parsed: argparse.Namespace, total: dict[str, Any]) -> None:
         print(f"{counted_noun(len(total['violations']), 'violation')}")
     else:
         few = "too few seeds to say how rare one is"
-        told = f"the chance of one a seed is under {bound:.6f} (95 %)" if bound < 1 else few
-        print(f"0 violations: {told}")
+        result = f"the chance of one a seed is under {bound:.6f} (95 %)" if bound < 1 else few
+        print(f"0 violations: {result}")
 
 
 # --- a story ----------------------------------------------------------------------------------
@@ -291,7 +291,7 @@ def _planted(parsed: argparse.Namespace) -> int:
             }
         )
         if not parsed.json:
-            _tell_defect(rows[-1])
+            _print_defect(rows[-1])
     found = sum(bool(row["found_in"]) for row in rows)
     if parsed.json:
         print(json.dumps({"ok": found == len(rows), "found": found, "defects": rows}))
@@ -326,7 +326,7 @@ def _wanted(parsed: argparse.Namespace) -> list[tuple[str, str]]:
     return [(scenario, parsed.planted)]
 
 
-def _tell_defect(row: dict[str, Any]) -> None:
+def _print_defect(row: dict[str, Any]) -> None:
     """A row of the table of planted defects."""
     first = "**not found**" if row["first"] is None else row["first"]
     cells = (row["name"], row["scenario"], row["rule"], row["source"], row["seeds"])

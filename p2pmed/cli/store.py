@@ -133,7 +133,7 @@ def _forget(parsed: argparse.Namespace) -> int:
     validator = find_server(store, parsed.seat)
     if not parsed.force:
         refuse_if_alive(store, validator)
-    told = ["It can never be restored, and attachments that no other node holds are lost."]
-    if not confirmed(parsed, told, "Delete it?"):
+    result = ["It can never be restored, and attachments that no other node holds are lost."]
+    if not confirmed(parsed, result, "Delete it?"):
         return 1
     return print_answer(parsed, {"deleted": forget(store, validator)})

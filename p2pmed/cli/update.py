@@ -123,12 +123,12 @@ def _take(parsed: argparse.Namespace) -> int:
         version = "" if parsed.stick else _take_packages(parsed, place, report)
         version = version or _take_whole(parsed, home, place, report)
     known, new = _known(), place.knows(version)
-    told = [
+    result = [
         f"{version} changes the format of the home: {known.version} cannot read it afterwards.",
         "To go back you would need a backup that is made now: `p2pmed backup`.",
     ]
     if new.home > known.home:
-        _agree(parsed, told)
+        _agree(parsed, result)
     return _change(parsed, home, place, version)
 
 
@@ -229,22 +229,22 @@ def _back(parsed: argparse.Namespace) -> int:
             hint="install it again, and restore a backup that it made: `p2pmed restore`",
         )
     rules = ask_node(parsed, "mesh.show").get("rules")
-    told = [
+    result = [
         f"The mesh has taken rules that {old.version} does not know: with it this device records,",
         "and does not vote until it is updated again.",
     ]
     if rules and rules not in old.rules:
-        _agree(parsed, told)
+        _agree(parsed, result)
     return _change(parsed, home, place, old.version)
 
 
-def _agree(parsed: argparse.Namespace, told: list[str]) -> None:
+def _agree(parsed: argparse.Namespace, result: list[str]) -> None:
     """Say what cannot be taken back before anything is changed. Raises ``ConfigError`` for a no."""
     if parsed.yes:
         return
     if not can_be_asked(parsed):
-        raise ConfigError(" ".join(told), hint="nothing was changed; --yes goes on all the same")
-    if not confirmed(parsed, told, "go on?"):
+        raise ConfigError(" ".join(result), hint="nothing was changed; --yes goes on all the same")
+    if not confirmed(parsed, result, "go on?"):
         raise ConfigError("nothing was changed")
 
 

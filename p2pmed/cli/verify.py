@@ -88,8 +88,8 @@ def _verify(parsed: argparse.Namespace) -> int:
         return _verify_from(parsed)
     from p2pmed.app.verify import audit_bundle, audit_home
 
-    with progress_bar(quiet=parsed.json or not sys.stderr.isatty()) as tell:
-        report = partial(_stage, tell)
+    with progress_bar(quiet=parsed.json or not sys.stderr.isatty()) as notify:
+        report = partial(_stage, notify)
         if parsed.bundle is not None:
             findings = audit_bundle(parsed.bundle, manifest=_manifest(parsed), report=report)
         else:
@@ -112,8 +112,8 @@ def _kinds(machines: list[str]) -> list[Any]:
     return found
 
 
-def _stage(tell: Callable[[dict[str, Any]], None], stage: str) -> None:
-    tell({"what": f"checking {stage}"})
+def _stage(notify: Callable[[dict[str, Any]], None], stage: str) -> None:
+    notify({"what": f"checking {stage}"})
 
 
 def _verify_proof(parsed: argparse.Namespace) -> int:
@@ -180,9 +180,9 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
     from p2pmed.app.verify.findings import DO_FETCH, DO_ROW
 
     counts = answer["counts"]
-    told = [f"{counts[name]} {text}" for name, text in COUNTS if counts.get(name)]
+    result = [f"{counts[name]} {text}" for name, text in COUNTS if counts.get(name)]
     seconds = counts.get("milliseconds", 0) / 1_000
-    lines = [f"checked {answer['checked']} in {seconds:.1f} s: {', '.join(told) or 'nothing'}"]
+    lines = [f"checked {answer['checked']} in {seconds:.1f} s: {', '.join(result) or 'nothing'}"]
     lines += [f"note: {note}" for note in answer["notes"]]
     if answer["ok"]:
         return [*lines, "all of it holds"]

@@ -166,7 +166,7 @@ class Member:
 
     def _known_leader(self) -> int | None:
         if self._is_learner:
-            return self._peers.told_leader(self._rosters.members, self._rosters.latest.epoch)
+            return self._peers.reported_leader(self._rosters.members, self._rosters.latest.epoch)
         return self._driver.leader
 
     @property

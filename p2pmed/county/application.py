@@ -68,6 +68,6 @@ class County(Application["Node"]):
             yield
         is_copied = any(map(is_for_gateways, ended))
         if is_copied and node.desk.settings.database and Extra.POSTGRES.is_installed:
-            from p2pmed.county.tokens import tell_database
+            from p2pmed.county.tokens import notify_database
 
-            await tell_database(node)
+            await notify_database(node)

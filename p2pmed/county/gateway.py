@@ -148,7 +148,7 @@ class Gateway:
             self._villages[event.peer] = new = _Village(event)
             new.task = self._start(self._serve(new))
         elif isinstance(event, TooOld):
-            self._start(self._tell_seat(event.up))
+            self._start(self._notify_server(event.up))
         elif isinstance(event, Frame) and (village := self._villages.get(event.peer)):
             village.waiting.append(event.message)
             village.size += len(event.message)
@@ -164,7 +164,7 @@ class Gateway:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _tell_seat(self, up: LinkUp) -> None:
+    async def _notify_server(self, up: LinkUp) -> None:
         """Have a seat name a village that is too old. It notes the visit, and refuses it."""
         with contextlib.suppress(P2pmedError):
             async with self._relay(_visit_of(up), up.peer):
@@ -241,10 +241,10 @@ class Gateway:
                     raw += piece[1:]
         except Ended:
             raise NoCountyServer("the seat went away", hint="send it again") from None
-        told = msgspec.json.decode(raw, type=dict[str, Any])
-        if "error" in told:
-            raise NoCountyServer(told["error"], hint=told["hint"])
-        return told
+        reported = msgspec.json.decode(raw, type=dict[str, Any])
+        if "error" in reported:
+            raise NoCountyServer(reported["error"], hint=reported["hint"])
+        return reported
 
     # --- the database -------------------------------------------------------------------------
 

@@ -274,13 +274,13 @@ class CountyServer:
     async def _upload(self, relay: Relay) -> None:
         await relay.send(wire.AGREED)
         try:
-            told = await self._import(relay)
+            reported = await self._import(relay)
         except wire.Ended:
             raise
         except (P2pmedError, OSError) as fault:
             error = from_system(fault) if isinstance(fault, OSError) else fault
-            told = {"error": str(error), "hint": error.hint}
-        raw = msgspec.json.encode(told)
+            reported = {"error": str(error), "hint": error.hint}
+        raw = msgspec.json.encode(reported)
         for start in range(0, len(raw), ANSWER_PIECE):
             await relay.send(wire.MORE + raw[start : start + ANSWER_PIECE])
         await relay.send(wire.LAST)
@@ -298,7 +298,7 @@ class CountyServer:
                 raise DiskFull("a seat has no room for this bundle", hint="free some space there")
             file.seek(0)
             async with self._imports:
-                told = await self._node.services.built_in_named("bundles").take_in(
+                reported = await self._node.services.built_in_named("bundles").take_in(
                     Path(f"/dev/fd/{file.fileno()}")
                 )
         try:
@@ -306,7 +306,7 @@ class CountyServer:
                 await self.feeder.committed()
         except TimeoutError:
             raise self._database.trouble or DatabaseError("the database is too slow") from None
-        return {name: value for name, value in told.items() if name != "file"}
+        return {name: value for name, value in reported.items() if name != "file"}
 
 
 async def _until_read(relay: Relay) -> None:

@@ -145,12 +145,12 @@ class _Server:
         if (request.content_length or 0) > BUNDLE_BYTES_MAX:
             raise too_large()
         await self._must_commit()
-        told = await self._take(bearer(request), request.content.iter_any())
-        return web.json_response(told, status=200 if told["whole"] else 422)
+        reported = await self._take(bearer(request), request.content.iter_any())
+        return web.json_response(reported, status=200 if reported["whole"] else 422)
 
     # --- people -------------------------------------------------------------------------------
 
-    async def front(self, request: web.Request, told: Any = None) -> web.StreamResponse:
+    async def front(self, request: web.Request, reported: Any = None) -> web.StreamResponse:
         if COOKIE not in request.cookies:
             return self._page(request, 401)
         may = await self._must(request.cookies[COOKIE], READ, BUNDLES)
@@ -160,7 +160,7 @@ class _Server:
             for row in villages:
                 at = row["last_block"]
                 row["last_ms"] = at and int(datetime.fromisoformat(at).timestamp() * 1_000)
-        return self._page(request, 200, villages=villages, uploads=BUNDLES in may, told=told)
+        return self._page(request, 200, villages=villages, uploads=BUNDLES in may, told=reported)
 
     async def table(self, request: web.Request) -> web.StreamResponse:
         await self._must(request.cookies.get(COOKIE, ""), READ)

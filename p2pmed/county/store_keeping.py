@@ -164,14 +164,14 @@ class Keeper:
             while some := await in_thread(lambda: next(differences, None)):
                 found, lost = some
                 for file, size in found.items():
-                    self._desk.tell_files(events.Added(file, size))
+                    self._desk.announce_files(events.Added(file, size))
                     if self._is_dropped(file):  # a copy of the bucket has brought it back
-                        self._desk.tell_files(events.Unwanted(file))
-                self._desk.tell_files(events.Moved(tuple(lost)))
+                        self._desk.announce_files(events.Unwanted(file))
+                self._desk.announce_files(events.Moved(tuple(lost)))
                 count += len(lost)
                 await self._desk.flush()
             self.shelf.answered()
-            self._desk.tell_files(events.Moved(()))
+            self._desk.announce_files(events.Moved(()))
             if count:
                 log.warning("the store has lost %d attachments; asking other nodes", count)
             if (newest := self._newest) is not None:
@@ -179,7 +179,7 @@ class Keeper:
                 self._newest = self._newest if newest in there else None
             compare_at = time.monotonic() + COMPARE_S
         if done := await in_thread(self.shelf.move):
-            self._desk.tell_files(events.Moved(()))
+            self._desk.announce_files(events.Moved(()))
         self._compare_at = compare_at
         return 0.0 if done else LOOK_S
 

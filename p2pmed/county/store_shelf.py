@@ -33,7 +33,7 @@ from p2pmed.replica.attachments.name_tables import ByName, names_in, sizes_in
 from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error
 from p2pmed.storage.scratch import Scratch
-from p2pmed.storage.shelf import FOLDER, PART, UNTOLD, Shelf
+from p2pmed.storage.shelf import FOLDER, PART, UNANNOUNCED_SUFFIX, Shelf
 from p2pmed.system.files import FILE_MODE, FOLDER_MODE, flush_folder
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
@@ -231,7 +231,7 @@ class StoreShelf(Shelf):
         yield self._delete
         yield partial(self._evict, end)
         for file, size in waiting:
-            if time.monotonic() < end and not self._path(file, UNTOLD).exists():
+            if time.monotonic() < end and not self._path(file, UNANNOUNCED_SUFFIX).exists():
                 yield partial(self._upload, file, size)
 
     def _delete(self) -> bool:

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 ASK_S: Final = 3.0
 """How long a gateway waits for a seat's answer."""
-TELL_S: Final = 10.0
+ANNOUNCE_S: Final = 10.0
 """How long whoever ends a token waits for the database."""
 LEASE_S: Final = 3_600
 """How long a silent seat's copy counts: enough for a restart or an update (a guess)."""
@@ -82,10 +82,10 @@ async def write_tokens(node: Node, sql: Sql) -> None:
             await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (other,))
 
 
-async def tell_database(node: Node) -> None:
+async def notify_database(node: Node) -> None:
     """Delete the copies of ended tokens now. Raises ``DatabaseError``."""
     try:
-        async with Database(node.desk.settings.database) as database, asyncio.timeout(TELL_S):
+        async with Database(node.desk.settings.database) as database, asyncio.timeout(ANNOUNCE_S):
             await database.run(partial(write_tokens, node))
     except (DatabaseError, TimeoutError) as error:
         cause = sentence_of(error) if isinstance(error, DatabaseError) else "it does not answer"

@@ -75,13 +75,13 @@ def plain(value: Any) -> Any:
         return value
     match value:
         case Wrote():
-            told = outcome(value.receipt)
-            return {value.name: told["id"], **told} if value.name else told
+            reported = outcome(value.receipt)
+            return {value.name: reported["id"], **reported} if value.name else reported
         case Written():
-            told = {name: plain(each) for name, each in _members(value)[1:]} | outcome(
+            reported = {name: plain(each) for name, each in _members(value)[1:]} | outcome(
                 value.receipt
             )
-            return {value.named: told["id"], **told} if value.named else told
+            return {value.named: reported["id"], **reported} if value.named else reported
         case Value():
             return {name: plain(each) for name, each in _members(value)}
         case Moment():

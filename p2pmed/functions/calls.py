@@ -155,7 +155,7 @@ class _CheckedMethod:
         if self.is_built_in:
             self._signature.check_names(named)
             if callable(report := named.get(self._marked.progress)):
-                named[self._marked.progress] = _told_what_it_takes(report)
+                named[self._marked.progress] = _with_signature_hint(report)
         by_place, named = self._signature.converted(by_place, named)
         if around and self._marked.within:
             around = CheckedSignature(self._marked.within).converted((), around)[1]
@@ -275,7 +275,7 @@ def _name_keywords(
         error.reword_hint(hint)
 
 
-def _told_what_it_takes(report: Callable[..., object]) -> Callable[..., object]:
+def _with_signature_hint(report: Callable[..., object]) -> Callable[..., object]:
     """Give a progress callback only the amount done and the total, unless it takes all figures.
 
     Operations differ in what else they tell, and a ``TypeError`` would end their work half-way.
@@ -302,7 +302,7 @@ def checking(
         asked = checked.admitted(by_place, named)
         if running_call():
             with checked.running(asked, None):
-                return _told_if_partial(method(*asked.by_place, **asked.named))
+                return _noting_partial_save(method(*asked.by_place, **asked.named))
         host = asked.host
         with (
             calling(is_built_in=checked.is_built_in) as call,
@@ -317,7 +317,7 @@ def checking(
         asked = checked.admitted(by_place, named)
         if running_call():
             with checked.running(asked, None):
-                return _told_if_partial(await checked.in_turn(method, asked))
+                return _noting_partial_save(await checked.in_turn(method, asked))
         host = asked.host
         with calling(is_built_in=checked.is_built_in) as call:
             async with host.around_awaited(marked, call) if host else nullcontext():
@@ -396,9 +396,9 @@ def _reaching(goes_on: bool | None) -> Iterator[None]:
             raise
 
 
-def _told_if_partial(answer: Any) -> Any:
-    can_tell = is_partial() and has_field(answer, "record_incomplete")
-    return replace(answer, record_incomplete=True) if can_tell else answer
+def _noting_partial_save(answer: Any) -> Any:
+    can_report = is_partial() and has_field(answer, "record_incomplete")
+    return replace(answer, record_incomplete=True) if can_report else answer
 
 
 def _note_patient(call: OperationCall | None, given: Mapping[str, Any]) -> None:

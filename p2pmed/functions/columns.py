@@ -243,7 +243,7 @@ def people_lines(people: Sequence[Mapping[str, Any]]) -> list[str]:
 
 def field_lines(answer: Mapping[str, Any]) -> list[str]:
     """An answer field by field."""
-    return fields([(_called(name), _plain(value, name)) for name, value in _told(answer)])
+    return fields([(_called(name), _plain(value, name)) for name, value in _shown_fields(answer)])
 
 
 def finding_lines(findings: Iterable[Mapping[str, Any]]) -> list[str]:
@@ -282,10 +282,12 @@ def place_checks(places: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     return [{"check": "places", **each} for each in found]
 
 
-def _told(answer: Mapping[str, Any]) -> list[tuple[str, Any]]:
+def _shown_fields(answer: Mapping[str, Any]) -> list[tuple[str, Any]]:
     """Fields that say something; if there is none, all of them."""
-    told = [each for each in answer.items() if not _is_as_of(each[1])]  # it has a line of its own
-    return [each for each in told if each[1] not in EMPTY] or told
+    reported = [
+        each for each in answer.items() if not _is_as_of(each[1])
+    ]  # it has a line of its own
+    return [each for each in reported if each[1] not in EMPTY] or reported
 
 
 def _called(name: str) -> str:
@@ -306,7 +308,7 @@ def _plain(value: Any, name: str = "") -> str:
             return device_text(value)
         case dict():
             return join_sentences(
-                ", ", (say("{0} {1}", _called(n), _plain(v, n)) for n, v in _told(value))
+                ", ", (say("{0} {1}", _called(n), _plain(v, n)) for n, v in _shown_fields(value))
             )
         case [dict(), *_]:
             return join_sentences("\n", map(_plain, value))

@@ -292,7 +292,7 @@ class DeclaredOperation(_Said, kw_only=True):
         service: Any,
         desk: Desk,
         arguments: Arguments,
-        report: Report = lambda told: None,
+        report: Report = lambda reported: None,
     ) -> Any:
         """Do it as it was asked; the typed answer. ``report`` takes its progress."""
         await desk.catch_up()

@@ -32,5 +32,5 @@ def _validated(kind: type, given: object) -> object:
     try:
         return given if isinstance(given, kind) else from_json(kind, given)
     except P2pmedError as error:
-        told = {"text": str(error), "field": error.field, "hint": str(error.hint)}
-        raise PydanticCustomError("p2pmed", "{text}", told) from None
+        reported = {"text": str(error), "field": error.field, "hint": str(error.hint)}
+        raise PydanticCustomError("p2pmed", "{text}", reported) from None

@@ -73,8 +73,8 @@ def _other(value: Any) -> Any:
 
 
 def _notes(notes: RequestNotes) -> Any:
-    told = {name: each for name, each in asdict(notes).items() if each and each != OWN}
-    return to_json(told.pop("others", {}) | told)
+    reported = {name: each for name, each in asdict(notes).items() if each and each != OWN}
+    return to_json(reported.pop("others", {}) | reported)
 
 
 def from_json[T](kind: type[T], data: object, *, stored: bool = False) -> T:

@@ -83,11 +83,11 @@ def with_notes[T](answer: T, call: OperationCall) -> T:
 
     The result is returned unchanged if there are none, or if it cannot carry them.
     """
-    told: Mapping[str, Any] = call.notes
+    result: Mapping[str, Any] = call.notes
     found: Any = answer
-    if told.get("record_incomplete") and has_field(found, "record_incomplete"):
+    if result.get("record_incomplete") and has_field(found, "record_incomplete"):
         found = replace(found, record_incomplete=True)
-    if told and hasattr(type(found), "request_notes"):
+    if result and hasattr(type(found), "request_notes"):
         found, notes = copy(found), RequestNotes()
         notes.add(call)
         vars(found)[_KEPT_AS] = notes

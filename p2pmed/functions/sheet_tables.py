@@ -182,16 +182,16 @@ class Sheet(Value, kw_only=True):
         head = [name for name in self.head if not self.is_partial or found.has(name)]
         lines = ([rows[at][name] for name in head] if at in rows else [] for at in numbers)
         written = csv_of([head, *lines])
-        told, examples = _not_read(found), [*filter(self._is_invented, examples)]
+        reported, examples = _not_read(found), [*filter(self._is_invented, examples)]
         if unchanged := ", ".join(str(at) for at, row in rows.items() if row in examples):
-            told.append(say_check("CAREFUL: still the template's example: line {0}", unchanged))
+            reported.append(say_check("CAREFUL: still the template's example: line {0}", unchanged))
         used = [name for name in self.head if any(row[name] for row in rows.values())]
         mark = decimal_mark(row[name] for row in rows.values() for name in self.amounts)
         shown = (
             (str(at), *(self._understood(name, rows[at][name], mark) for name in used))
             for at in [*rows][:SHOWN_MAX]
         )
-        return written, Summary(lines=len(rows), told=(*told,), rows=(("#", *used), *shown))
+        return written, Summary(lines=len(rows), told=(*reported,), rows=(("#", *used), *shown))
 
     def _is_invented(self, example: Mapping[str, str]) -> bool:
         """A setting without a number, such as ``currency,CNY``, may well be right as it stands."""

@@ -140,8 +140,8 @@ class AntiEntropy:
         if mirror is None:
             return []
         author_logs = (*self.table.first(len(self.table)), *mirror.foreign())
-        told = [(log_key, mirror.get(log_key)) for log_key in author_logs]
-        return [(log_key, end) for log_key, end in told if end > self.table.get(log_key)]
+        announced = [(log_key, mirror.get(log_key)) for log_key in author_logs]
+        return [(log_key, end) for log_key, end in announced if end > self.table.get(log_key)]
 
     def reach(self, peer: bytes, log_key: LogKey) -> int:
         """As ``holds``; beyond every end where the peer wants no more."""
@@ -200,15 +200,15 @@ class AntiEntropy:
 
     def pinged(self, peer: bytes, digest: bytes, now: Instant) -> list[GossipEffect]:
         """The peer's whole frontier has this digest."""
-        talk, mirror, told = self._talks[peer], self.mirrors[peer], self.scopes.view(peer)
-        talk.in_step = digest == told.digest()
+        talk, mirror, announced = self._talks[peer], self.mirrors[peer], self.scopes.view(peer)
+        talk.in_step = digest == announced.digest()
         talk.was_in_step |= talk.in_step
         talk.is_known |= talk.in_step or digest == mirror.digest()
         if digest == mirror.digest():
             talk.pause_ms = PING_MS
             return []
         if talk.in_step:
-            return self._raised(peer, mirror.adopt(told.snapshot(), None))
+            return self._raised(peer, mirror.adopt(announced.snapshot(), None))
         if peer not in self._asks and talk.pause_until <= now:
             return [self._ask(peer, now)]
         return []
@@ -218,7 +218,9 @@ class AntiEntropy:
     ) -> list[GossipEffect]:
         """The peer tells what grew on its disk."""
         marks = (
-            _told(message.author_logs) if isinstance(message, Have) else self.places.heard(message)
+            _announced_ends(message.author_logs)
+            if isinstance(message, Have)
+            else self.places.heard(message)
         )
         if marks is None:
             return [DropPeer(peer, "places that no logs have")]
@@ -273,7 +275,7 @@ class AntiEntropy:
         ask = self._answered(peer, message.request)
         if ask is None:
             return []
-        effects = self.claims(peer, _told(message.author_logs), now, grace_ms=0)
+        effects = self.claims(peer, _announced_ends(message.author_logs), now, grace_ms=0)
         if ask.snapshot is not None:
             effects += self._raised(peer, mirror.adopt(ask.snapshot, message.same))
         if message.more and message.author_logs and not mirror.full:
@@ -293,7 +295,10 @@ class AntiEntropy:
         if len(author_logs) != len(message.ends):
             return [DropPeer(peer, "ends of other logs than were named")]
         self._pause(peer, now)
-        marks = [*_told(message.author_logs), *zip(author_logs, message.ends, strict=True)]
+        marks = [
+            *_announced_ends(message.author_logs),
+            *zip(author_logs, message.ends, strict=True),
+        ]
         return self.claims(peer, marks, now, grace_ms=0)
 
     # --- what a peer asks ------------------------------------------------------------------
@@ -309,7 +314,7 @@ class AntiEntropy:
         page = Frontier(message.request, tuple(mark(*each) for each in marks), more, same)
         return [SendMessage(peer, page, control=False)]
 
-    def tell_ends(self, peer: bytes, message: AskEnds) -> list[GossipEffect]:
+    def announce_ends(self, peer: bytes, message: AskEnds) -> list[GossipEffect]:
         """All that we hold, or the first page of it."""
         groups, rest = divmod(len(message.names), SET_NAME_BYTES)
         if rest or groups.bit_count() != 1:
@@ -357,8 +362,8 @@ class AntiEntropy:
             names = group_names(self.table, groups_of(len(author_logs)))
             return SendMessage(peer, AskEnds(ask.number, b"".join(names)), control=False)
         if mirror.empty:
-            told = self.scopes.view(peer)
-            return self._send(peer, told.prefixes(), told.snapshot(), b"", now)
+            announced = self.scopes.view(peer)
+            return self._send(peer, announced.prefixes(), announced.snapshot(), b"", now)
         return self._send(peer, mirror.prefixes(), None, b"", now)
 
     def _send(
@@ -390,5 +395,5 @@ class AntiEntropy:
         return effects
 
 
-def _told(marks: Iterable[Mark]) -> list[tuple[LogKey, int]]:
+def _announced_ends(marks: Iterable[Mark]) -> list[tuple[LogKey, int]]:
     return [(each.log_key, each.next_seq) for each in marks]

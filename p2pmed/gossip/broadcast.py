@@ -38,7 +38,7 @@ class Broadcast:
         """Per peer: where our own lanes end with what is in flight."""
         self._behind: dict[bytes, None] = {}
         self._grown: dict[LogKey, None] = {}
-        self._told_at: Instant | None = None
+        self._announced_at: Instant | None = None
         self._due: Instant | None = None
 
     def up(self, peer: bytes) -> None:
@@ -72,7 +72,7 @@ class Broadcast:
         for log_key, _ in author_logs:
             self._grown[log_key] = None
         pause = HAVE_MS_PER_PEER * len(self._pushed)
-        soonest = 0 if self._told_at is None else self._told_at + pause
+        soonest = 0 if self._announced_at is None else self._announced_at + pause
         due = max(soonest, now + HAVE_LATE_MS) if can_wait else soonest
         self._due = earliest(self._due, Instant(due))
 
@@ -120,16 +120,16 @@ class Broadcast:
             return []
         grown = [(log_key, next_seq(log_key)) for log_key in self._grown]
         self._grown.clear()
-        self._told_at, self._due = now, None
+        self._announced_at, self._due = now, None
         said: dict[Wording, Sequence[Have | HaveAt]] = {}
         effects = []
         for peer in self._pushed:
             words, left_out = wording(peer), hidden(peer)
             if left_out:
-                told = words([each for each in grown if each[0] not in left_out])
+                announced = words([each for each in grown if each[0] not in left_out])
             else:
-                told = said.get(words) or said.setdefault(words, words(grown))
-            effects += [SendMessage(peer, each, control=True) for each in told]
+                announced = said.get(words) or said.setdefault(words, words(grown))
+            effects += [SendMessage(peer, each, control=True) for each in announced]
         return effects
 
     def due(self, now: Instant) -> bool:

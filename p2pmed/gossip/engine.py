@@ -182,11 +182,11 @@ class GossipEngine:
             abs(wall - now - self._wall_offset) > CLOCK_SET_MS
         ):  # proposers go by their peers' clocks
             self._wall_offset = wall - now
-            self._members.tell_again(now)
+            self._members.announce_again(now)
             self._deadline.move()
-        told = tuple(Head(ledger, height) for ledger, height in heads[:HEADS_MAX])
-        if told != self._heads:
-            self._heads = told
+        announced = tuple(Head(ledger, height) for ledger, height in heads[:HEADS_MAX])
+        if announced != self._heads:
+            self._heads = announced
             self._members.wake(now)
             self._deadline.move()
 
@@ -370,8 +370,8 @@ class GossipEngine:
             self._probes.answered(peer, message, now)
             return []
         live = self._members.get(message.peer)
-        told = answer(message.peer, None if live is None else now - live.heard_at)
-        return [SendMessage(peer, told, control=True)]
+        announced = answer(message.peer, None if live is None else now - live.heard_at)
+        return [SendMessage(peer, announced, control=True)]
 
     def _serve(self, peer: bytes, message: Want | Resume | More, _: Instant) -> Effects:
         return [SendMessage(peer, self._serving.answer(peer, message), control=False)]
@@ -457,7 +457,7 @@ _MESSAGES: Final[dict[type[Any], Callable[[GossipEngine, bytes, Any, Instant], E
     Push: GossipEngine._push,
     **dict.fromkeys((Have, HaveAt), GossipEngine._have),
     AskFrontier: lambda self, peer, message, _: self._repair.tell(peer, message),
-    AskEnds: lambda self, peer, message, _: self._repair.tell_ends(peer, message),
+    AskEnds: lambda self, peer, message, _: self._repair.announce_ends(peer, message),
     Frontier: lambda self, peer, message, now: self._repair.page(peer, message, now),
     Ends: lambda self, peer, message, now: self._repair.ends(peer, message, now),
     **dict.fromkeys((Want, Resume, More), GossipEngine._serve),

@@ -249,7 +249,7 @@ class Membership:
         for peer in list(self._resting):
             self._wake(peer, now)
 
-    def tell_again(self, now: Instant) -> None:
+    def announce_again(self, now: Instant) -> None:
         """Send everybody a whole ping next, and not a mere sign of life."""
         for live in self._peers.values():
             live.told = None

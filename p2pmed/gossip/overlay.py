@@ -82,7 +82,7 @@ class Overlay:
         """Linked peers on the same segment."""
         self._from: dict[bytes, str] = {}
         """Where channels lead: ``host:port`` if dialled, ``host:`` if the peer came to us."""
-        self._told: dict[bytes, Cell] = {}
+        self._announced: dict[bytes, Cell] = {}
         """What near peers said of the cell."""
         self._saying = Cell(crowded=False, uplink=False)
         self._pinned: Collection[bytes] = ()
@@ -122,7 +122,7 @@ class Overlay:
         """It is gone."""
         self._near.pop(peer, None)
         self._from.pop(peer, None)
-        self._told.pop(peer, None)
+        self._announced.pop(peer, None)
         self._guests.pop(peer, None)
         self.tree.down(peer)
         self.views.unlinked(peer)
@@ -145,7 +145,7 @@ class Overlay:
 
     def has_uplink(self, peer: bytes) -> bool:
         """Whether a peer of the cell says that it has a neighbour on another network."""
-        return peer in self._told and self._told[peer].uplink
+        return peer in self._announced and self._announced[peer].uplink
 
     def mates(self) -> list[bytes]:
         """The cell's members with a channel; none if it is crowded."""
@@ -180,7 +180,9 @@ class Overlay:
     def _judge(self, now: Instant) -> list[GossipEffect]:
         """Whether this node has a part in the overlay, and what the cell should know."""
         effects: list[GossipEffect] = []
-        crowded = len(self._near) >= CELL_MAX or any(cell.crowded for cell in self._told.values())
+        crowded = len(self._near) >= CELL_MAX or any(
+            cell.crowded for cell in self._announced.values()
+        )
         if crowded and not self.crowded:
             self.crowded = True
             for peer in self._near:
@@ -207,7 +209,7 @@ class Overlay:
         if self.crowded or self._looks:
             return True
         mine = self._rank(self._me)
-        before = [peer for peer, cell in self._told.items() if cell.uplink]
+        before = [peer for peer, cell in self._announced.items() if cell.uplink]
         return sum(self._rank(peer) < mine for peer in before) < UPLINKS
 
     def _next_look(self, now: Instant) -> Instant:
@@ -224,7 +226,7 @@ class Overlay:
 
     def _cell(self, peer: bytes, message: Cell, _: Instant) -> list[GossipEffect]:
         if peer in self._near:
-            self._told[peer] = message
+            self._announced[peer] = message
         return []
 
     def _neighbor(self, peer: bytes, message: Neighbor, now: Instant) -> list[GossipEffect]:
@@ -232,7 +234,7 @@ class Overlay:
         if peer in self._near and peer not in views.links and message.wish is not Wish.AGREE:
             # It takes this node for far, by a name or a proxy, and would hang up if refused.
             del self._near[peer]
-            self._told.pop(peer, None)
+            self._announced.pop(peer, None)
             return self._use(peer, now) + self._neighbor(peer, message, now)
         if peer not in views.links or not self._serves():
             if message.wish is Wish.AGREE:

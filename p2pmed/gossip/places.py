@@ -139,10 +139,10 @@ def answer(table: LogTable, view: LogTable | Clipped, asked: AskEnds) -> Ends | 
     return Ends(asked.request, same, tuple(known), tuple(mark(*each) for each in others))
 
 
-def logs_meant(author_logs: Sequence[LogKey], told: Ends) -> list[LogKey]:
+def logs_meant(author_logs: Sequence[LogKey], announced: Ends) -> list[LogKey]:
     """Of the ``author_logs`` that a question named, those whose ends the answer tells, in order."""
     groups = groups_of(len(author_logs))
-    return [log_key for log_key in author_logs if _is_in(log_key.author[0], told.same, groups)]
+    return [log_key for log_key in author_logs if _is_in(log_key.author[0], announced.same, groups)]
 
 
 def _is_in(bucket: int, same: int, groups: int) -> bool:

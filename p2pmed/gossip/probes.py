@@ -84,12 +84,12 @@ class Probes:
         """It spoke, or its channel is gone."""
         self._suspicions.pop(peer, None)
 
-    def answered(self, teller: bytes, message: Probe, now: Instant) -> None:
+    def answered(self, translator: bytes, message: Probe, now: Instant) -> None:
         """One of those asked told what it hears."""
         suspicion = self._suspicions.get(message.peer)
-        if suspicion is None or teller not in suspicion.asked:
+        if suspicion is None or translator not in suspicion.asked:
             return
-        del suspicion.asked[teller]
+        del suspicion.asked[translator]
         if 0 <= message.heard_ms < PEER_SILENT_MS // 2:
             suspicion.due = now  # a new channel will do what this one does not
         else:

@@ -17,7 +17,7 @@ from p2pmed.values import Value
 
 NOTICED_ENTRIES: Final = 32
 """Fewer missing are the ordinary traffic of a mesh."""
-TOLD_MS: Final = 5_000
+REPORTED_MS: Final = 5_000
 WINDOW_MS: Final = 60_000
 """The estimate rests on this while; a cut every twenty seconds is in it."""
 COUNTED_MS: Final = 1_000
@@ -40,7 +40,7 @@ class Progress:
         self._done = 0
         self._began: Instant | None = None
         """``None`` between catch-ups."""
-        self._told = Instant(0)
+        self._announced = Instant(0)
         self._came: deque[tuple[Instant, int]] = deque()
 
     def came(
@@ -59,9 +59,9 @@ class Progress:
             said = CatchingUp(self._done, self._done, 0)
             self._began, self._done = None, 0
             return said
-        if now - self._told < TOLD_MS:
+        if now - self._announced < REPORTED_MS:
             return None
-        self._told = now
+        self._announced = now
         missing = left()
         if self._began is None:
             if missing < NOTICED_ENTRIES:

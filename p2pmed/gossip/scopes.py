@@ -53,7 +53,7 @@ class _Unconfirmed(Mutable):
     due: Instant | None = None
 
 
-class _Untold:
+class _UnannouncedLogs:
     """The logs whose growth a peer is not told of."""
 
     def __init__(self, view: Clipped) -> None:
@@ -101,7 +101,7 @@ class Scopes:
     def untold(self, peer: bytes) -> Container[LogKey]:
         """Logs that ``peer`` no longer wants, or that are not shown to it."""
         view = self.views.get(peer)
-        return _Untold(view) if view else ()
+        return _UnannouncedLogs(view) if view else ()
 
     def is_partial(self, peer: bytes) -> bool:
         """Whether ``peer`` is told only of the logs that are shown to it."""
@@ -178,7 +178,7 @@ class Scopes:
             (log_key, self._table.get(log_key)) for log_key in again if self._table.get(log_key)
         ]
         haves = [SendMessage(peer, some, control=True) for some in named(ends)]
-        return [*self._say(peer, {}), *haves, _told(peer, view.limits)]
+        return [*self._say(peer, {}), *haves, _announcement(peer, view.limits)]
 
     def stir(self) -> None:
         """A ledger moved on, or the node woke anyway: look soon what is left out now."""
@@ -207,7 +207,7 @@ class Scopes:
         if not changes:
             return repeated
         said = [effect for peer in peers for effect in self._say(peer, changes)]
-        return [*repeated, *said, _told(None, self._out)]
+        return [*repeated, *said, _announcement(None, self._out)]
 
     def _confirm(self, peer: bytes) -> None:
         if sent := self._unconfirmed.get(peer):
@@ -253,5 +253,5 @@ def opened_page(ends: Mapping[LogKey, int]) -> Frontier:
     return Frontier(0, tuple(mark(*each) for each in ends.items()), True, bytes(BUCKETS // 8))
 
 
-def _told(peer: bytes | None, author_logs: Iterable[LogKey]) -> GossipEffect:
+def _announcement(peer: bytes | None, author_logs: Iterable[LogKey]) -> GossipEffect:
     return LeavesOut(peer, frozenset(log_key.author for log_key in author_logs))

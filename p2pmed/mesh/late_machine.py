@@ -493,8 +493,10 @@ class LateMachine:
                     needed := anchored_height(state, ledger)
                 ):
                     yield ledger, needed
-        elif (told := self._imported(entry, Verdict(code=APPLIED), state, home)) is not None:
-            yield from self._lacking_blocks(told, state, home) if told.into == home else ()
+        elif (announced := self._imported(entry, Verdict(code=APPLIED), state, home)) is not None:
+            yield from (
+                self._lacking_blocks(announced, state, home) if announced.into == home else ()
+            )
 
     def _lacking_reclaimed(
         self, blocks: Iterable[VillageBlock], state: Readable, home: bytes

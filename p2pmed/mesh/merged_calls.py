@@ -62,11 +62,11 @@ class MergedCalls:
 
     def follow(self, entry: Entry, view: View, context: BlockContext) -> None:
         """After an entry of an anchored block: note calls, and run those that it imports."""
-        told = self._import(entry, context.ledger)
-        if told or (self._is_on and entry.kind in self._kinds):
+        announced = self._import(entry, context.ledger)
+        if announced or (self._is_on and entry.kind in self._kinds):
             _LAST.put(view, _Height(context.height), context.ledger)
-        if told:
-            self._take_in(told, view, context)
+        if announced:
+            self._take_in(announced, view, context)
 
     def catch_up(self, view: View, context: BlockContext, start: int) -> None:
         """After an anchor from ``start``: run its calls for ledgers that have imported them."""
@@ -82,32 +82,35 @@ class MergedCalls:
         within: tuple[bytes, ...] = (),
     ) -> Iterator[tuple[bytes, int]]:
         """The blocks, by ledger and height, that these entries import and that are not here."""
-        for told in filter(None, (self._import(each, ledger) for each in entries)):
-            if told.ledger in within:
+        for announced in filter(None, (self._import(each, ledger) for each in entries)):
+            if announced.ledger in within:
                 continue
-            held, end = told.start, min(told.height, _last(state, told.ledger))
-            for block in self._villages.blocks(told.ledger, told.start, end):
+            held, end = announced.start, min(announced.height, _last(state, announced.ledger))
+            for block in self._villages.blocks(announced.ledger, announced.start, end):
                 if without_lost(state, block.entries) is None:
                     break
                 held = block.height
-                yield from self.lacking(block.entries, told.ledger, state, (*within, ledger))
+                yield from self.lacking(block.entries, announced.ledger, state, (*within, ledger))
             if held < end:
-                yield told.ledger, held + 1
+                yield announced.ledger, held + 1
 
     def _import(self, entry: Entry, ledger: bytes) -> MeshImport | None:
         body = self._registry.body(entry) if self._is_on and entry.kind == _IMPORT else None
-        told = cast("MeshImport | None", body)
-        return told if told and told.into == ledger != told.ledger else None
+        announced = cast("MeshImport | None", body)
+        return announced if announced and announced.into == ledger != announced.ledger else None
 
-    def _take_in(self, told: MeshImport, view: View, context: BlockContext) -> None:
+    def _take_in(self, announced: MeshImport, view: View, context: BlockContext) -> None:
         into = context.line[0]
-        row = _IMPORTED.get(view, told.ledger, into) or _Imported(0, 0)
+        row = _IMPORTED.get(view, announced.ledger, into) or _Imported(0, 0)
         if self._registry.edition >= nested_imports.SINCE:
-            done = told.height if told.ledger in context.line else row.height
-            nested_imports.note_nested(view, context, told.ledger, told.height, done)
-        if told.ledger not in context.line and told.start <= row.height < told.height:
-            _IMPORTED.put(view, _Imported(row.done, told.height), told.ledger, into)
-            self._run_again(told.ledger, told.start, view, context)
+            done = announced.height if announced.ledger in context.line else row.height
+            nested_imports.note_nested(view, context, announced.ledger, announced.height, done)
+        if (
+            announced.ledger not in context.line
+            and announced.start <= row.height < announced.height
+        ):
+            _IMPORTED.put(view, _Imported(row.done, announced.height), announced.ledger, into)
+            self._run_again(announced.ledger, announced.start, view, context)
 
     def _run_again(self, ledger: bytes, start: int, view: View, context: BlockContext) -> None:
         row = _IMPORTED.get(view, ledger, context.line[0])
@@ -120,8 +123,8 @@ class MergedCalls:
         for block in self._villages.blocks(ledger, start, end):
             there = replace(context, ledger=ledger, height=block.height, time_ms=block.time_ms)
             for entry in without_lost(view, block.entries) or ():
-                if told := self._import(entry, ledger):
-                    self._take_in(told, view, there)
+                if announced := self._import(entry, ledger):
+                    self._take_in(announced, view, there)
                 elif entry.kind in self._kinds and entry.envelope.ledger == ledger:
                     self._run(entry, view, there)
 

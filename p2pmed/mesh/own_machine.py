@@ -565,7 +565,7 @@ class Rules:
             self.decided,
             name=f"{self.name}.calls.missed",
             body=self._body("missed", restatement.Missed),
-            apply=partial(restatement.note_told, self.prefix),
+            apply=partial(restatement.note_reported, self.prefix),
         )
         self.piece: Kind[restatement.Piece] = Kind(
             name=f"{self.name}.calls.rows",

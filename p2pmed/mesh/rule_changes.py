@@ -40,14 +40,14 @@ from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
 READY: Final = "mesh.ready"
-RULES_TOLD_MAX: Final = 8
+RULES_REPORTED_MAX: Final = 8
 """Rules that a device says it knows: the newest, and what a mesh may still be at."""
 
 
 class MeshReady(Wire):
     """``mesh.ready``: the author's program can judge by each of these rules, newest first."""
 
-    rules: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1, max_length=RULES_TOLD_MAX)]
+    rules: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1, max_length=RULES_REPORTED_MAX)]
 
     def __post_init__(self) -> None:
         if len(set(self.rules)) < len(self.rules):
@@ -66,7 +66,7 @@ _KNOWN: Final = Table("rules_known", MeshReady, b"ru")
 """Key: device (32)."""
 
 
-def rules_told(state: Readable, device: bytes) -> tuple[bytes, ...]:
+def rules_reported(state: Readable, device: bytes) -> tuple[bytes, ...]:
     """The rules that ``device`` said it knows, newest first; empty if it said nothing."""
     row = _KNOWN.get(state, device)
     return row.rules if row else ()
@@ -74,7 +74,7 @@ def rules_told(state: Readable, device: bytes) -> tuple[bytes, ...]:
 
 def ready_for(state: Readable, epoch: Epoch, rules: bytes) -> list[bytes]:
     """The devices with a seat in ``epoch`` that can judge by ``rules``."""
-    return [node for node in nodes_of(epoch) if rules in rules_told(state, node)]
+    return [node for node in nodes_of(epoch) if rules in rules_reported(state, node)]
 
 
 def _check_ready(act: Act[MeshReady], view: View) -> Checked:

@@ -59,7 +59,7 @@ from p2pmed.wire.codec import Bytes32, Count, Wire
 
 KEYS_AHEAD_MAX: Final = 16
 """Unused keys kept of one device."""
-KEYS_TOLD_MAX: Final = 8
+KEYS_REPORTED_MAX: Final = 8
 """Keys published at once."""
 KEYS_LOST_MAX: Final = KEYS_AHEAD_MAX + 8
 """All of them, those of its first log, and the one that it votes with."""
@@ -77,7 +77,7 @@ FaultyCount = Annotated[int, msgspec.Meta(ge=0, le=(VALIDATORS_MAX - 1) // 3)]
 class MeshKeys(Wire):
     """``mesh.keys``: vote keys of the author for epochs to come, and which ones it has lost."""
 
-    keys: Annotated[tuple[ProvenKey, ...], msgspec.Meta(max_length=KEYS_TOLD_MAX)]
+    keys: Annotated[tuple[ProvenKey, ...], msgspec.Meta(max_length=KEYS_REPORTED_MAX)]
     """Each proven for this ledger and this device."""
     lost: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=KEYS_LOST_MAX)] = ()
     """Keys of the author, published before, that it cannot sign with any more."""

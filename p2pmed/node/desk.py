@@ -187,9 +187,9 @@ class NodeDesk:
 
     def _first_verdict(self, entry: Entry) -> Verdict:
         core = self._node.inner.core
-        told = core.kept_answers.verdict(entry.id)
-        if told and not core.logs.has(entry.id):
-            return told[2]
+        reported = core.kept_answers.verdict(entry.id)
+        if reported and not core.logs.has(entry.id):
+            return reported[2]
         if core.logs.copies.log_key.next_seq and entry.envelope.ledger != self._node.ledger:
             copied = copy_verdict(core.overlay.state(), entry.id)
             return copied.verdict if copied else self._verdict_in_log(entry)
@@ -206,8 +206,12 @@ class NodeDesk:
     def county_verdict(self, entry: Entry, own: Verdict) -> Verdict | None:
         """The county's verdict where it overrules this ledger's ``own``; else ``None``."""
         core = self._node.inner.core
-        if not own.applied and (told := core.kept_answers.verdict(entry.id)) and told[2].applied:
-            return None if own.code == Rejection.CARRIED else told[2]
+        if (
+            not own.applied
+            and (reported := core.kept_answers.verdict(entry.id))
+            and reported[2].applied
+        ):
+            return None if own.code == Rejection.CARRIED else reported[2]
         if not core.watches:
             return None
         verdicts = core.county_verdicts
@@ -320,7 +324,7 @@ class NodeDesk:
         assert engine is not None  # a node that was opened has files
         return engine
 
-    def tell_files(self, event: AttachmentEvent) -> None:
+    def announce_files(self, event: AttachmentEvent) -> None:
         """Notify the attachment store of a change to a file, without waiting."""
         self._node.inner.shell.put(AboutFiles(event))
 

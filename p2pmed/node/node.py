@@ -213,11 +213,11 @@ class Node(Reading, Orders):
         Show them to a person, and never log them. They are given once: in later runs this is
         empty, as it is without medicine. ``p2pmed recovery words`` shows them again.
         """
-        from p2pmed.node.home.recovery_words import untold_words
+        from p2pmed.node.home.recovery_words import unshown_recovery_words
 
         if not self.has_medicine:
             return ""
-        return untold_words(self.sessions.folder, self.inner.adoptions.passphrase)
+        return unshown_recovery_words(self.sessions.folder, self.inner.adoptions.passphrase)
 
     def discrepancies(self) -> list[OpenDiscrepancy]:
         """Unresolved conflicts between transactions: in this ledger, or reported by a county."""

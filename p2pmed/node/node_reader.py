@@ -163,8 +163,8 @@ class Reading(Protocol):
         core, last = self.inner.core, self._last_final
         if last and last[0] is entry and last[1] is core.home and last[2] == last[1].chain.height:
             return last[3]
-        if told := self._by_answer(entry) or self._as_copy(entry):
-            return FinalPlace(*told) if told[1] else None
+        if reported := self._by_answer(entry) or self._as_copy(entry):
+            return FinalPlace(*reported) if reported[1] else None
         found = core.component(Migration).final_place(entry, self._home_height(entry))
         if found is None or core.home is None:
             return None
@@ -174,8 +174,8 @@ class Reading(Protocol):
     def _by_answer(self, entry: Entry) -> tuple[bytes, int, Verdict] | None:
         """The county's ledger, height and verdict of a transaction that came only as its answer."""
         core = self.inner.core
-        told = core.kept_answers.verdict(entry.id)
-        return told if told and not core.logs.has(entry.id) else None
+        reported = core.kept_answers.verdict(entry.id)
+        return reported if reported and not core.logs.has(entry.id) else None
 
     def _as_copy(self, entry: Entry) -> tuple[bytes, int, Verdict] | None:
         """This ledger, the height (0: not durable yet) and the verdict of a taken copy."""
@@ -196,8 +196,8 @@ class Reading(Protocol):
         """The block height at which a transaction became final, or ``None``; cheaper than
         ``final_place``.
         """
-        if told := self._by_answer(entry) or self._as_copy(entry):
-            return told[1] or None
+        if reported := self._by_answer(entry) or self._as_copy(entry):
+            return reported[1] or None
         home, height = self.inner.core.home, self._home_height(entry)
         if home and height == 0:
             _, height = self.inner.core.component(Migration).first_block(home, entry, 0)
@@ -222,9 +222,9 @@ class Reading(Protocol):
 
     def is_anchored(self, entry: Entry) -> bool:
         """Whether a county's certified ledger includes a transaction."""
-        told = self._by_answer(entry)
-        if told:
-            return bool(told[1])
+        reported = self._by_answer(entry)
+        if reported:
+            return bool(reported[1])
         if entry.id in self.inner.core.logs.copies:  # a county has what it has listed
             take = self.inner.core.component(CopyKeeper).neighbours_take(entry.id)
             return take is None or self.inner.core.is_anchored(take)

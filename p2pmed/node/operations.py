@@ -116,10 +116,10 @@ async def _carry_out(
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.decided(timeout=seconds)
-    told = await _plain_in_parts(node, answer)
-    if "as_of" in told:  # its own, which may be a date
+    reported = await _plain_in_parts(node, answer)
+    if "as_of" in reported:  # its own, which may be a date
         notes.pop("as_of", None)
-    return told | notes if notes else told
+    return reported | notes if notes else reported
 
 
 async def _answer(
@@ -154,5 +154,5 @@ async def _plain_in_parts(node: Node, answer: Any) -> dict[str, Any]:
             if isinstance(items := getattr(answer, own), tuple) and len(items) > PLAIN_AT_ONCE:
                 long[name] = [plain(each) async for each in node.desk.paced(items, PLAIN_AT_ONCE)]
                 answer = replace(answer, **{own: ()})
-    told: dict[str, Any] = {} if answer is None else plain(answer)
-    return told | long if long else told
+    result: dict[str, Any] = {} if answer is None else plain(answer)
+    return result | long if long else result

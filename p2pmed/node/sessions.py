@@ -44,7 +44,7 @@ from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.device_secret import is_device_secret
 from p2pmed.node.home.enrolled_people import begin_enrolled
 from p2pmed.node.home.last_backup import backed_up
-from p2pmed.node.home.recovery_words import were_told
+from p2pmed.node.home.recovery_words import were_words_shown
 from p2pmed.node.hosting import bundled
 from p2pmed.node.python_hints import for_its_caller
 from p2pmed.node.vaults import has_died
@@ -403,7 +403,7 @@ class Sessions:
     @property
     def _recoverable(self) -> bool:
         """Whether a new device could read this one's patients if this one were lost."""
-        return self._home is None or were_told(self._home, self._node.key)
+        return self._home is None or were_words_shown(self._home, self._node.key)
 
     @property
     def _backed_up(self) -> str | None:

@@ -328,7 +328,7 @@ class Replica:
             anchoring=self.anchoring,
             links=self.links,
             holds=self.gossip.peer_next_seq,
-            tell_heads=self._tell_heads,
+            announce_heads=self._announce_heads,
             settled=self._settled,
             write=self._write,
             lacks_rules=lambda device: self.rule_outlines.lacks_rules(device),
@@ -355,7 +355,7 @@ class Replica:
             ),
             final=lambda: self.home.chain.state if self.home else None,
             provisional=self._provisional,
-            told_of=self.gossip.scopes.shown_authors,
+            reported_of=self.gossip.scopes.shown_authors,
             gets_plain_of=self._gets_facts_of,
             is_behind_line=self.scope.is_served,
         )
@@ -567,7 +567,7 @@ class Replica:
         is_served = peer in self.filter_server and len(self.links) < PEERS_MAX - PEERS_MAX // 8
         return is_served or self.filter_client.is_county(peer)
 
-    def _tell_heads(self) -> None:
+    def _announce_heads(self) -> None:
         self.gossip_driver.renew()
 
     def _settled(self) -> int | None:
@@ -711,7 +711,7 @@ class Replica:
     def _finish(self, effects: StepEffects) -> list[NodeEffect]:
         """Let consensus act on what changed, then ask for one flush of all that was staged."""
         if effects.grown:
-            self.gossip_driver.tell_grown(effects)
+            self.gossip_driver.announce_grown(effects)
             self.copy_server.soon(Instant(effects.now + UNORDERED_MS))
             if any(
                 is_copy_log(log_key) for grew in effects.grown for log_key, _ in grew.author_logs

@@ -367,7 +367,7 @@ def _went_back(
     if row is None:
         # Before the first run has counted there is nothing to lose.
         return boot.count > (1 if boot.phase == _Phase.STEPPING else 0)
-    if row.incarnation != boot.incarnation or traces.tell_of_copy(mark, row.count):
+    if row.incarnation != boot.incarnation or traces.report_copy(mark, row.count):
         return True
     if (mark is None or mark.count != row.count) and boot.inode not in (0, inode):
         return True

@@ -66,7 +66,7 @@ class Traces:
     times_set: bool
     """The database was put here by a program that sets times."""
 
-    def tell_of_copy(self, mark: Mark | None, count: int) -> bool:
+    def report_copy(self, mark: Mark | None, count: int) -> bool:
         """Whether these are copies of the files of run ``count``, which remembers ``mark``."""
         if any(number > count + 1 for number in self.marks):  # one more: a run cut off as it began
             return True

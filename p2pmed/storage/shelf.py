@@ -56,7 +56,7 @@ FOLDER: Final = "files"
 """Name of the folder in a home."""
 PART: Final = ".part"
 FRESH: Final = ".new"
-UNTOLD: Final = ".untold"
+UNANNOUNCED_SUFFIX: Final = ".untold"
 """An empty file beside one that was made here: no entry tells of it so far."""
 NAMED: Final = "[0-9a-f]" * 2 * HASH_BYTES
 """The pattern of a file's name."""
@@ -168,7 +168,11 @@ class Shelf:
     def drop(self, file: bytes) -> None:
         """Delete a file and what there is of it in parts; nothing if there is none."""
         with raising_disk_errors(self._path(file)):
-            for suffix in ("", PART, UNTOLD):  # the mark last: it says that there is work left
+            for suffix in (
+                "",
+                PART,
+                UNANNOUNCED_SUFFIX,
+            ):  # the mark last: it says that there is work left
                 remove(self._path(file, suffix))
             flush_folder(self._folder)
 
@@ -182,19 +186,25 @@ class Shelf:
         """Name the file ``fresh``, and mark it until it is ``told``; durable on return."""
         # The mark is flushed with the name: if a power cut took it alone, that costs room only.
         with raising_disk_errors(fresh.path):
-            fresh.keep_as(self._path(file), lambda: self._path(file, UNTOLD).touch(FILE_MODE))
+            fresh.keep_as(
+                self._path(file), lambda: self._path(file, UNANNOUNCED_SUFFIX).touch(FILE_MODE)
+            )
 
     def told(self, files: Iterable[bytes]) -> None:
         """Entries that tell of ``files`` are durable: they stay, whatever happens."""
         with raising_disk_errors(self._folder):
             for file in files:
-                self._path(file, UNTOLD).unlink(missing_ok=True)
+                self._path(file, UNANNOUNCED_SUFFIX).unlink(missing_ok=True)
             flush_folder(self._folder)
 
     def settle(self, is_told: Callable[[bytes], bool]) -> None:
         """At a start: delete what was made here and no entry tells of. Raises ``StorageError``."""
-        untold = (path for path in self._folder.glob(f"*{UNTOLD}") if fnmatchcase(path.stem, NAMED))
-        marked = [bytes.fromhex(path.stem) for path in untold]
+        unreported = (
+            path
+            for path in self._folder.glob(f"*{UNANNOUNCED_SUFFIX}")
+            if fnmatchcase(path.stem, NAMED)
+        )
+        marked = [bytes.fromhex(path.stem) for path in unreported]
         for file in marked:
             if not is_told(file):
                 self.drop(file)

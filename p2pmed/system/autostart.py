@@ -51,8 +51,10 @@ if sys.platform == "win32":
         arguments = f'-P -m {__name__} "{file}"'
         task.write_text(TASK.format(user(), escape(str(pythonw)), escape(arguments)), "utf-16")
         at_boot = not run_each([("schtasks", "/create", "/tn", name, "/xml", str(task), "/f")])
-        told = json.dumps({"words": words, "secret": secret, "log": str(log)}).encode()
-        files.replace(file, protect(told, machine=at_boot))  # the account's key needs its password
+        reported = json.dumps({"words": words, "secret": secret, "log": str(log)}).encode()
+        files.replace(
+            file, protect(reported, machine=at_boot)
+        )  # the account's key needs its password
         with winreg.CreateKey(winreg.HKEY_CURRENT_USER, RUN) as key:
             winreg.SetValueEx(key, name, 0, winreg.REG_SZ, f'"{pythonw}" {arguments}')
             winreg.FlushKey(key)
@@ -84,12 +86,12 @@ if sys.platform == "win32":
             return file.exists() and files.when_free(file.read_bytes) == sealed
 
         sealed, lock = file.read_bytes(), file.with_suffix(".lock")
-        told = json.loads(protect(sealed, undo=True))
+        reported = json.loads(protect(sealed, undo=True))
         while is_wanted():
-            with suppress(OSError), files.locked(lock), open(told["log"], "ab") as log:
+            with suppress(OSError), files.locked(lock), open(reported["log"], "ab") as log:
                 if log.tell() > LOG_BYTES_MAX:
                     log.truncate(log.seek(0))
-                child = start(told["words"], given=told["secret"], log=log)
+                child = start(reported["words"], given=reported["secret"], log=log)
                 while child.poll() is None and is_wanted():
                     time.sleep(1)
                 child.kill()

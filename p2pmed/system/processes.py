@@ -183,7 +183,7 @@ def has_keyboard() -> bool:
         return True
 
 
-def tell_supervisor(*lines: str) -> None:
+def notify_supervisor(*lines: str) -> None:
     """Send ``READY=1`` and such to systemd, if that started this process: sd_notify(3)."""
     if sys.platform == "linux" and (address := os.environ.get("NOTIFY_SOCKET")):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sending:

@@ -95,10 +95,10 @@ class _Watcher:
         self._thread.start()
 
     def _wait(self) -> None:
-        with self._theirs as told, suppress(RuntimeError):  # the loop was closed first
-            while told not in select.select([self._watched, told], [], [])[0]:
+        with self._theirs as reported, suppress(RuntimeError):  # the loop was closed first
+            while reported not in select.select([self._watched, reported], [], [])[0]:
                 self._loop.call_soon_threadsafe(self._read)
-                told.recv(1)
+                reported.recv(1)
 
     def _read(self) -> None:
         try:

@@ -155,8 +155,8 @@ if sys.platform == "win32":
     def may_stand_by() -> bool:
         """Whether the machine has Modern Standby (``AoAc``), or does not tell."""
         found = ctypes.create_string_buffer(POWER_CAPABILITIES_BYTES)
-        has_told = ctypes.WinDLL("powrprof").GetPwrCapabilities(found) & 0xFF  # a BOOLEAN
-        return not has_told or bool(found.raw[AO_AC_AT])
+        has_announced = ctypes.WinDLL("powrprof").GetPwrCapabilities(found) & 0xFF  # a BOOLEAN
+        return not has_announced or bool(found.raw[AO_AC_AT])
 
     def watch_screen(switched: Callable[..., None]) -> ctypes.Array[c_void_p]:
         """Have ``switched(is_on=...)`` called now and at each change; returns the subscription."""

@@ -133,7 +133,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.ordering.ledgers.Ledgers clock_offsets versions
         replica.ordering.proposals.Proposals _links
         gossip.membership.Membership _peers _resting
-        gossip.overlay.Overlay _from _guests _near _told
+        gossip.overlay.Overlay _from _guests _near _announced
         gossip.probes.Probes _suspicions
         gossip.scopes.Scopes _heeding _unconfirmed opened views
         gossip.entry_server.Serving _places
@@ -150,7 +150,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.county_sync.copies.copy_server.CopyServer _asks
         replica.network.reconciliation.Reconciliation _asked
         replica.logs.key_backfill.KeyBackfill _asked _answered
-        replica.county_sync.whole_logs.shared_logs.SharedLogs _told
+        replica.county_sync.whole_logs.shared_logs.SharedLogs _announced
         replica.county_sync.device_news.DeviceNews _caught_up
         replica.county_sync.sync_times.SyncTimes _asks _sources
         replica.maintenance.pruner._Pass asked
@@ -419,7 +419,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _asks _awaited _halted"),
     (DELAYED_MAX, "replica.network.dispatch.Dispatcher _delayed[]"),
     (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _lacking"),
-    (COMMANDS_MAX, "replica.ordering.rule_outlines.RuleOutlines _missing _told"),
+    (COMMANDS_MAX, "replica.ordering.rule_outlines.RuleOutlines _missing _announced"),
     (AUTHOR_LOGS_MAX, "replica.network.reconciliation.Reconciliation _due"),
     (AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.extracts.ExtractClient _known"),
     (AUTHOR_LOGS_MAX, "replica.county_sync.device_news.DeviceNews _devices _devices[] _renewed"),
@@ -447,7 +447,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (AUTHOR_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _listed_places"),
     (AUTHOR_LOGS_MAX, "replica.county_sync.moved_devices.MovedDevices _moves _vacated"),
     (2 * CODE_MAX, "kinds.registry.Registry _by_body _kinds"),  # one for each transaction type
-    (PAGE_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _told[]"),
+    (PAGE_LOGS_MAX, "replica.county_sync.whole_logs.shared_logs.SharedLogs _announced[]"),
     (PAGE_LOGS_MAX, "gossip.scopes.Scopes opened[]"),
     (
         PATIENTS_MAX,
@@ -463,7 +463,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PROVISIONAL_ROWS_MAX, "replica.maintenance.pruner._Pass times"),
     (AWAITED_MAX, "replica.maintenance.scrubber.Scrubbing _awaited"),
     (6 * LEDGERS_MAX, "replica.maintenance.scrubber.Scrubbing _parts"),
-    (PEERS_MAX + 1, "replica.membership.validators.Validators _told_at"),
+    (PEERS_MAX + 1, "replica.membership.validators.Validators _announced_at"),
     (HEARD_MAX, "medical.runtime.erasure.Shredding _erased _heard _heard[] _sweeps _put_off"),
     (subjects.KNOWN_MAX, "replica.logs.subject_index.Subjects _parts"),
     (urgent_entries.AHEAD_MAX, "replica.county_sync.urgent_entries.Urgent _ahead"),

@@ -236,13 +236,13 @@ class ConsentWorld:
         """``node`` opens a record: the oracle looks at the transactions it has."""
         self.opened += 1
         self.trace.append(bytes([node.number]) + record[:4] + self.now.to_bytes(8, "big"))
-        told = any(
+        reported = any(
             isinstance(item.body, AuditRead)
             and item.entry.author == node.key
             and record in _named(item.body)
             for item in node.disk
         )
-        if not told:
+        if not reported:
             self._broken("audited", node, "plaintext without a stored announcement")
         if not self._may(node):
             self._broken("leave", node, "a decrypt after what ended the leave was stored")

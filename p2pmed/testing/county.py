@@ -256,8 +256,8 @@ class County:
         """Every device of both villages was told of the pack that was dispensed twice."""
         ids = {self.simulation.replies[request].entries[0].id for request in self._twice}
         for node in [*self.nodes, self.hermit]:
-            told = node.core.anchoring.county_alarms()
-            if not any(ids.intersection(pair[:2]) for pair in told):
+            reported = node.core.anchoring.county_alarms()
+            if not any(ids.intersection(pair[:2]) for pair in reported):
                 self.simulation.violated(
                     "progress", f"{node.name} does not know of the pack dispensed twice"
                 )

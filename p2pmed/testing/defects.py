@@ -258,7 +258,7 @@ def _offers_believed(self: Any, message: Any, validator: Any) -> Any:
     "a copy is durable",
 )
 @instead(_STEP + ":StepEffects", "with_next_commit")
-def _told_at_once(effects: Any, then: Any) -> Any:
+def _reported_at_once(effects: Any, then: Any) -> Any:
     return then(effects)
 
 

@@ -393,7 +393,7 @@ KINDS: Final[Mapping[str, Fault]] = MappingProxyType(
 
 DELAYS_MS: Final = ((1, 5), (1, 5), (5, 80), (5, 200), (1, 400))
 """Classes of links: good routers, and bad radios."""
-LIES_TOLD: Final = (1, 1, 2, 3)
+LIES_REPORTED: Final = (1, 1, 2, 3)
 SHARES: Final = (0.15, 0.4, 0.7)
 """Of the kinds that are no lies, a seed has one of these."""
 FLUSHES_MS: Final = (FLUSH_MS, FLUSH_MS, (5, 60), (20, 200))
@@ -413,7 +413,7 @@ def draw_kinds(
     possible = [lie for lie in lies if lie in kinds]
     if lying and possible:
         weights = [lies[lie] for lie in possible]
-        drawn += dict.fromkeys(dice.choices(possible, weights, k=dice.choice(LIES_TOLD)))
+        drawn += dict.fromkeys(dice.choices(possible, weights, k=dice.choice(LIES_REPORTED)))
     return tuple(drawn)
 
 

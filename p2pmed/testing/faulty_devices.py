@@ -89,7 +89,7 @@ class Liar:
             return [raw]
         if isinstance(message, ConsensusFrame):
             return self._engine(target, message, raw)
-        said = self._told(NODE_LIES, target, message)
+        said = self._falsified(NODE_LIES, target, message)
         return [raw] if said is None else [codec.encode(each) for each in said]
 
     def _engine(self, target: int, frame: ConsensusFrame, raw: bytes) -> list[bytes]:
@@ -101,12 +101,12 @@ class Liar:
             return [raw]
         self.old.append(message)
         parts = message.votes if isinstance(message, bft.Votes) else (message,)
-        told = [self._told(ENGINE_LIES, target, part) for part in parts]
-        if all(each is None for each in told):
+        reported = [self._falsified(ENGINE_LIES, target, part) for part in parts]
+        if all(each is None for each in reported):
             return [raw]
         said = [
             one
-            for part, each in zip(parts, told, strict=True)
+            for part, each in zip(parts, reported, strict=True)
             for one in ([part] if each is None else each)
         ]
         return [
@@ -118,7 +118,7 @@ class Liar:
             for each in said
         ]
 
-    def _told(self, lies: Mapping[str, Lie], target: int, message: Any) -> list[Any] | None:
+    def _falsified(self, lies: Mapping[str, Lie], target: int, message: Any) -> list[Any] | None:
         """The messages that all lies together make of one; ``None`` if they leave it."""
         said: list[Any] | None = None
         for name in self._on:
@@ -127,8 +127,8 @@ class Liar:
                 continue
             changed: list[Any] = []
             for each in [message] if said is None else said:
-                told = None if isinstance(each, bytes) else lie(self, target, each)
-                changed += [each] if told is None else told
+                reported = None if isinstance(each, bytes) else lie(self, target, each)
+                changed += [each] if reported is None else reported
             said = changed
         return said
 

@@ -38,8 +38,8 @@ def _believes(*fields: str) -> Patch:
     def execute(real: Any, self: Any, block: Any, body: Any, *grounds: Any) -> Any:
         done = real(self, block, body, *grounds)
         if isinstance(done, Executed):
-            told = {name: getattr(body.summary, name) for name in fields}
-            summary = msgspec.structs.replace(done.body.summary, **told)
+            reported = {name: getattr(body.summary, name) for name in fields}
+            summary = msgspec.structs.replace(done.body.summary, **reported)
             done.body = msgspec.structs.replace(done.body, summary=summary)
         return done
 
@@ -76,7 +76,7 @@ def _taken_unchecked(real: Any, self: Any, token: Any, good: Any) -> Any:
     "parent in sync believed", "a block names the one below", "chains.md 3", "never halted"
 )
 @around(_PROOFS, "check_block")
-def _parent_as_told(real: Any, stored: Any, epoch: Any, _: bytes, *rest: Any) -> Any:
+def _parent_as_reported(real: Any, stored: Any, epoch: Any, _: bytes, *rest: Any) -> Any:
     return real(stored, epoch, stored.block.header.parent, *rest)
 
 
@@ -84,7 +84,7 @@ def _parent_as_told(real: Any, stored: Any, epoch: Any, _: bytes, *rest: Any) ->
     "content in sync believed", "a content is what its header says", "summit#173", "never halted"
 )
 @instead(_CHAINS, "_check_content")
-def _content_as_told(block: Any) -> Any:
+def _content_as_reported(block: Any) -> Any:
     return decode_body(block.content, limit=1 << 24)
 
 

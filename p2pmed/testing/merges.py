@@ -71,7 +71,7 @@ from p2pmed.testing.scenario import (
     state_of,
 )
 from p2pmed.testing.simulation import SimNode, Simulation
-from p2pmed.testing.supply import TOLD
+from p2pmed.testing.supply import READER_KEYS
 from p2pmed.testing.workload import EXPIRY_DAY, GTIN
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Count, Wire
@@ -342,7 +342,7 @@ class Merges:
             return
         if self._packs[node.name] and self._dice.random() < 0.3:
             serial = self._packs[node.name].pop()
-            body = HandOver(gtin=GTIN, serial=serial, told=TOLD, note=None)
+            body = HandOver(gtin=GTIN, serial=serial, told=READER_KEYS, note=None)
             self._handed.append((node, self._write(node, body, node.entropy.token(16)), serial))
         elif node.replica.registry.find(TAKE.name, 1) is not None:
             number = self._dice.randrange(TICKETS + TICKETS // 4)

@@ -114,8 +114,8 @@ class Lan:
         """A firewall on ``host`` itself: drops what comes in and matches."""
         rules = "".join(f"add rule inet shield in {match} drop\n" for match in matches)
         table = "table inet shield { chain in { type filter hook input priority 0; }; }\n"
-        told = f"{table}delete table inet shield\n{table}{rules}"
-        _run(*self.command(host), "nft", "-f", "-", said=told)
+        reported = f"{table}delete table inet shield\n{table}{rules}"
+        _run(*self.command(host), "nft", "-f", "-", said=reported)
 
     def isolate(self, host: int, other: int) -> None:
         """The bridge passes broadcasts between two hosts and nothing else: what a router does that

@@ -298,15 +298,15 @@ class RealMesh:
         async def try_it() -> bool:
             with suppress(P2pmedError):
                 await first.ask("mesh.found", 15, members=others, engine=engine, patience_s=10)
-            told = await self.status(first)  # it may have been founded although no answer came
-            self.ledger = bytes.fromhex(told.get("ledger") or "")
+            reported = await self.status(first)  # it may have been founded although no answer came
+            self.ledger = bytes.fromhex(reported.get("ledger") or "")
             return bool(self.ledger)
 
         await until(try_it, "a mesh founded")
 
         async def all_in() -> bool:
-            told = [await self.status(node) for node in self.nodes]
-            return all(status.get("ledger") == self.ledger.hex() for status in told)
+            reported = [await self.status(node) for node in self.nodes]
+            return all(status.get("ledger") == self.ledger.hex() for status in reported)
 
         await until(all_in, "everybody in the mesh")
 
@@ -328,11 +328,11 @@ class RealMesh:
         await asyncio.gather(*(node.start() for node in down))
 
         async def is_settled() -> bool:
-            told = [await self.status(node) for node in self.nodes]
-            if not all(told) or any(status["pending"] for status in told):
+            reported = [await self.status(node) for node in self.nodes]
+            if not all(reported) or any(status["pending"] for status in reported):
                 return False
             same = ("entries", "height", "state_root")
-            return len({tuple(status[name] for name in same) for status in told}) == 1
+            return len({tuple(status[name] for name in same) for status in reported}) == 1
 
         await until(is_settled, "everything ordered everywhere", seconds)
 

@@ -859,9 +859,11 @@ class Simulation:
             self.violated("nothing final is lost", node.name)
         self.oracle.heights[node.name, ledger] = height
         for at in range(self.truths.height(ledger) + 1, height + 1):
-            self._check_untold(node, replica, ledger, at)
+            self._check_unreported(node, replica, ledger, at)
 
-    def _check_untold(self, node: SimNode, replica: Replica, ledger: bytes, height: int) -> None:
+    def _check_unreported(
+        self, node: SimNode, replica: Replica, ledger: bytes, height: int
+    ) -> None:
         """Take note of a block that became final as the power failed everywhere: nobody said so."""
         stored = node.disk.durable_block(ledger, height)
         if stored is None:

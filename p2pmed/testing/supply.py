@@ -58,7 +58,7 @@ VISIT_MS_MAX: Final = 60_000
 """In which the van's news must be final in a village."""
 ALONE_MS: Final = 1_000
 """Between what a village writes alone."""
-TOLD: Final = (WrappedKeys(grantee=bytes(16), wrapped=bytes(WRAP_BYTES + 16)),)
+READER_KEYS: Final = (WrappedKeys(grantee=bytes(16), wrapped=bytes(WRAP_BYTES + 16)),)
 """Nobody here opens whose a pack is."""
 
 
@@ -182,7 +182,7 @@ class Supply:
 
     def _hand(self, node: SimNode, serial: str) -> bytes:
         """As staff do who do not look at the screen."""
-        body = HandOver(gtin=GTIN, serial=serial, told=TOLD, note=None)
+        body = HandOver(gtin=GTIN, serial=serial, told=READER_KEYS, note=None)
         return self._write(node, body, node.entropy.token(16))
 
     def travel(self) -> None:

@@ -48,7 +48,7 @@ ROUNDS_MAX: Final = 5
 """Of bundles there and back, after the last fault."""
 FAULTS: Final = ("lost disk",) * 4 + ("wrong clock", "rotten row") * 2 + ("power cut",) + ("",) * 8
 FATES: Final = ("soon", "soon", "soon", "late", "twice", "never")
-_TOLD: Final = "entries_lost"
+_LOSS_ALARM: Final = "entries_lost"
 """A finding that stays for a week, whatever people do."""
 RELEASED_SHARE: Final = 0.2
 """Of the seeds: their first restore is made as by 0.3.0, and forks the ledger."""
@@ -279,7 +279,9 @@ class Years:
         faults = ["not played"]
         for _ in range(ROUNDS_MAX):
             left = [(node, code) for node in self.devices for code in self._follow_findings(node)]
-            faults = [f"findings end: {node.name}: {code}" for node, code in left if code != _TOLD]
+            faults = [
+                f"findings end: {node.name}: {code}" for node, code in left if code != _LOSS_ALARM
+            ]
             faults += self._miscounted(surviving)
             if not faults or not all(node.up for node in self.devices):
                 break

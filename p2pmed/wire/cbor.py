@@ -34,7 +34,7 @@ _RETYPE = "type words with accents on the keyboard instead of copying them from 
 _INT_MIN, _INT_MAX = -(2**63), 2**63 - 1
 _HEAD_BYTES: Final = (2,) * 9 + (3,) * 8 + (5,) * 16 + (9,) * 32
 """Of the head of an item whose number or length is 24 or more, by the bits that this has."""
-_UNTOLD: Final = -(2**62)
+_NO_BOUND: Final = -(2**62)
 """No sum of lengths makes up for it."""
 _CONTROL: Final = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 """Control, direction and surrogate characters; line feed and tab are text."""
@@ -194,7 +194,7 @@ def _shortest(array: list[Value], depth: int) -> int:
         elif kind is bool or item is None:
             size = 0
         else:
-            return _UNTOLD
+            return _NO_BOUND
         total += 1 if size < 24 else 2 if size < 0x100 else _HEAD_BYTES[size.bit_length()]
     return total
 

@@ -32,7 +32,7 @@ async def test_a_node_goes_on_if_nobody_reads_its_output(tmp_path):
     os.close(reading)
     program = (
         "import sys; from p2pmed.system import processes; from p2pmed.cli import main; "
-        "processes.tell_supervisor = lambda *_: print('goes on', file=sys.stderr); main()"
+        "processes.notify_supervisor = lambda *_: print('goes on', file=sys.stderr); main()"
     )
     node = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", program, "run", "--home", home),

@@ -7,7 +7,7 @@ import argparse
 import pytest
 
 from p2pmed.cli.session import show_written
-from p2pmed.node.admin.mesh_formatters import waits_told
+from p2pmed.node.admin.mesh_formatters import waits_reported
 
 WAITS = ("quorum", "recovery", "decision", "vote_key", "ballots")
 
@@ -17,7 +17,7 @@ def test_each_wait_is_told_whether_or_not_it_is_about_a_device() -> None:
     nobody = {"device": None, "name": None, "count": 2}
     for device in (nobody, {**nobody, "device": "5f17169d4b7dd3df"}):
         rows = [{"what": what, **device} for what in WAITS]
-        told = dict(waits_told({"waits": rows}))
+        told = dict(waits_reported({"waits": rows}))
         assert len(told) == len(WAITS)
         assert all(told.values())
     assert "5f17169d4b7d broke the protocol" in " ".join(told)
@@ -35,5 +35,5 @@ def test_whoever_waited_in_vain_for_finality_is_told(capsys: pytest.CaptureFixtu
 def test_a_seat_that_lacks_the_rules_is_told() -> None:
     """It is in sight and looks well, but the mesh stops when one more seat is away."""
     seats = [{"name": name, "device": "ab", "lacks_rules": name == "D"} for name in "ABCD"]
-    ((says, _),) = waits_told({"waits": [], "seats": seats})
+    ((says, _),) = waits_reported({"waits": [], "seats": seats})
     assert says.startswith("D cannot vote")

@@ -6,7 +6,7 @@ import p2pmed
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.medical.record.typed.resources import Demographics, Encounter, PatientName
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.recovery_words import take_over, tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words, take_over
 from p2pmed.node.node import Node
 from p2pmed.testing import PASSPHRASE, local_network, until
 
@@ -35,7 +35,7 @@ async def test_the_recovery_words_open_what_the_mesh_kept() -> None:
         peers = tuple(f"127.0.0.1:{node.port}" for node in network.nodes)
         config = Config(host="127.0.0.1", port=0, discovery=False, peers=peers)
         home = network.home("clinic", place=PLACE)
-        words = tell_words(home, PASSPHRASE)
+        words = show_recovery_words(home, PASSPHRASE)
         async with p2pmed.open_node(home, passphrase=PASSPHRASE, config=config) as lost:
             await join(lost, peer.ledger)
             patient = lost.patients.new_pseudonym()

@@ -275,7 +275,7 @@ def a_restore_leaves_no_gap(patch):
 
 @planted("a_retirement", PLANTED_ON_LOSSES)
 def a_retired_laptop_is_called_lost(patch):
-    patch.setattr(DeviceNews, "_tells_loss", lambda news, revocation: True)
+    patch.setattr(DeviceNews, "_reports_loss", lambda news, revocation: True)
 
 
 @planted("a_replacement", PLANTED_ON_LOSSES)

@@ -30,7 +30,7 @@ from p2pmed.discovery import surroundings
 from p2pmed.engine import DeadlineReached
 from p2pmed.medical.exchange.province import upkeep as province_upkeep
 from p2pmed.node.home import drive_watch
-from p2pmed.node.home.recovery_words import take_over, tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words, take_over
 from p2pmed.node.joining.mesh_settlement import ANYBODY, Village, belong
 from p2pmed.node.lifecycle import assembly, node_run
 from p2pmed.node.operations import Arguments, operation_of
@@ -304,7 +304,7 @@ class World:
         device.key, device.is_online = node.key.hex(), True
         if not node.sessions.unlocked:
             await work_as(node.sessions, PASSPHRASE, name=NURSE if site.origin == "kit" else "")
-        device.words = device.words or tell_words(device.home, PASSPHRASE)
+        device.words = device.words or show_recovery_words(device.home, PASSPHRASE)
         node.findings.reports_begin.set()  # as under `p2pmed run`
         await self._confirm_date(device)
 

@@ -49,7 +49,7 @@ class Clinic:
         await self._meet(*(nodes := nodes or [*self.nodes.values()]))
         for each in nodes:
             await each.medicines.loose.refresh()
-            await each.medicines.loose.tell_new_readers()
+            await each.medicines.loose.notify_new_readers()
             await send_rows(each)
         await self._meet(*nodes)
         for each in nodes:

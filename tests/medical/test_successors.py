@@ -19,7 +19,7 @@ from p2pmed.medical.public_health.sums import question_answers, steps
 from p2pmed.medical.public_health.sums.rules import QUESTIONS, SumClose
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import with_successors
-from p2pmed.node.home.recovery_words import tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words
 from tests.medical.exchange.fhir_server.conftest import Served
 from tests.medical.insurance.arbitration.court import (
     PLACES,
@@ -42,7 +42,10 @@ async def replaced(opened_at, meet, ask):
     by = await opened_at("Authority", "authority", "shan")
 
     async def replace(old, *others):
-        was, words = member(old.state(), old.key), tell_words(old.sessions.folder, PASSPHRASE)
+        was, words = (
+            member(old.state(), old.key),
+            show_recovery_words(old.sessions.folder, PASSPHRASE),
+        )
         new = await opened_at(f"{was.name} 2", was.roles, was.place, words=words)
         await meet(new, by, *others)
         await ask(by, "general.revoke", device=old.key.hex())
@@ -114,7 +117,7 @@ async def test_an_insurer_that_recovers_at_another_place_waits_for_no_succession
     """``replace`` would refuse it, so it begins products of its own."""
     by = await opened_at("Authority", "authority", "shan")
     old = await opened_at("Insurer", "insurer", "shan/town")
-    words = tell_words(old.sessions.folder, PASSPHRASE)
+    words = show_recovery_words(old.sessions.folder, PASSPHRASE)
     new = await opened_at("Insurer 2", "insurer", "shan/city", words=words)
     await meet(by, old, new)
     await ask(by, "general.revoke", device=old.key.hex())

@@ -12,7 +12,7 @@ from p2pmed.mesh.health import DeviceHealth
 from p2pmed.mesh.membership import is_distrusted
 from p2pmed.mesh.programs import ProgramRuns
 from p2pmed.node.admin import own_ledger
-from p2pmed.node.home.recovery_words import tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words
 from p2pmed.testing.homes import PASSPHRASE
 from tests.node import test_own_part
 from tests.node.test_county_model import ask
@@ -30,7 +30,7 @@ async def test_what_does_not_count_is_named(county, monkeypatch, tmp_path):
     monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
     monkeypatch.setattr(own_ledger, "CATCH_UP_S", 1)
     [mu], office = await county.villages("mu"), county.office
-    words = await asyncio.to_thread(tell_words, mu.sessions.folder, PASSPHRASE)
+    words = await asyncio.to_thread(show_recovery_words, mu.sessions.folder, PASSPHRASE)
     await mu.stock.item("gloves", "Gloves")
     await mu.stock.receive("gloves", "5", lot="Y", expiry="2090-06")
     wang, stolen = await enrolled(mu), mu.ledger

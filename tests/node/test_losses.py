@@ -36,7 +36,7 @@ from p2pmed.mesh.successors import acts_as, succession
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.functions import all_functions
 from p2pmed.node.home.enrolled_people import Enrolled, keep_enrolled
-from p2pmed.node.home.recovery_words import take_over, tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words, take_over
 from p2pmed.node.home.restore_gap import write_gaps
 from p2pmed.testing import until
 from p2pmed.testing.homes import PASSPHRASE, local_network
@@ -326,7 +326,7 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
     monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
     [slip] = await prepared(county, "village\nMu\n")
     old = await laptop(slip)
-    made, words = await enrolled(old), tell_words(old.sessions.folder, NURSE)
+    made, words = await enrolled(old), show_recovery_words(old.sessions.folder, NURSE)
     patient, reader = made.patient, county.keys.box_public
     grant = await old.consent.grant(patient, reader)
     await answer(old, patient, {"text": "Penicillin"})
@@ -394,7 +394,7 @@ async def test_a_kits_laptop_waits_for_its_records_and_then_is_the_lost_one(
 async def test_a_kits_replacement_has_names_and_stock(county, laptop, tmp_path):  # noqa: F811
     [slip] = await prepared(county, "village\nMu\n")
     old = await laptop(slip)
-    made, words = await enrolled(old), tell_words(old.sessions.folder, NURSE)
+    made, words = await enrolled(old), show_recovery_words(old.sessions.folder, NURSE)
     await old.stock.receive(zinc := "Zinc 20 mg tablet", "100", lot="Z1", expiry="2099-01")
     visit = ClinicVisit(complaints=("Cough",), orders=(MedicationOrder(medicine=zinc, amount=10),))
     await old.visits.save(made.patient, visit, because="needed")
@@ -413,7 +413,7 @@ async def test_a_kits_replacement_has_names_and_stock(county, laptop, tmp_path):
 
 async def test_who_is_registered_during_the_wait_is_compared_once_the_records_have_come(network):
     homes = [network.home("clinic", name=name, place="shan/mu") for name in ("old", "new")]
-    take_over(homes[1], tell_words(homes[0], PASSPHRASE), PASSPHRASE)
+    take_over(homes[1], show_recovery_words(homes[0], PASSPHRASE), PASSPHRASE)
 
     async def registered(node, name, born, allergy=NONE_KNOWN):
         patient, names = node.patients.new_pseudonym(), (PatientName(text=name),)
@@ -488,7 +488,7 @@ async def test_a_kits_laptop_without_the_recovery_words_stops_waiting_too(
 async def test_a_named_successor_gets_other_clinics_patients_and_its_facilitys_key(network):
     """Both keys had changed after the theft, before anybody knew of a replacement."""
     homes = [network.home("clinic", name=name, place="shan/mu") for name in ("Mu", "desk", "new")]
-    take_over(homes[2], tell_words(homes[0], PASSPHRASE), PASSPHRASE)
+    take_over(homes[2], show_recovery_words(homes[0], PASSPHRASE), PASSPHRASE)
     async with (
         running(network.home("county", place="shan")) as office,
         running(network.home("clinic", name="Tam", place="shan/tam")) as tam,

@@ -83,10 +83,10 @@ LISTED = 100
 
 def test_a_villages_traffic_and_disk_do_not_depend_on_the_others() -> None:
     """But for the list of places. Without ``own_part`` they do."""
-    few, many, all_told = village_among(2), village_among(20), village_among(20, own_part=False)
+    few, many, all_reported = village_among(2), village_among(20), village_among(20, own_part=False)
     for cost in (Core.traffic, Core.kept):
         assert cost(many) < 1.05 * cost(few) + 18 * LISTED
-        assert cost(all_told) > 3 * cost(few)
+        assert cost(all_reported) > 3 * cost(few)
 
 
 def test_nor_does_its_traffic_when_an_insurer_settles_their_claims() -> None:

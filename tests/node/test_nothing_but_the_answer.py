@@ -26,7 +26,7 @@ county = test_own_part.county
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch):
-    monkeypatch.setattr(shared_logs, "TELL_MS", 5)
+    monkeypatch.setattr(shared_logs, "ANNOUNCE_MS", 5)
     monkeypatch.setattr(linking, "LOOK_S", 0.05)
 
 

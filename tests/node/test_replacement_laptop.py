@@ -12,7 +12,7 @@ from p2pmed.gossip.wants import Wants
 from p2pmed.mesh.membership import is_distrusted
 from p2pmed.node.admin import own_ledger
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.recovery_words import take_over, tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words, take_over
 from p2pmed.replica.county_sync.copies import copy_client
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.testing import until
@@ -49,7 +49,7 @@ async def test_the_new_laptop_continues_the_places_ledger_and_stock(county, monk
     monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
     monkeypatch.setattr(own_ledger, "CATCH_UP_S", 1)
     [mu], office = await county.villages("mu"), county.office
-    words = await asyncio.to_thread(tell_words, mu.sessions.folder, PASSPHRASE)
+    words = await asyncio.to_thread(show_recovery_words, mu.sessions.folder, PASSPHRASE)
     who = {"family": "Aung", "given": ["Hla"]}
     patient, stolen = (
         bytes.fromhex((await ask(mu, "patient.register", **who))["patient"]),
@@ -116,7 +116,7 @@ async def test_a_colleague_with_later_blocks_follows_and_brings_a_hand_over(coun
     monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
     monkeypatch.setattr(own_ledger, "CATCH_UP_S", 1)
     [mu], office = await county.villages("mu"), county.office
-    words = await asyncio.to_thread(tell_words, mu.sessions.folder, PASSPHRASE)
+    words = await asyncio.to_thread(show_recovery_words, mu.sessions.folder, PASSPHRASE)
     patient, stolen = (await enrolled(mu)).patient, mu.ledger
     made = (await mu.drugs.commission(GTIN, "L1", "2090-03", ("A", "B"))).receipt
     await made.final(timeout=30)
@@ -152,7 +152,7 @@ async def test_the_stolen_laptops_prescription_is_filled_with_a_warning(county, 
     monkeypatch.setattr(own_ledger, "LOOK_S", 0.05)
     monkeypatch.setattr(own_ledger, "CATCH_UP_S", 1)
     (mu, loi), office = await county.villages("mu", "loi"), county.office
-    words = await asyncio.to_thread(tell_words, mu.sessions.folder, PASSPHRASE)
+    words = await asyncio.to_thread(show_recovery_words, mu.sessions.folder, PASSPHRASE)
     sheet, stolen = await prescribed(mu, (await enrolled(mu)).patient), mu.ledger
     first = await mu.prescriptions.give(sheet.code, 9, because="x")
     await first.receipt.final(timeout=30)

@@ -15,7 +15,7 @@ from p2pmed.errors import Conflict
 from p2pmed.mesh.places import listed
 from p2pmed.mesh.successors import succession_refs
 from p2pmed.node.admin import own_ledger
-from p2pmed.node.home.recovery_words import spell_words, tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words, spell_words
 from p2pmed.node.home.setup import self_enrol
 from p2pmed.replica.county_sync.copies import copy_client
 from p2pmed.testing import until
@@ -53,9 +53,11 @@ async def test_one_act_revokes_both_and_its_kit_asks_for_the_words(county, lapto
 
         assert 'action="/lost-words"' in await (await browser.get(first_run.address)).text()
         assert "not valid" in await typed("not the words")
-        assert "another computer" in await typed(tell_words(county.sessions.folder, WORDS))
+        assert "another computer" in await typed(show_recovery_words(county.sessions.folder, WORDS))
         # as the paper of a replacement that the county never heard of
-        included = f"{spell_words(bytes(range(32)))}-{tell_words(old.sessions.folder, NURSE)}"
+        included = (
+            f"{spell_words(bytes(range(32)))}-{show_recovery_words(old.sessions.folder, NURSE)}"
+        )
         assert "write down these words" in await typed(included)
     async with open_node(run.home, passphrase=NURSE, network=False) as node:
         await node.sessions.unlock(NURSE)
@@ -97,7 +99,7 @@ async def test_a_replacement_has_the_lost_log_before_it_hears_that_it_succeeds(
     await old.visits.record(patient, upper="128", lower="82", diagnoses=["Malaria"])
     sent = (await old.referrals.send(patient, place, reason="A knee")).receipt
     await sent.anchored(timeout=30)
-    words = tell_words(old.sessions.folder, NURSE)
+    words = show_recovery_words(old.sessions.folder, NURSE)
     old.inner.shell.set_online(False)
     [slip] = (await county.kits.replace_laptop("Mu", tmp_path / "drive", CLERK)).slips
 

@@ -13,7 +13,7 @@ import p2pmed
 from p2pmed.app.updates import release_archive, service, update_slots
 from p2pmed.app.updates.release_archive import pack, packed_release, read_packed, unpack
 from p2pmed.app.updates.service import PACKAGES, RELEASE
-from p2pmed.app.updates.update_slots import keep_telling, take_update_slot
+from p2pmed.app.updates.update_slots import keep_announcing, take_update_slot
 from p2pmed.errors import Conflict, CredentialError, DecodeError, NotFound
 from p2pmed.identity.release import Release, ReleaseSigned, sign_release
 from p2pmed.mesh.programs import ProgramRelease, turn_of, version_of
@@ -186,7 +186,7 @@ async def test_seats_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> Non
     async with local_network("clinic", "clinic", "clinic") as network, AsyncExitStack() as stack:
 
         def started(node: Node) -> None:
-            telling = asyncio.ensure_future(keep_telling(node))
+            telling = asyncio.ensure_future(keep_announcing(node))
             stack.callback(telling.cancel)
 
         first, second, _ = network.nodes

@@ -290,7 +290,7 @@ async def test_a_home_whose_step_was_cut_off_before_its_last_write_is_not_restor
 def test_a_mark_in_another_file_tells_of_a_copy():
     mark = Mark(1, b"file", b"time", False)
     found = [Traces({1: Mark(1, file, b"later", False)}, False) for file in (b"file", b"other")]
-    assert [each.tell_of_copy(mark, 1) for each in found] == [False, True]
+    assert [each.report_copy(mark, 1) for each in found] == [False, True]
 
 
 def test_no_folder_is_left_where_permissions_are_not_kept(tmp_path, monkeypatch):

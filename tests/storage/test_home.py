@@ -400,7 +400,7 @@ async def test_counters_that_differ_by_one_are_noticed_without_the_marks(
     home_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     """The marks notice most copies first, which would hide a fault in comparing the counters."""
-    monkeypatch.setattr(mark.Traces, "tell_of_copy", lambda *_: False)
+    monkeypatch.setattr(mark.Traces, "report_copy", lambda *_: False)
     await run(home_path)
     shutil.copy(home_path / name, older := home_path.with_name("older"))
     await run_and_crash(home_path)  # counts once, where an orderly run counts twice

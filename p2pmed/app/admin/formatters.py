@@ -63,12 +63,12 @@ def written_file(answer: Mapping[str, Any]) -> list[str]:
 
 def _other_patients(patients: Sequence[str]) -> list[str]:
     named = [each[:8] for each in patients[:NAMED_MAX]] + ["…"] * (len(patients) > NAMED_MAX)
-    told = say_check(
+    result = say_check(
         "CHECK: filed under other patients than the one you named: {0}. If one is the same "
         "person, link the two",
         join_sentences(", ", named),
     )
-    return [told] if patients else []
+    return [result] if patients else []
 
 
 def _warned(count: int) -> list[str]:

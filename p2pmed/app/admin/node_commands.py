@@ -158,14 +158,14 @@ class Itself:
         receipt = self._node.receipt(entry_id)
         entry = self._node.find(receipt.id)
         assert entry is not None
-        envelope, body, told = entry.envelope, self._node.body(entry), outcome(receipt)
+        envelope, body, reported = entry.envelope, self._node.body(entry), outcome(receipt)
         here = receipt.verdict_here
         is_passed = here.applied or here.code == Rejection.CARRIED
         by_county = self._node.desk.county_verdict(entry, here) if is_passed else None
         if (judged := self._judged_with_anchor(entry)) and judged.code != Rejection.CARRIED:
             by_county = judged
         if is_passed and (refused := by_county or Prover(self._node).refusal(entry)):
-            told |= {
+            reported |= {
                 "verdict": refused.code,
                 "contradicts": refused.other.hex() or None,
                 "meaning": self._node.meaning(refused.code),
@@ -174,8 +174,8 @@ class Itself:
                 "do": remedy(self._node, entry, refused.code),
             }
         elif judged:
-            told["meaning"] = say("The county has judged it, and did not refuse it.")
-        told |= {
+            reported["meaning"] = say("The county has judged it, and did not refuse it.")
+        reported |= {
             "kind": envelope.kind,
             "author": entry.author.hex(),
             "seq": entry.seq,
@@ -186,7 +186,7 @@ class Itself:
             "bytes": len(entry.raw),
             "names": [name for each in self._node.applications for name in each.names_in(body)],
         }
-        return TransactionShown(told)
+        return TransactionShown(reported)
 
     def _judged_with_anchor(self, entry: Entry) -> Verdict | None:
         """At a county, its refusal of a village's spend, or ``carried`` if it has taken that.

@@ -208,9 +208,11 @@ class Nearby:
 
 def _described(peer: Neighbour, view: Any) -> dict[str, Any]:
     """One connected peer; ``view`` is what gossip knows of it."""
-    told = asdict(peer)
+    reported = asdict(peer)
     return {
-        name: told[name] for name in told if name not in ("up_ms", "equal", "sent", "received")
+        name: reported[name]
+        for name in reported
+        if name not in ("up_ms", "equal", "sent", "received")
     } | {
         "short": short_id(peer.device),
         "name": peer.name or None,

@@ -30,7 +30,7 @@ from p2pmed.node.home.config import read_config
 from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.last_backup import backed_up, with_machine
-from p2pmed.node.home.recovery_words import were_told
+from p2pmed.node.home.recovery_words import were_words_shown
 from p2pmed.node.home.setup import read_chain
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.anchors.rounds import county_alarms
@@ -110,7 +110,7 @@ def status_at_rest(folder: Path) -> dict[str, Any]:
             "unanchored_ms": None,
             "discrepancies": len(disputes),
             "evidence": kept_evidence(disk),
-            "recoverable": were_told(folder, device),
+            "recoverable": were_words_shown(folder, device),
             "backed_up": backed_up(folder),
             "session": dict(_NO_SESSION),
         }

@@ -71,7 +71,7 @@ from p2pmed.node.home.enrolled_people import FILE as ENROLLED
 from p2pmed.node.home.enrolled_people import begin_enrolled
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.last_backup import MADE
-from p2pmed.node.home.recovery_words import TOLD
+from p2pmed.node.home.recovery_words import SHOWN_MARK
 from p2pmed.node.home.restore_gap import lost_since, mark_lost_since, time_in
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, every_staff, pack_staff, unpack_staff
@@ -128,7 +128,7 @@ UPDATED: Final = "updated"
 REQUEST: Final = "request.txt"
 SOMETIMES: Final = (
     ENVELOPE,
-    TOLD,
+    SHOWN_MARK,
     RETIRED_FILE,
     REQUEST,
     "issuing",  # these four are those of app/provisioning/laptops and node/joining

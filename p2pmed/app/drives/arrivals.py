@@ -110,24 +110,28 @@ class Arrival:
                 node, self.file, self.visitor.note if self.visitor else None
             )
             self._is_partial, self._part = part is not None, part
-            told = await import_bundle(
+            reported = await import_bundle(
                 node, self.file, only=lambda frame: self._wants(frame, part), report=report
             )
-            self.entries_new += told["entries_new"]
-            self.is_needed = not told["waiting_kept"]
+            self.entries_new += reported["entries_new"]
+            self.is_needed = not reported["waiting_kept"]
             if part is not None:
                 copies = node.desk.logs.copies.log_key
                 before = copies.next_seq
                 await part.finish()
                 self.entries_new += copies.next_seq - before
-            if told["complete"] and not self._has_note:
+            if reported["complete"] and not self._has_note:
                 has_parts = await in_thread(self.file.with_suffix(parts.SUFFIX).is_file)
-                author = bytes.fromhex(told["author"])
+                author = bytes.fromhex(reported["author"])
                 self.visitor = notes.assumed(node, author, self.spans, has_parts=has_parts)
             self.questions = await read_questions(node, self.file)
-            left_out = told["refusals"] or told["halted"] or (told["waiting"] and not self.more)
+            left_out = (
+                reported["refusals"]
+                or reported["halted"]
+                or (reported["waiting"] and not self.more)
+            )
             is_note_damaged = self._has_note and self.visitor is None
-            self.is_whole = told["complete"] and not left_out and not is_note_damaged
+            self.is_whole = reported["complete"] and not left_out and not is_note_damaged
 
     async def take_late_files(self) -> None:
         """Import the attachments whose entries came after them, as copies or in another bundle."""

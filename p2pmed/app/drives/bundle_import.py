@@ -21,7 +21,7 @@ Failure table: a bad entry costs the rest of its log in this file, a bad block t
 ledger, a bad founding that ledger, a bad state only itself; all else is taken, and what was refused
 is told.
 
-Memory: one frame, one batch, what waits, and at most ``TOLD_MAX`` refusals.
+Memory: one frame, one batch, what waits, and at most ``REPORTED_MAX`` refusals.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ from p2pmed.wire import codec
 
 PASSES_MAX: Final = 8
 """Readings of one file; each must have brought something new to be followed by another."""
-TOLD_MAX: Final = 100
+REPORTED_MAX: Final = 100
 """Refusals and gaps named one by one; beyond it they are counted."""
 UNPROVEN_MAX: Final = 1_024
 UNPROVEN_BYTES_MAX: Final = 16 * 1024 * 1024
@@ -316,12 +316,12 @@ class _Importer:
 
     def _wait_for(self, name: str, what: str, count: int, next_seq: int | None = None) -> None:
         self.seen.waiting += count
-        if len(self.seen.gaps) < TOLD_MAX:
+        if len(self.seen.gaps) < REPORTED_MAX:
             self.seen.gaps.setdefault(name, {"of": name, "lacks": what, "from": next_seq})
 
     def _refuse(self, refusal: dict[str, Any]) -> None:
         self.seen.refusals += 1
-        if len(self.seen.refused) < TOLD_MAX:
+        if len(self.seen.refused) < REPORTED_MAX:
             self.seen.refused.append(refusal)
 
     # --- ledgers ----------------------------------------------------------------------------
@@ -376,7 +376,7 @@ class _Importer:
 
     def _stop(self, ledger: bytes, height: int, reason: str) -> None:
         self._refuse({"ledger": ledger.hex(), "height": height, "reason": reason})
-        if len(self.seen.stopped) < TOLD_MAX:
+        if len(self.seen.stopped) < REPORTED_MAX:
             self.seen.stopped[ledger] = None
         self._blocks = []
 

@@ -113,8 +113,8 @@ async def _write(
     carried = due.within(_room_for_files(room, note, visitors))
     size = found.size + sum(carried.values())
 
-    def written(told: dict[str, Any]) -> None:
-        report(told | {"of": max(size, told["done"])})
+    def written(result: dict[str, Any]) -> None:
+        report(result | {"of": max(size, result["done"])})
 
     contents = _contents(node, wants, found)
     await export_bundle(node, own, files=carried.items(), force=True, report=written, **contents)

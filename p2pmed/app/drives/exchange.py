@@ -24,7 +24,7 @@ from p2pmed.app.drives.refusals import leave_refusals, take_refusal
 from p2pmed.app.health.reports import report_health
 from p2pmed.identity.keys import short_id
 from p2pmed.mesh.county import anchored_height
-from p2pmed.node.status.progress import Report, silent, tell
+from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
 from p2pmed.replica.events import FromDrive
 from p2pmed.sentences import join_sentences, say, say_check
@@ -103,7 +103,7 @@ async def take_in(node: FilesOperatorPort, folder: Path, report: Report = silent
     for _ in arrivals:
         before = sum(each.entries_new for each in arrivals)
         for each in due:
-            await each.take(lambda told: tell(report, told))
+            await each.take(lambda reported: report_figures(report, reported))
         brought = sum(each.entries_new for each in arrivals) > before
         due = [each for each in due if each.skipped and brought]  # one may continue another
     return arrivals
@@ -134,7 +134,7 @@ async def write_out(
     )
     await node.inner.ask(lambda request: FromDrive(request, note))
     await leave_refusals(node, arrivals)
-    left = await leave(node, own, arrivals, lambda told: tell(report, told))
+    left = await leave(node, own, arrivals, lambda reported: report_figures(report, reported))
     await leave_file_lists(node, arrivals)
     return left
 

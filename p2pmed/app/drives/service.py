@@ -18,7 +18,7 @@ from p2pmed.app.health.reports import report_health
 from p2pmed.errors import ConfigError
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.roles import ADMINISTRATOR
-from p2pmed.node.status.progress import Report, silent, tell
+from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.storage.named_files import local_path
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ class Bundles:
             force=force,
             files=lacking_files(node, known) if attachments else (),
             snapshot=snapshot,
-            report=lambda told: tell(report, told),
+            report=lambda reported: report_figures(report, reported),
         )
         return BundleWritten(written)
 
@@ -97,12 +97,14 @@ class Bundles:
     ) -> BundleImported:
         """Import a bundle; what is new is passed on to the peers."""
         home = await home_for(self._node, file)
-        told = await import_bundle(home, file, report=lambda told: tell(report, told))
-        if not told["complete"] and await in_thread(is_parcel, file):
+        reported = await import_bundle(
+            home, file, report=lambda reported: report_figures(report, reported)
+        )
+        if not reported["complete"] and await in_thread(is_parcel, file):
             raise ConfigError("this file is a parcel", hint="use `p2pmed courier take`")
         await note_county_blocks(home)
-        left_out = told["refusals"] or told["waiting"] or told["halted"]
-        return BundleImported(told, whole=told["complete"] and not left_out)
+        left_out = reported["refusals"] or reported["waiting"] or reported["halted"]
+        return BundleImported(reported, whole=reported["complete"] and not left_out)
 
     @act(ADMINISTRATOR, example="--json > county-has.json", words=formatters.held)
     def have(self) -> Holdings:

@@ -116,5 +116,5 @@ class AttachmentImport:
         file, self._open = self._seen, False
         if file not in self._engine.held:  # a peer may have been quicker
             await in_thread(self._shelf.finish, file)
-            self._node.desk.tell_files(Added(file, size))
+            self._node.desk.announce_files(Added(file, size))
             self.new += 1

@@ -148,7 +148,7 @@ def judge_place(
     devices = sorted(
         devices, key=lambda each: (each.revoked, each.is_put_out, each.name, each.device)
     )
-    name, devices = devices[0].name if devices else "", _told_apart(devices)
+    name, devices = devices[0].name if devices else "", _distinguished(devices)
     rows = [_device_row(each, now_ms) for each in devices]
     working = _working(devices, rows)
     news_ms = max((row.news_ms or 0 for _, row in working), default=0)
@@ -185,7 +185,7 @@ def _working(
     ]
 
 
-def _told_apart(devices: Sequence[Observed]) -> list[Observed]:
+def _distinguished(devices: Sequence[Observed]) -> list[Observed]:
     """Working devices of one name get the letters that their backup files have."""
     names = Counter(each.name for each in devices if not each.revoked)
     return [

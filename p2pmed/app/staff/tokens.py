@@ -225,7 +225,7 @@ class Tokens:
             row = self._within(asking, row, kept)
         self._keep([*kept, row])
         staff_of(self._node.sessions).note(SecurityEvent.TOKEN_MADE, name)
-        return MadeToken(token=_told(row), secret=secret)
+        return MadeToken(token=_token_of(row), secret=secret)
 
     def _within(self, asking: Token, row: _Kept, kept: Sequence[_Kept]) -> _Kept:
         """``row`` as a program may make it: it ends no later. Raises ``Denied`` if it is wider."""
@@ -247,7 +247,7 @@ class Tokens:
     def list(self) -> AllTokens:
         """Programs that may use this node."""
         kept = self._kept()
-        return AllTokens(tuple(_told(row, ended=not self._holds(row, kept)) for row in kept))
+        return AllTokens(tuple(_token_of(row, ended=not self._holds(row, kept)) for row in kept))
 
     @act(ADMINISTRATOR, example="'lab program'", does="Stop")
     def revoke(self, name: Annotated[str, Says(help="the program's")]) -> AllTokens:
@@ -346,7 +346,7 @@ class Tokens:
             return lent if holds and _is_staff(self._home, lent.person.hex()) else None
         kept = self._kept()
         row = next((each for each in kept if secrets.compare_digest(each.digest, digest)), None)
-        return _told(row) if row and self._holds(row, kept) else None
+        return _token_of(row) if row and self._holds(row, kept) else None
 
     def _holds(self, row: _Kept, kept: Sequence[_Kept]) -> bool:
         return _is_valid(self._home, row, kept, self._node.desk.clock.wall_ms())
@@ -435,7 +435,7 @@ def _is_staff(home: Path, person: str) -> bool:
 def valid_tokens(home: Path, now_ms: int) -> list[Token]:
     """The tokens of a stopped home that are valid at ``now_ms``. Raises ``StorageError``."""
     kept = _kept_at(home)
-    return [_told(row) for row in kept if _is_valid(home, row, kept, now_ms)]
+    return [_token_of(row) for row in kept if _is_valid(home, row, kept, now_ms)]
 
 
 def is_for_gateways(token: Token) -> bool:
@@ -459,7 +459,7 @@ def collecting_ended() -> Iterator[list[Token]]:
 
 def _report(rows: Iterable[_Kept]) -> None:
     if (ended := current_request().ended_tokens) is not None:
-        ended.extend(map(_told, rows))
+        ended.extend(map(_token_of, rows))
 
 
 def ended_with(home: Path, person: bytes) -> list[bytes]:
@@ -505,7 +505,7 @@ def _is_pattern(name: str) -> bool:
     return any(each in name for each in "*?[")
 
 
-def _told(row: _Kept, *, ended: bool = False) -> Token:
+def _token_of(row: _Kept, *, ended: bool = False) -> Token:
     return Token(
         id=row.digest,
         maker=row.maker,

@@ -151,9 +151,11 @@ class Installation(Value):
         """Ask a version what it can read. Raises ``ConfigError`` if it does not run."""
         said = _run([str(self.program(version)), "update", "formats", "--json"], s_max=ASK_S_MAX)
         try:
-            told: dict[str, Any] = json.loads(said)
+            result: dict[str, Any] = json.loads(said)
             return Knows(
-                version=str(told["version"]), home=int(told["home"]), rules=tuple(told["rules"])
+                version=str(result["version"]),
+                home=int(result["home"]),
+                rules=tuple(result["rules"]),
             )
         except ValueError, KeyError, TypeError:
             raise ConfigError(

@@ -88,10 +88,10 @@ def run_trial(home: Path, program: Path, words: Sequence[str], passphrase: str) 
     tried = read_trial(home)
     assert tried is not None
     child = start([str(program), "run", *words, *PASSPHRASE_ON_INPUT], given=passphrase)
-    told: list[int] = []
+    reported: list[int] = []
 
     def forward(number: int, frame: FrameType | None) -> None:
-        told.append(number)
+        reported.append(number)
         pass_on(child, number)
 
     before = {number: signal.signal(number, forward) for number in STOPS}
@@ -99,7 +99,7 @@ def run_trial(home: Path, program: Path, words: Sequence[str], passphrase: str) 
         end = time.monotonic() + TRIAL_S_MAX
         while child.poll() is None and read_trial(home) == tried and time.monotonic() < end:
             time.sleep(POLL_S)
-        if told or read_trial(home) != tried:
+        if reported or read_trial(home) != tried:
             return child.wait()
         child.kill()
         child.wait()

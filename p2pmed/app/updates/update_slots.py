@@ -91,7 +91,7 @@ async def _ask(node: Writing, epoch: int, patience_s: float) -> str:
     return place.verdict.code
 
 
-async def keep_telling(node: NodePort) -> None:
+async def keep_announcing(node: NodePort) -> None:
     """Tell the others which version runs here, if it is news; until the node closes.
 
     Once under each edition of the ledger's rules: an older one may not know what is told. A turn

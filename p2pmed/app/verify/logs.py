@@ -81,9 +81,9 @@ class _LogAudit:
         self._check_index(Space.SUBJECT, self._subjects, self._check_subject_row)
         self._forks()
         if self._awaited:
-            self._tell_awaited()
+            self._announce_awaited()
 
-    def _tell_awaited(self) -> None:
+    def _announce_awaited(self) -> None:
         """A home that knows no other device took no snapshot: only damage leaves it such stubs."""
         count = self._awaited
         if len({log.key.author for log in self._logs.values()}) == 1:

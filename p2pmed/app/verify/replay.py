@@ -258,7 +258,7 @@ class _Replay:
             self._compare_space(space)
 
     def _compare_space(self, space: Space) -> None:
-        told = 0
+        reported = 0
         mine, theirs = self.disk.rows(space, self._ledger.id), self._stored(space)
         here, there = next(theirs, None), next(mine, None)
         while here is not None or there is not None:
@@ -275,12 +275,12 @@ class _Replay:
             else:
                 key, what = here[0], "the blocks give another value"
                 here, there = next(theirs, None), next(mine, None)
-            told += 1
-            if told <= DIFFERENCES_MAX:
+            reported += 1
+            if reported <= DIFFERENCES_MAX:
                 self._findings.add(place_name(space, key), what, at=(space, key))
-        if told > DIFFERENCES_MAX:
+        if reported > DIFFERENCES_MAX:
             self._findings.add(
-                f"{space.name} of {self._name}", f"{counted_noun(told, 'row')} differ in all"
+                f"{space.name} of {self._name}", f"{counted_noun(reported, 'row')} differ in all"
             )
 
     def _stored(self, space: Space) -> Iterator[Row]:

@@ -118,8 +118,8 @@ async def _call_operation(node: Node, request: web.Request, once: Idempotent) ->
 
 def _refusal(answer: dict[str, Any]) -> web.Response:
     """For a caller who has waited for a transaction to be final, as ``Receipt.final`` raises."""
-    told = {name: answer[name] for name in ("id", "verdict")}
-    return problem(409, answer["meaning"] or answer["verdict"], code="refused", **told)
+    result = {name: answer[name] for name in ("id", "verdict")}
+    return problem(409, answer["meaning"] or answer["verdict"], code="refused", **result)
 
 
 def _refuse_unknown(operation: DeclaredOperation, values: dict[str, Any]) -> None:
@@ -197,9 +197,9 @@ def _cursor(node: Node, request: web.Request) -> bytes | None:
 
 def _event(happening: Happening) -> bytes:
     entry = happening.entry
-    told: dict[str, Any] = {"what": happening.what, "text": happening.text}
+    result: dict[str, Any] = {"what": happening.what, "text": happening.text}
     if entry is not None:
-        told |= {
+        result |= {
             "id": entry.id.hex(),
             "kind": entry.kind,
             "author": entry.author.hex(),
@@ -208,4 +208,4 @@ def _event(happening: Happening) -> bytes:
         }
     name = event_id(happening.cursor)
     head = f"id: {name}\n" if name else ""
-    return f"{head}event: {happening.what}\ndata: {json.dumps(told)}\n\n".encode()
+    return f"{head}event: {happening.what}\ndata: {json.dumps(result)}\n\n".encode()

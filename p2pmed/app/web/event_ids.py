@@ -39,8 +39,8 @@ def read_event_id(text: str, logs: Iterable[bytes]) -> bytes:
     for log_key in logs:
         names.setdefault(_short(log_key), []).append(log_key)
     try:
-        told = codec.convert(cbor.decode(urlsafe_b64decode(text)), list[tuple[Name, Count]])
-        rows = [(log_key, seq) for name, seq in told for (log_key,) in [names[name]]]
+        result = codec.convert(cbor.decode(urlsafe_b64decode(text)), list[tuple[Name, Count]])
+        rows = [(log_key, seq) for name, seq in result for (log_key,) in [names[name]]]
     except ValueError, KeyError, DecodeError:
         raise Invalid("Last-Event-ID: no id of an event of this node") from None
     return cbor.encode([[log_key, seq] for log_key, seq in rows])

@@ -57,5 +57,7 @@ def _refusal(error: P2pmedError) -> web.Response:
     return _line({"error": str(error), "hint": error.hint, **error.values()})
 
 
-def _line(told: dict[str, Any]) -> web.Response:
-    return web.Response(body=json.dumps(told).encode() + b"\n", content_type="application/x-ndjson")
+def _line(result: dict[str, Any]) -> web.Response:
+    return web.Response(
+        body=json.dumps(result).encode() + b"\n", content_type="application/x-ndjson"
+    )

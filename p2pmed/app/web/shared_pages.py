@@ -79,7 +79,7 @@ class SharedPages(Value, kw_only=True):
     """The day on which that certificate ends, or has ended."""
 
 
-def told(answer: Mapping[str, Any]) -> list[str]:
+def answer_lines(answer: Mapping[str, Any]) -> list[str]:
     """The answer as lines for people."""
     if not answer["addresses"]:
         return [
@@ -121,7 +121,7 @@ class Pages:
         self.server: Serve | None = None
         """Set by a running web server: listens as it is told, or raises ``ConfigError``."""
 
-    @act(CARE | ADMINISTRATOR, words=told, does="Start")
+    @act(CARE | ADMINISTRATOR, words=answer_lines, does="Start")
     async def share(
         self,
         *,
@@ -159,7 +159,7 @@ class Pages:
                 raise
         return self.show()
 
-    @act(ADMINISTRATOR, example="fullchain.pem --key privkey.pem", words=told, does="Save")
+    @act(ADMINISTRATOR, example="fullchain.pem --key privkey.pem", words=answer_lines, does="Save")
     async def certificate(
         self,
         file: Annotated[
@@ -189,7 +189,7 @@ class Pages:
             await self.server(shared)
         return self.show()
 
-    @act(ANYBODY, words=told)
+    @act(ANYBODY, words=answer_lines)
     def show(self) -> SharedPages:
         """Show the address that phones and tablets open, and its security code."""
         shared = self.shared()
@@ -207,7 +207,7 @@ class Pages:
             own_until=str(utc_at(kept.until_ms).date()) if kept else "",
         )
 
-    @act(ADMINISTRATOR, words=told, does="Stop")
+    @act(ADMINISTRATOR, words=answer_lines, does="Stop")
     async def stop(
         self,
         *,

@@ -63,17 +63,17 @@ class Kept[T: Lasting]:
                 found[name] = msgspec.msgpack.decode(raw, type=self._shape)
             except Denied, DecodeError, msgspec.DecodeError:  # of another device, or program
                 continue
-        for name, told in found.items():
-            if told.reader in former:
-                found[name] = replace(told, reader=former[told.reader])
-        over = [name for name, told in found.items() if not self._tokens.holds(told.reader)]
+        for name, result in found.items():
+            if result.reader in former:
+                found[name] = replace(result, reader=former[result.reader])
+        over = [name for name, result in found.items() if not self._tokens.holds(result.reader)]
         await self.drop(over)
-        return {name: told for name, told in found.items() if name not in over}
+        return {name: result for name, result in found.items() if name not in over}
 
-    async def keep(self, name: str, told: T) -> None:
+    async def keep(self, name: str, result: T) -> None:
         """Durable on return."""
         nonce = self._desk.entropy.token(NONCE_BYTES)
-        sealed = seal(self._key, nonce, msgspec.msgpack.encode(told), name.encode())
+        sealed = seal(self._key, nonce, msgspec.msgpack.encode(result), name.encode())
         row = (self._kind, name, nonce + sealed)
         await self._desk.library.write(
             lambda rows: _made(rows).execute(

@@ -92,14 +92,14 @@ async def write_year(
         visit = "" if step.operation == "visits.record" else progress.visit
         _keep(home, replace(progress, done=done, visit=visit))
         try:
-            told = await clinic(
+            result = await clinic(
                 step.operation, **step.values_for(progress.patients, progress.visit)
             )
         except P2pmedError:  # stopped while locked: the step is still to do
             _keep(home, replace(progress, done=done - 1))
             return
         if step.operation == "visits.record":
-            _keep(home, progress := replace(progress, done=done, visit=told.get("encounter", "")))
+            _keep(home, progress := replace(progress, done=done, visit=result.get("encounter", "")))
     if is_stopping():
         return
     (home / FILE).unlink()

@@ -50,7 +50,7 @@ async def open_clinic(ask: Ask, village: Village) -> list[str]:
     return people
 
 
-async def play_morning(ask: Ask, village: Village, tell: Callable[[str], None]) -> None:
+async def play_morning(ask: Ask, village: Village, notify: Callable[[str], None]) -> None:
     """The gate stops amoxicillin for the first who waits, and lets another antibiotic pass."""
     patient, *_ = await open_clinic(ask, village)
     line = village.medicines.stopped
@@ -59,11 +59,11 @@ async def play_morning(ask: Ask, village: Village, tell: Callable[[str], None]) 
         raise ConfigError(
             "the gate let amoxicillin pass an allergy to penicillin: that is a defect"
         )
-    tell(f"the gate stops amoxicillin: {' '.join(visit['held_because'][line])}")
+    notify(f"the gate stops amoxicillin: {' '.join(visit['held_because'][line])}")
     name = village.medicines.instead
     given = await ask("medicines.give", patient=patient, medicine=name, dose="1", times=1, days=3)
     [row] = (await ask("medicines.list", text=name))["medicines"]
-    tell(
+    notify(
         f"azithromycin is given instead: {given['check']['quantity']}, and {row['stock']} are left"
     )
     await ask("medicines.book")

@@ -27,7 +27,7 @@ def _offices(story: Story, village: Village) -> nullcontext[Offices]:
 
 async def stay(story: Story, village: Village, *, until_interrupted: bool) -> None:
     """Run the nodes again, and give the nurse's clinic a made-up year behind its pages."""
-    actors, clinic, tell = story.actors.values(), story["clinic-a"], partial(print, flush=True)
+    actors, clinic, notify = story.actors.values(), story["clinic-a"], partial(print, flush=True)
     try:
         await clinic.start()  # alone, so that the first page waits for no other node
         if until_interrupted:
@@ -40,13 +40,13 @@ async def stay(story: Story, village: Village, *, until_interrupted: bool) -> No
         }
         if until_interrupted:
             story.screen.invite_others(pages)
-        tell("A made-up year is being written at clinic-a.")
+        notify("A made-up year is being written at clinic-a.")
         await register(clinic.ask, clinic.home, village, len(ROLES))
         offices = partial(_offices, story, village) if "county" in story.actors else None
         await write_year(
-            clinic.ask, clinic.home, lambda what, _: tell(f"Left out: {what}"), offices
+            clinic.ask, clinic.home, lambda what, _: notify(f"Left out: {what}"), offices
         )
-        tell("The year is complete.")
+        notify("The year is complete.")
         if until_interrupted:
             await asyncio.Event().wait()
     except asyncio.CancelledError:

@@ -89,7 +89,7 @@ class Greeting:
         self._outbox, self._rng = outbox, rng
         self._answers: dict[int, tuple[int, int]] = {}
         """Seat to its proven current view, and the highest view in which it says it voted."""
-        self._told: Decided | None = None
+        self._announced_decision: Decided | None = None
         """The highest block that an answer named."""
         self._limit = Limit(ASK_MS)
         self._adopts = resumed or self._validator_count == self._quorum
@@ -135,8 +135,10 @@ class Greeting:
                 self._ballots.adopt(vote)
         proven = max((certificate.view + 1 for certificate in answer.admits), default=1)
         self._answers[validator_index] = (proven, answer.voted)
-        known = () if self._told is None else (self._told,)
-        self._told = max((*known, *answer.head), key=lambda head: head.header.height, default=None)
+        known = () if self._announced_decision is None else (self._announced_decision,)
+        self._announced_decision = max(
+            (*known, *answer.head), key=lambda head: head.header.height, default=None
+        )
         if len(self._answers) >= self.needed:
             self._finish()
         return True
@@ -149,7 +151,7 @@ class Greeting:
         self.phase = phase
         self._ballots.muted = True
         self._answers.clear()
-        self._told = None
+        self._announced_decision = None
         self._round = self._rng.randint(1, ROUND_MAX)
 
     def _finish(self) -> None:
@@ -157,8 +159,8 @@ class Greeting:
             current = max(self._ballots.view, *(proven for proven, _ in self._answers.values()))
             voted = max(voted for _, voted in self._answers.values())
             bound = max(current, min(voted, current + SKIP_MAX)) + 1 + SKIP_MAX
-            self._journal.abstain(bound, self._told)
-            self._live.told = self._told
+            self._journal.abstain(bound, self._announced_decision)
+            self._live.told = self._announced_decision
             self._ballots.abstain(bound)
             self._outbox.put(Recovered())
         self.phase = Phase.VOTING

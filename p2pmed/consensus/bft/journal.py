@@ -78,12 +78,13 @@ class Journal:
         view = block.header.view
         self._put(_key(_BLOCK, view, digest), view, codec.encode(block))
 
-    def abstain(self, view: int, told: Decided | None) -> None:
+    def abstain(self, view: int, announced: Decided | None) -> None:
         """R12: this home forgot votes; it says nothing in views up to ``view``.
 
-        ``told`` is the highest block that others named: one of those votes may have been for it.
+        ``announced`` is the highest block that others named: one of those votes may have been for
+        it.
         """
-        value = b"" if told is None else encode_message(told)
+        value = b"" if announced is None else encode_message(announced)
         self._put(_key(_ABSTAIN, view, b""), view, value)
         self._urgent = True
 
@@ -141,7 +142,7 @@ class Journal:
                     into.certificates.append(codec.decode(value, Certificate))
                 case b"a":
                     into.abstain_until = int.from_bytes(key[1:_HEAD_BYTES], "big")
-                    into.told = _told(decode_message(value)) if value else None
+                    into.told = _decision_of(decode_message(value)) if value else None
                 case _:
                     block = codec.decode(value, Block, limit=FRAME_BYTES_MAX)
                     into.blocks.append((key[_HEAD_BYTES:], block))
@@ -156,7 +157,7 @@ class Journal:
             self._waiting[key] = value
 
 
-def _told(message: Message) -> Decided:
+def _decision_of(message: Message) -> Decided:
     if not isinstance(message, Decided):
         raise DecodeError("a bound with something else than a block's proof")
     return message

@@ -66,11 +66,13 @@ class PeerTable:
         """Whether the peer was heard lately."""
         return address in self._peers and self._peers[address].silent_ticks < SILENT_TICKS
 
-    def told_leader(self, members: Iterable[int], epoch: int) -> int | None:
+    def reported_leader(self, members: Iterable[int], epoch: int) -> int | None:
         """The leader that most of these peers name, of those that are active in ``epoch``."""
         beats = (self._peers[each].heartbeat for each in members if self.is_active(each))
-        told = (e.leader for e in beats if isinstance(e, IndexedHeartbeat) and e.epoch == epoch)
-        named = [each for each in told if each is not None]
+        announced = (
+            e.leader for e in beats if isinstance(e, IndexedHeartbeat) and e.epoch == epoch
+        )
+        named = [each for each in announced if each is not None]
         return max(named, key=named.count, default=None)
 
     def progress(self, address: int, *, is_learner: bool) -> Progress:

@@ -397,7 +397,7 @@ class RaftEngine:
         decided = self._decide() if finality.signatures else []
         if leading is not None:
             if decided:
-                leading.tell_decided()
+                leading.announce_decided()
                 leading.eager = True
             leading.settle()
         if decided:
@@ -426,7 +426,7 @@ class RaftEngine:
         answer, following.answer = following.answer, None
         heartbeat, following.answers_heartbeat = following.answers_heartbeat, False
         if fresh and self._leadership is not None:
-            self._leadership.tell_attested(fresh)
+            self._leadership.announce_attested(fresh)
         if r.leader is None or r.leader == r.seat:
             return
         if answer is None:
@@ -442,5 +442,5 @@ class RaftEngine:
             decided=self._finality.height,
             attests=attests,
         )
-        tell = r.promise if r.desk.ballot_waits else r.send
-        tell(r.leader, message)
+        notify = r.promise if r.desk.ballot_waits else r.send
+        notify(r.leader, message)

@@ -30,7 +30,7 @@ class HandOver:
         self.target: int | None = None
         """Seat that shall lead next; nothing is proposed meanwhile."""
         self._until: Instant | None = None
-        self._told = False
+        self._announced = False
         self._stuck_at: Instant | None = None
 
     @property
@@ -58,16 +58,16 @@ class HandOver:
             validator_index = -max(near)[1] if near else None
         if validator_index is None or validator_index not in self._progress:
             return
-        self.target, self._told = validator_index, False
+        self.target, self._announced = validator_index, False
         self._until = Instant(r.now + ELECTION_BEATS_MIN * HEARTBEAT_MS)
 
     def settle(self) -> None:
         """Tell the target once it has everything."""
         r = self._replica
-        if self.target is None or self._told:
+        if self.target is None or self._announced:
             return
         if self._progress[self.target].match == r.log.last_index:
-            self._told = True
+            self._announced = True
             r.send(self.target, TimeoutNow(mesh=r.mesh, term=r.term))
 
     def give_up(self) -> bool:

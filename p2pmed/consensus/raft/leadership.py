@@ -145,7 +145,7 @@ class Leadership:
             progress.confirmed(message.match)
         r.finality.count(r.log, validator_index, message.attests)
 
-    def tell_attested(self, fresh: Sequence[Attestation]) -> None:
+    def announce_attested(self, fresh: Sequence[Attestation]) -> None:
         """Where two are a quorum, let the author of an offered block make its certificate."""
         r, attest = self._replica, fresh[-1]
         slot = r.log.at_height(attest.height)
@@ -157,18 +157,20 @@ class Leadership:
                 self._attested[validator_index] = attest.height
                 r.send(validator_index, Attest(mesh=r.mesh, attests=(attest,)))
 
-    def tell_decided(self) -> None:
+    def announce_decided(self) -> None:
         """Send the tip's certificate to all, but for a follower that has made its own."""
         r = self._replica
         known = certificate_message(r)
         if known is None:
             return
         signers = known.certificate.signers
-        told = [s for s in r.peers if self._attested.get(s) != known.height or ~signers >> s & 1]
-        if len(told) == len(r.peers):
+        announced = [
+            s for s in r.peers if self._attested.get(s) != known.height or ~signers >> s & 1
+        ]
+        if len(announced) == len(r.peers):
             r.broadcast(known)
             return
-        for validator_index in told:
+        for validator_index in announced:
             r.send(validator_index, known)
 
     def tell_certificate(self, validator_index: int) -> None:

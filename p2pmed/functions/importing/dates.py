@@ -29,7 +29,7 @@ _COUNTS: Final = {
     "unix-milliseconds": (r"-?\d{9,13}", _UNIX, 1),
 }
 """How programs count time: the form of such a cell, the start, and the unit in milliseconds."""
-_TELLING: Final = {
+_DISTINCT_PATTERNS: Final = {
     "excel-days": r"\d{5}([.,]\d+)?",
     "unix-seconds": r"-?\d{9,10}(\.\d+)?",
     "unix-milliseconds": r"-?\d{12,13}",
@@ -50,7 +50,7 @@ _MONTH_AND_YEAR: Final = re.compile(r"(\d\d?|[^\W\d]{3,9})[-/. ](\d\d?|[^\W\d]{3
 
 def counted_as(cells: Collection[str]) -> str:
     """How a program may have counted these dates; empty if they are no such numbers."""
-    ways = reversed(_TELLING.items())
+    ways = reversed(_DISTINCT_PATTERNS.items())
     return next((way for way, form in ways if any(re.fullmatch(form, e) for e in cells)), "")
 
 
@@ -64,7 +64,7 @@ def spell_counts(choices: ImportChoices, key: str, cells: Collection[str]) -> di
     parted = _parted(cells) if may_ask else {}
     if not (way := counted_as(rest := [each for each in cells if each not in parted])):
         return parted
-    numbers = [each for each in rest if re.fullmatch(_TELLING[way], each)]
+    numbers = [each for each in rest if re.fullmatch(_DISTINCT_PATTERNS[way], each)]
     is_clear = not all(map(_RUN_TOGETHER.fullmatch, numbers))
     asked = say("how is the date {0} counted?", numbers[0]), (way, AS_WRITTEN)
     if (answer := choices.ask(f"{key}/counted", *asked, way * is_clear)) != way:

@@ -107,7 +107,7 @@ def cut_out(raw: bytes, leaves: Iterable[Leaf], first: int = 0, *, partly: bool 
         entries=tuple(entries),
         pieces=tuple(pieces),
         deleted=tuple(deleted),
-        faults=tuple(map(told, faults)),
+        faults=tuple(map(refusal_with_hint, faults)),
     )
 
 
@@ -137,7 +137,7 @@ def closed(before: str, after: str) -> str:
     return before + after
 
 
-def told(error: P2pmedError) -> str:
+def refusal_with_hint(error: P2pmedError) -> str:
     """A refusal with what to do about it."""
     return f"{error}; {error.hint}" if error.hint else str(error)
 
@@ -146,9 +146,9 @@ def _together(faults: Sequence[InvalidTransaction]) -> InvalidTransaction:
     """One refusal that names all: a hospital repairs its file once."""
     if len(faults) == 1:
         return faults[0]
-    told = [f"{error} ({error.hint})" if error.hint else str(error) for error in faults]
-    more = f"; and {len(told) - FAULTS_MAX} more" if len(told) > FAULTS_MAX else ""
-    return InvalidTransaction("; ".join(told[:FAULTS_MAX]) + more)
+    reported = [f"{error} ({error.hint})" if error.hint else str(error) for error in faults]
+    more = f"; and {len(reported) - FAULTS_MAX} more" if len(reported) > FAULTS_MAX else ""
+    return InvalidTransaction("; ".join(reported[:FAULTS_MAX]) + more)
 
 
 def _utf8(raw: bytes) -> str:
@@ -191,7 +191,7 @@ def split_lines(raw: bytes) -> Bundle | None:
             leaves = leaves_of(text, f"line[{number}]", numbers=numbers)
             cut = cut_out(text, leaves, first=len(entries) + len(deleted))
         except InvalidTransaction as error:
-            faults.append(told(error))
+            faults.append(refusal_with_hint(error))
             all_people = all_people and not may_be_person(text)
             continue
         start = line.find(text)

@@ -63,7 +63,7 @@ def category_of(name: str, members: Mapping[str, Any], dot: str, *, words: bool 
     _check_labels(meta.get("security", []), f"{dot}meta.security")
     if labelled := labelled_category(labels_in(members), named=usual is Category.DEMOGRAPHICS):
         return labelled
-    found = _told(members, dot) or _judged(members) if name in FINDINGS else None
+    found = _stated_category(members, dot) or _judged(members) if name in FINDINGS else None
     return (secret_in(members) if words else None) or found or usual
 
 
@@ -77,14 +77,14 @@ def amended_category(before: Category | None, now: Category) -> Category:
     return before if before is not None and less else now
 
 
-def _told(members: Mapping[str, Any], dot: str) -> Category | None:
+def _stated_category(members: Mapping[str, Any], dot: str) -> Category | None:
     """What ``category`` says; a department before a mere kind of observation."""
-    told = None
+    reported = None
     for index, concept in enumerate(as_objects(members.get("category", []), f"{dot}category")):
         for code in _codes(concept.get("coding", []), f"{dot}category[{index}].coding"):
-            if told in (None, Category.GENERAL):
-                told = CATEGORY_CODES.get(code, told)
-    return told
+            if reported in (None, Category.GENERAL):
+                reported = CATEGORY_CODES.get(code, reported)
+    return reported
 
 
 def _check_labels(value: Any, path: str) -> None:

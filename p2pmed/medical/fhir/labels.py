@@ -53,12 +53,12 @@ def labelled_category(labels: Iterable[Label], *, named: bool = False) -> Catego
     ``named`` says that it is who somebody is: only a label that names its kind of secret moves
     that, or nobody could find the patient.
     """
-    told = list(labels)
-    codes = {code for _, code in told}
+    reported = list(labels)
+    codes = {code for _, code in reported}
     for code, category in SENSITIVE_CODES.items():
         if code in codes:
             return category
-    return NARROWEST if not named and any(map(_restricts, told)) else None
+    return NARROWEST if not named and any(map(_restricts, reported)) else None
 
 
 def labels_in(members: Mapping[str, Any]) -> list[Label]:

@@ -66,8 +66,8 @@ def _are_called_otherwise(one: Mapping[str, Any], other: Mapping[str, Any]) -> b
     first, second = (_words(_names(each), ("given",)) for each in (one, other))
     if first and second:
         return first.isdisjoint(second)
-    told = [name for each in (one, other) for name in _names(each)]
-    if any("family" in name for name in told):  # it changes, and clerks put it right
+    reported = [name for each in (one, other) for name in _names(each)]
+    if any("family" in name for name in reported):  # it changes, and clerks put it right
         return False
     first, second = name_words(one), name_words(other)
     return bool(first - second) and bool(second - first)

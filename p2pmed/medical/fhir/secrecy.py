@@ -299,8 +299,8 @@ def secrets_in_details(patient: Mapping[str, Any]) -> dict[str, Category]:
     names -= {*_PIECE.findall(_plain(" ".join(lives_at)))}
     found = {text: hints_at(_UUID.sub(" ", text)) for text in said}
     found |= {code: hints_at("", [code]) for code in coded}
-    if isinstance(told := patient.get("text"), dict) and isinstance(told.get("div"), str):
-        shown = (_UUID.sub(" ", unmarked(each)[-1]) for each in windows([told["div"]]))
+    if isinstance(reported := patient.get("text"), dict) and isinstance(reported.get("div"), str):
+        shown = (_UUID.sub(" ", unmarked(each)[-1]) for each in windows([reported["div"]]))
         words = (word for each in shown for word in _PIECE.findall(_plain(each)))
         nameless = ("- " if word in names else f"{word} " for word in words)
         found["Patient.text"] = _judged(nameless, (), medicines=True)

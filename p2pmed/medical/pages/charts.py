@@ -99,7 +99,8 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str)
     return [
         chart(name, unit, found[name, unit], days)
         for name, unit in chosen
-        if len(found[name, unit]) > 1 and _is_told(name, days[min(found[name, unit])], birth_date)
+        if len(found[name, unit]) > 1
+        and _is_reported(name, days[min(found[name, unit])], birth_date)
     ]
 
 
@@ -109,7 +110,7 @@ def _unit(_digits: str, quantity: Mapping[str, Any]) -> str:
     return quantity_text(quantity).partition(" ")[2]
 
 
-def _is_told(name: str, first_day: str, birth_date: str) -> bool:
+def _is_reported(name: str, first_day: str, birth_date: str) -> bool:
     """Height and head are drawn for those who were still growing on the first day."""
     if name in ("pressure", "weight"):
         return True
@@ -137,12 +138,12 @@ def chart(
         return round(TOP + HEIGHT * (high - number) / (high - low or 1), 1)
 
     def line(index: int) -> Line:
-        told = [moment for moment in moments if index in values[moment]]
+        result = [moment for moment in moments if index in values[moment]]
         points = [
             (round(LEFT + WIDTH * (moment - start) / length, 1), at(values[moment][index][1]))
-            for moment in told
+            for moment in result
         ]
-        return Line(points=tuple(points), last=values[told[-1]][index][0] if told else "")
+        return Line(points=tuple(points), last=values[result[-1]][index][0] if result else "")
 
     rows = [
         Measured(

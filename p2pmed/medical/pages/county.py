@@ -219,7 +219,7 @@ def _recalled(node: Node) -> list[Recalled]:
         gtin, lot = key[:14].decode("ascii"), key[14:].decode("ascii")
         reach = holders_of_lot(state, gtin, lot)
         held = Counter(node.desk.describe(e.holder).place for e in reach for _ in e.held)
-        untold = [(place, held[place]) for place in places_without(node, entry)]
+        unreported = [(place, held[place]) for place in places_without(node, entry)]
         found.append(
             Recalled(
                 gtin=gtin,
@@ -230,7 +230,7 @@ def _recalled(node: Node) -> list[Recalled]:
                 given=sum(len(each.dispensed) for each in reach),
                 reached=sum(each.reached for each in reach),
                 moving=sum(len(each.in_transit) for each in reach),
-                untold=tuple(untold),
+                untold=tuple(unreported),
             )
         )
     return found

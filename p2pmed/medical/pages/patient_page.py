@@ -32,7 +32,7 @@ from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.photos import posted
 from p2pmed.medical.pages.recalls import recalled_for
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.story import SHOWN, history, is_aside, left_after, told
+from p2pmed.medical.pages.story import SHOWN, history, is_aside, left_after, story_entries
 from p2pmed.medical.pages.treat import opened_card
 from p2pmed.medical.patient.audit.answers import CardMade, RightChanged
 from p2pmed.medical.patient.audit.changes import rights_changed
@@ -231,7 +231,7 @@ async def _record(
     with_closed = "closed" in request.query
     with node.opener.lent(hand.patient, hand.secrets), node.reader.by_patient():
         person = await person_of(node, hand.patient, "")
-        items = [item for item in told(person) if not is_aside(item)]
+        items = [item for item in story_entries(person) if not is_aside(item)]
         days = await history(node, person, items, None if "show" in request.query else SHOWN)
         is_whole = "all" in request.query
         events = await node.audit.readers(hand.patient, searches=0 if is_whole else SEARCHES)
@@ -316,8 +316,8 @@ def _reading(node: Node, staff: Mapping[bytes, str], event: ReadEvent) -> tuple[
     device = node.desk.describe(event.author).name or unknown_device(event.author)
     carrier = node.audit.carrier(event)
     name = staff.get(event.actor) or (None if carrier == DEFAULT_NAME else carrier)
-    told = node.reader.names.told(event.author, event.actor)
-    name = name or (None if told == DEFAULT_NAME else told)
+    result = node.reader.names.told(event.author, event.actor)
+    name = name or (None if result == DEFAULT_NAME else result)
     purpose = event.purpose if carrier is None else ON_A_PHONE
     return event.time_ms, join_sentences(", ", filter(None, (name, device))), purpose
 

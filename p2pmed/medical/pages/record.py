@@ -55,7 +55,7 @@ from p2pmed.medical.pages.story import (
     moment_of,
     placed,
     story,
-    told,
+    story_entries,
 )
 from p2pmed.medical.pages.treat import ask_for_card, card_shown, is_stranger
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
@@ -94,7 +94,7 @@ def add_record(site: Site) -> None:
 
 async def _page(site: Site, request: web.Request, person: OpenedPatient) -> web.StreamResponse:
     wanted = request.query.get("show", "")
-    every = told(person)
+    every = story_entries(person)
     items = [item for item in every if is_aside(item) is (wanted == "aside")]
     asides = len(items) if wanted == "aside" else len(every) - len(items)
     last = last_visit(person, items)

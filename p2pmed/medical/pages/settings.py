@@ -325,8 +325,8 @@ def _failure(log: bytes) -> ConfigError | None:
     """The error that the command has printed, among what else it said."""
     for line in log.splitlines():
         with suppress(ValueError, KeyError, TypeError):
-            told = json.loads(line)
-            return ConfigError(told["error"], hint=told["hint"])
+            result = json.loads(line)
+            return ConfigError(result["error"], hint=result["hint"])
     return None
 
 

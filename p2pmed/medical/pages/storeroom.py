@@ -118,18 +118,18 @@ def add_storeroom_page(
     async def press(page: FormPage) -> None:
         if button := next((each for each in buttons if each.value == page.typed["act"]), None):
             kept = {name: page.typed[name] for name in page.typed["keep"].split()}
-            tell(page, replace(await button.press(site, page.typed), success=button.success))
+            show_result(page, replace(await button.press(site, page.typed), success=button.success))
             page.typed.update(kept)
 
     does = {each.value: each.operation for each in buttons}
     add_form(site, path, show, press, scan, does=does, readers=readers)
 
 
-def tell(page: FormPage, told: ButtonResult) -> None:
+def show_result(page: FormPage, result: ButtonResult) -> None:
     """Show what came of a button; a form that has done its work is emptied."""
-    if told.done and not told.fault:
+    if result.done and not result.fault:
         page.done()
-    page.results["told"], page.fault = told, told.fault
+    page.results["told"], page.fault = result, result.fault
 
 
 def button_result(
@@ -139,9 +139,9 @@ def button_result(
     written = answer if isinstance(answer, Written) else Written(receipt=answer)
     if not written.receipt.verdict.applied:
         return ButtonResult(lines=(say(written.receipt.meaning),))
-    told = plain(written)
-    lines = words(told) if words and written is answer else []
-    return ButtonResult(done=True, lines=_for_people(lines, told))
+    result = plain(written)
+    lines = words(result) if words and written is answer else []
+    return ButtonResult(done=True, lines=_for_people(lines, result))
 
 
 def _for_people(lines: Sequence[str], answer: Mapping[str, Any]) -> tuple[str, ...]:

@@ -220,7 +220,7 @@ def _day_of(each: Happening) -> str:
     return each.day or local_datetime(each.recorded_ms).date().isoformat()
 
 
-def told(person: OpenedPatient) -> list[TimelineItem]:
+def story_entries(person: OpenedPatient) -> list[TimelineItem]:
     """Entries that are open here, the newest first; what was corrected is told with what took its
     place.
     """

@@ -488,10 +488,10 @@ async def _refused(site: Site) -> dict[str, Any]:
     found = refused_work(node) if node.desk.reads_records() else []
     people = await node.visits._people(each.patient for each in found)
     named = [(people[each.patient].name, each) for each in found if each.patient in people]
-    told = {each.says for _, work in named for each in work.refusals}
+    result = {each.says for _, work in named for each in work.refusals}
     if named:
-        told.add(earlier_refusals(len(node.desk.county_refusals())))
-    return {"refused_patients": named, "told_by_name": told}
+        result.add(earlier_refusals(len(node.desk.county_refusals())))
+    return {"refused_patients": named, "told_by_name": result}
 
 
 async def _wrong_answers(site: Site) -> list[tuple[str, str, str]]:

@@ -48,7 +48,7 @@ DELEGATION_DEPTH_MAX: Final = 2
 DELEGATION_PURPOSE: Final = "FAMRQT"
 """HL7's code for what a family asks; the wrapped keys are bound to it."""
 REQUEST_PURPOSE: Final = "request"
-TOLD_READERS_MAX: Final = 4
+REPORTED_READERS_MAX: Final = 4
 
 
 class AccessDelegate(Wire):
@@ -107,7 +107,7 @@ class AccessRequest(Wire):
     """X25519 public key to which a grant shall be wrapped."""
     purpose: Annotated[str, msgspec.Meta(pattern=r"\A[A-Z]{2,16}\Z")]
     until: TimeMs
-    wraps: Annotated[tuple[AskedOf, ...], msgspec.Meta(max_length=TOLD_READERS_MAX)]
+    wraps: Annotated[tuple[AskedOf, ...], msgspec.Meta(max_length=REPORTED_READERS_MAX)]
     """Which categories, and a line of words: for the patient, and for those who can answer."""
 
     @property

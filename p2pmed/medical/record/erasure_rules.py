@@ -156,10 +156,10 @@ def covered_ids(rows: Iterable[ShredRow], every: Sequence[tuple[Entry, Any]]) ->
     record go its parts, and what repeats it or talks of it: the same sealed again, the tokens by
     which it is found, an objection to it, a question with a copy of it, the answers.
     """
-    told = list(rows)
-    if any(not row.records for row in told):
+    reported = list(rows)
+    if any(not row.records for row in reported):
         return None
-    names, before = {record for row in told for record in row.records}, 0
+    names, before = {record for row in reported for record in row.records}, 0
     while len(names) > before:  # clocks may be wrong: an answer can seem older than its question
         before = len(names)
         for entry, body in every:

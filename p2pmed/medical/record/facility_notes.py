@@ -25,7 +25,7 @@ from p2pmed.kinds.traits import Trait
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.medical.record.envelope import Envelope, Secret
-from p2pmed.medical.record.named_things import READERS_MAX, Told
+from p2pmed.medical.record.named_things import READERS_MAX, PlaceKeys
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Count, Wire
@@ -39,7 +39,7 @@ _Bytes = Annotated[bytes, msgspec.Meta(max_length=SEALED_BYTES_MAX)]
 class FacilityNote(Wire):
     """``facility.note``: texts under a key of its own."""
 
-    told: Told
+    told: PlaceKeys
     """That key, for the facility's key, or for each of its devices while it has none."""
     sealed: _Bytes
 
@@ -80,8 +80,8 @@ def sealed_note(
 ) -> FacilityNote:
     """Encrypt a note for these X25519 keys, padded to a multiple of ``size`` bytes."""
     key, (outer, inner) = entropy.token(KEY_BYTES), _envelopes(network, author, size)
-    told = outer.wrap_for(readers[:READERS_MAX], key)
-    return FacilityNote(told, inner.seal_once(key, codec.encode(_Contents(tuple(texts)))))
+    reported = outer.wrap_for(readers[:READERS_MAX], key)
+    return FacilityNote(reported, inner.seal_once(key, codec.encode(_Contents(tuple(texts)))))
 
 
 def opened_note(

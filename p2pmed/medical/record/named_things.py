@@ -22,7 +22,7 @@ from p2pmed.wire.hashing import digest
 
 READERS_MAX: Final = 9
 """Keys of the place that writes, and of another one."""
-Told: TypeAlias = Annotated[tuple[WrappedKeys, ...], msgspec.Meta(max_length=READERS_MAX)]
+PlaceKeys: TypeAlias = Annotated[tuple[WrappedKeys, ...], msgspec.Meta(max_length=READERS_MAX)]
 SECRET_BYTES: Final = 32
 NAMES_AT_ONCE: Final = 16
 """Names asked of a key together; so many in a row that nobody used end the search."""
@@ -85,15 +85,15 @@ def key_of_one(key: bytes, key_id: bytes, category: Category) -> CategoryKey:
     return CategoryKey(category=category, epoch=0, key_id=key_id, key=key)
 
 
-def tell_key(
+def wrap_for_readers(
     key: bytes, readers: Iterable[bytes], *, domain: str, network: bytes, name: bytes
 ) -> tuple[WrappedKeys, ...]:
     """The ``key`` of the thing ``name`` for the holders of these X25519 keys."""
     return Envelope(domain, (network, name)).wrap_for(readers, key)
 
 
-def told_key(
-    told: Iterable[WrappedKeys],
+def unwrapped_key(
+    reader_keys: Iterable[WrappedKeys],
     secrets: Mapping[bytes, bytes | sealing.BoxSecret],
     *,
     domain: str,
@@ -101,5 +101,5 @@ def told_key(
     name: bytes,
 ) -> bytes | None:
     """The key of the thing ``name``, for whoever has one of the X25519 ``secrets``."""
-    keys = Envelope(domain, (network, name)).all_for(told, secrets)
+    keys = Envelope(domain, (network, name)).all_for(reader_keys, secrets)
     return next((key for key in keys if len(key) == sealing.KEY_BYTES), None)

@@ -123,11 +123,11 @@ class Correction(Redacted, kw_only=True):
             check_phone(phone, "Correction.phones")
         check_died(self.died or "", self.birth_date or "", "died")
         check_text(self.address or "", "Correction.address", empty=True)
-        told = (
+        reported = (
             *(self.family, self.given, self.birth_date, self.gender),
             *(self.phone, self.phones, self.address, self.died),
         )
-        if told == (None,) * len(told) and not self.identifiers:
+        if reported == (None,) * len(reported) and not self.identifiers:
             raise InvalidTransaction(
                 "you have not entered anything to change", hint="enter a name, a date or a number"
             )

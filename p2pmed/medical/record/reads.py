@@ -42,7 +42,7 @@ from p2pmed.wire.hashing import hash_each
 
 READS_MAX: Final = 1_024
 """Records in one entry; a longer batch is several, in one submission."""
-GRANTS_TOLD_MAX: Final = 16
+GRANTS_REPORTED_MAX: Final = 16
 BATCHES_MAX: Final = 1_024
 """Calls that read at the same moment."""
 NAME_BYTES: Final = 8
@@ -56,7 +56,7 @@ class AuditRead(Wire):
     """``audit.read``: the author is about to open records of the subject."""
 
     purpose: Annotated[str, msgspec.Meta(pattern=r"\A[A-Z]{2,16}\Z")]
-    grants: Annotated[tuple[EntryId, ...], msgspec.Meta(max_length=GRANTS_TOLD_MAX)]
+    grants: Annotated[tuple[EntryId, ...], msgspec.Meta(max_length=GRANTS_REPORTED_MAX)]
     """By which leave: grants, or an emergency; empty: the patient's own card."""
     count: Annotated[int, msgspec.Meta(ge=1, le=READS_MAX)]
     root: Bytes32
@@ -122,7 +122,7 @@ def make_read(
     )
     return AuditRead(
         purpose=purpose,
-        grants=tuple(sorted(set(grants)))[:GRANTS_TOLD_MAX],
+        grants=tuple(sorted(set(grants)))[:GRANTS_REPORTED_MAX],
         count=len(records),
         root=merkle_root(leaves),
         sealed=sealed,

@@ -26,12 +26,12 @@ from p2pmed.wire.codec import Bytes32, Text, Wire
 if TYPE_CHECKING:
     from p2pmed.medical.record.keys.keyring import CategoryKey, KeyRing
 
-TOLD_BYTES_MAX: Final = 8 * 1024
+REPORTED_BYTES_MAX: Final = 8 * 1024
 PAD_BYTES: Final = 256
 """One category or twelve have one length."""
 HEAD_BYTES: Final = 16 + sealing.NONCE_BYTES
 
-Told = Annotated[bytes, msgspec.Meta(max_length=TOLD_BYTES_MAX)]
+Told = Annotated[bytes, msgspec.Meta(max_length=REPORTED_BYTES_MAX)]
 """Name of the consent key (16 bytes), nonce (24), ciphertext; or empty: nothing is told."""
 
 
@@ -40,7 +40,7 @@ class _Row(Wire):
     categories: Annotated[tuple[Text, ...], msgspec.Meta(max_length=64)]
 
 
-def seal_told(
+def seal_reader_note(
     scopes: Mapping[bytes, Iterable[str]],
     *,
     key: CategoryKey,
@@ -60,7 +60,7 @@ def seal_told(
     return key.key_id + nonce + sealed
 
 
-def telling_key(held: KeyRing, given: KeyRing) -> CategoryKey | None:
+def reader_note_key(held: KeyRing, given: KeyRing) -> CategoryKey | None:
     """Choose the key for encrypting the list of record categories that an access grant covers.
 
     ``held`` are all keys of the device that gives the grant.
@@ -71,22 +71,22 @@ def telling_key(held: KeyRing, given: KeyRing) -> CategoryKey | None:
     return max(usable, key=lambda each: each.category in SENSITIVE, default=None)
 
 
-def key_of_told(told: bytes) -> bytes | None:
+def key_of_reader_note(reported: bytes) -> bytes | None:
     """The name of the key it is sealed under; ``None`` if nothing is told."""
-    return told[:16] if len(told) > HEAD_BYTES else None
+    return reported[:16] if len(reported) > HEAD_BYTES else None
 
 
-def open_told(
-    told: bytes, *, key: CategoryKey, network: bytes, patient: bytes
+def open_reader_note(
+    reported: bytes, *, key: CategoryKey, network: bytes, patient: bytes
 ) -> dict[bytes, tuple[str, ...]]:
     """Categories by reader (X25519 public key). Raises ``DecodeError`` if it does not open."""
-    if key_of_told(told) != key.key_id:
+    if key_of_reader_note(reported) != key.key_id:
         raise DecodeError("a scope sealed under another key")
-    nonce = told[16:HEAD_BYTES]
+    nonce = reported[16:HEAD_BYTES]
     padded = sealing.open_sealed(
         key.derive(salt=nonce, info=b"p2pmed/1 told")[:32],
         nonce,
-        told[HEAD_BYTES:],
+        reported[HEAD_BYTES:],
         _associated(network, patient, key.key_id),
     )
     rows = codec.decode(sealing.unpad(padded), list[_Row])

@@ -143,10 +143,10 @@ def _find(body: AuditSearch, start: bytes) -> bytes:
 
 def is_told(body: AuditSearch, of_day: bytes) -> bool:
     """Whether a record under the key of ``day_key`` is among those that were opened."""
-    return are_told([body], of_day)[0]
+    return are_reported([body], of_day)[0]
 
 
-def are_told(bodies: Sequence[AuditSearch], of_day: bytes) -> list[bool]:
+def are_reported(bodies: Sequence[AuditSearch], of_day: bytes) -> list[bool]:
     """``is_told`` of several entries of one day: preparing the key is most of the work."""
     tags = macs(of_day, (each.nonce for each in bodies))
     return [bool(_find(body, tag[:TAG_BYTES])) for body, tag in zip(bodies, tags, strict=True)]

@@ -67,8 +67,8 @@ def _named(reference: Mapping[str, Any], path: str, contained: list[dict[str, An
         inside = next((one for one in contained if one.get("id") == address[1:]), {})
         kind = _text(inside.get("resourceType")) or kind
         person, address = dict(inside), ""
-    elif told := re.match(r"(?:.*/)?([A-Z][A-Za-z]+)[/?]", address):
-        kind = told[1]
+    elif reported := re.match(r"(?:.*/)?([A-Z][A-Za-z]+)[/?]", address):
+        kind = reported[1]
     words = {"text": _text(reference.get("display"))}
     person["name"] = [*json_objects(person.get("name")), *([words] if words["text"] else [])]
     person["identifier"] = [

@@ -43,7 +43,7 @@ def check_file(
 
 
 def _described(checked: CheckedCase) -> dict[str, Any]:
-    told = checked.told
+    reported = checked.told
     return {
         "network": checked.network.hex(),
         "network_name": checked.network_name,
@@ -53,9 +53,9 @@ def _described(checked: CheckedCase) -> dict[str, Any]:
         "surgery": checked.surgery.hex() or None,
         "entries": [_line(line, checked.contents) for line in checked.lines],
         "skipped": checked.skipped,
-        "missing": list(told.missing) if told else [],
-        "late": [{"id": name.hex(), "why": why} for name, why in told.late] if told else [],
-        "answered_no": list(told.unmet) if told else [],
+        "missing": list(reported.missing) if reported else [],
+        "late": [{"id": name.hex(), "why": why} for name, why in reported.late] if reported else [],
+        "answered_no": list(reported.unmet) if reported else [],
         "retired_roots": [key.hex() for key in checked.retired],
         "not_proven": list(checked.limits),
     }

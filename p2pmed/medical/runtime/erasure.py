@@ -379,7 +379,7 @@ class Shredding(Erasures):
         left = sum(self._has_no_key(entry) for entry in gone.values())
         registration = patient_row(state, patient)
         unanswered = [shred for shred in rows if not self._heard[patient].get(shred, False)]
-        told = Erased(
+        reported = Erased(
             patient=patient,
             wholly=patient in self._erased,
             records=frozenset(gone),
@@ -389,9 +389,9 @@ class Shredding(Erasures):
         )
         forgotten = True
         if keyed or unanswered:
-            forgotten = self._forget_copies(told)
+            forgotten = self._forget_copies(reported)
         elif at_start and self._remind:
-            self._remind(told)
+            self._remind(reported)
             effects.staged = True  # a hook may have staged something
         self._blank(effects, list(gone.values()))
         if self._answers is not None:

@@ -62,7 +62,7 @@ class Library:
             self._idle.pop().close()
 
     def _read(self, work: Work[T]) -> T:
-        with self._told("reading the library"):
+        with self._storage_errors("reading the library"):
             connection = self._idle.pop() if self._idle else self._open()
             try:
                 connection.execute("BEGIN")
@@ -73,7 +73,7 @@ class Library:
 
     def write_blocking(self, work: Work[T]) -> T:
         """As ``write``, for whoever has no event loop and is the only writer."""
-        with self._told("writing the library"):
+        with self._storage_errors("writing the library"):
             connection = self._open()
             try:
                 connection.execute("PRAGMA journal_mode = WAL")  # readers go on meanwhile
@@ -110,7 +110,7 @@ class Library:
         connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
 
     @contextmanager
-    def _told(self, doing: str) -> Iterator[None]:
+    def _storage_errors(self, doing: str) -> Iterator[None]:
         try:
             yield
         except sqlite3.Error as error:

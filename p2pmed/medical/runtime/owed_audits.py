@@ -152,7 +152,7 @@ class OwedAudits:
 
 def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
     """``local``, with the token that asks beside each announcement of a reading."""
-    if not (told := asking_program()):
+    if not (reported := asking_program()):
         return local
     places = [
         at for at, each in enumerate(drafts) if isinstance(each.body, AuditRead | AuditSearch)
@@ -161,7 +161,7 @@ def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRow
         return local
     return lambda ids: [
         *(local(ids) if local else ()),
-        *(BY_PROGRAM.row(ids[at], told) for at in places),
+        *(BY_PROGRAM.row(ids[at], reported) for at in places),
     ]
 
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 @contextmanager
 def noting(node: Any, operation: DeclaredOperation | None, call: OperationCall) -> Iterator[None]:
     """Log an API call's patient record accesses, and warn if a record may be incomplete."""
-    from p2pmed.medical.patient.search.patient_lookup import telling_whom
+    from p2pmed.medical.patient.search.patient_lookup import naming_patient
 
     way, desk, opened = way_in(), node.desk, dict[bytes, None]()
 
@@ -33,7 +33,7 @@ def noting(node: Any, operation: DeclaredOperation | None, call: OperationCall) 
     with (
         # A program's block is no operation: each call in it is guarded by itself.
         node.reader.operation() if operation else nullcontext(),
-        telling_whom()
+        naming_patient()
         if operation and operation.reads and way.finds_names
         else nullcontext() as found,
         desk.watching(note_opened) if may_be_partial else nullcontext(),

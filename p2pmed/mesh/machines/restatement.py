@@ -60,20 +60,20 @@ class Piece(Wire):
     """In a last piece: the rows are now those after these groups."""
 
 
-def told(state: Readable, prefix: bytes, ledger: bytes) -> Missed | None:
+def last_restatement(state: Readable, prefix: bytes, ledger: bytes) -> Missed | None:
     """What the county has said last about a ledger."""
     raw = state.get(prefix + b"t/" + ledger)
     return None if raw is None else codec.decode(raw, Missed)
 
 
-def all_told(state: Readable, prefix: bytes) -> list[Missed]:
+def all_reported(state: Readable, prefix: bytes) -> list[Missed]:
     """The same for every ledger."""
     return [codec.decode(raw, Missed) for _, raw in state.scan(prefix + b"t/")]
 
 
-def note_told(prefix: bytes, act: Act[Missed], view: View) -> None:
+def note_reported(prefix: bytes, act: Act[Missed], view: View) -> None:
     """Store it, unless a later one came first."""
-    said, before = act.body, told(view, prefix, act.body.ledger)
+    said, before = act.body, last_restatement(view, prefix, act.body.ledger)
     if before is None or (said.number, said.height) >= (before.number, before.height):
         view.put(prefix + b"t/" + said.ledger, codec.encode(said))
 

@@ -74,11 +74,11 @@ async def keep_retirements(node: _WithRootNews, home: Path, *, pause_s: float = 
         if now is None or now.number <= len(retired_in(home)):
             continue
         try:
-            told = await known_retirements(node)
+            reported = await known_retirements(node)
         except REQUEST_ERRORS:
             node.root_news.stir()  # a snapshot came before the statement itself
             continue
-        remember_retirements(home, node.desk.manifest, told)
+        remember_retirements(home, node.desk.manifest, reported)
 
 
 def _signed_bytes(node: DeskPort, author_log: AuthorLog) -> Iterable[bytes | None]:

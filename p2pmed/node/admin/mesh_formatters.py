@@ -9,7 +9,7 @@ from p2pmed.functions.columns import minute_text
 from p2pmed.sentences import join_sentences, say, say_check, say_code, say_count, say_instead
 
 
-def waits_told(
+def waits_reported(
     answer: Mapping[str, Any], titled: Callable[[str], str] = str
 ) -> Iterator[tuple[str, str]]:
     """What is waited for according to ``mesh.show``, and what to do."""
@@ -262,14 +262,14 @@ def _odd_lines(answer: Mapping[str, Any]) -> list[str]:
         ),
         say("  seats with fresh keys; if that is refused, have its seat taken with `mesh remove`"),
     ]
-    told = (
+    result = (
         [say("  nothing becomes final here: {0}", say(answer["halted"]))]
         if answer["halted"]
         else []
     )
-    told += [*(silent if answer["muted"] else []), *(lost if answer["vote_key_lost"] else [])]
+    result += [*(silent if answer["muted"] else []), *(lost if answer["vote_key_lost"] else [])]
     if answer["abstains"]:
-        told += [
+        result += [
             say(
                 "  this home forgot votes and recovered: it stays silent for {0} more views;",
                 answer["abstains"],
@@ -277,23 +277,23 @@ def _odd_lines(answer: Mapping[str, Any]) -> list[str]:
             say("  if nothing becomes final meanwhile, see `mesh resume --help`"),
         ]
     if answer["newer_rules"]:
-        told += [say("  this program knows newer rules; the mesh takes them once all seats do")]
+        result += [say("  this program knows newer rules; the mesh takes them once all seats do")]
     if awaited := [each["name"] for each in answer.get("rules_wait_for", ())]:
-        told += [say("  they also wait for the update of: {0}", join_sentences(", ", awaited))]
+        result += [say("  they also wait for the update of: {0}", join_sentences(", ", awaited))]
     for motion in answer["motions"]:
-        told += _motion_lines(motion)
-    for says, do in waits_told(answer):
-        told += [say("  {0}:", says), say("    {0}", do)]
-    told += [
+        result += _motion_lines(motion)
+    for says, do in waits_reported(answer):
+        result += [say("  {0}:", says), say("    {0}", do)]
+    result += [
         say("  the mesh {0} is in sight; the two could merge: `mesh admit --help`", mesh["name"])
         for mesh in answer.get("could_merge", ())
     ]
     if answer["next_election_ms"] is not None:
         date = minute_text(answer["next_election_ms"])
-        told += [say("  the next election begins with the first record after {0}", date)]
+        result += [say("  the next election begins with the first record after {0}", date)]
     elif any(row["standing"] == "willing" for row in answer["learners"]):
-        told += [say("  no election is due: there is room for volunteers, see `mesh add --help`")]
-    return told
+        result += [say("  no election is due: there is room for volunteers, see `mesh add --help`")]
+    return result
 
 
 def _program_lines(answer: Mapping[str, Any]) -> list[str]:

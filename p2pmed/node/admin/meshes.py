@@ -76,7 +76,7 @@ if TYPE_CHECKING:
 __all__ = ["LISTEN_S", "MeshEngine", "Meshes", "recover"]
 
 
-TOLD_EVERY_S: Final = 1.0
+REPORTED_EVERY_S: Final = 1.0
 HAND_OVER_S: Final = 2.0
 """The engine gives up after one second, and an election may follow."""
 UNSIGNED: Final = "have accepted; the others do it with `p2pmed mesh offers`"
@@ -157,9 +157,9 @@ class Meshes:
         A device that follows another place's ledger leaves that one, with all its records.
         """
         devices = [self.connected(text) for text in members]
-        telling = asyncio.create_task(self._tell_signed(report))
+        revealing = asyncio.create_task(self._announce_signed(report))
         try:
-            async with self._telling_if_it_leaves():
+            async with self._announcing_departure():
                 ledger = await self._node.found_mesh(
                     devices,
                     engine=engine.value,
@@ -168,7 +168,7 @@ class Meshes:
                     successor=self._succeeds(successor_of),
                 )
         finally:
-            telling.cancel()
+            revealing.cancel()
         return Founded(ledger=ledger, members=len(devices) + 1, engine=engine)
 
     @act(ADMINISTRATOR, words=words.recovered, does="Start")
@@ -188,17 +188,17 @@ class Meshes:
         return await recover(self._node, self._home(), patience_s, rewind=rewind)
 
     @asynccontextmanager
-    async def _telling_if_it_leaves(self) -> AsyncIterator[None]:
+    async def _announcing_departure(self) -> AsyncIterator[None]:
         """Others know a device's ledger from its last entry, so one that has left writes one."""
         leaves = self._node.inner.core.component(Restart).is_in_strangers()
         yield
         if leaves:
             await load(REPORT_HEALTH)(self._node, is_due=True)
 
-    async def _tell_signed(self, report: Report) -> None:
+    async def _announce_signed(self, report: Report) -> None:
         """Say how many have accepted: nothing happens until somebody does at each of the others."""
         while True:
-            await asyncio.sleep(TOLD_EVERY_S)
+            await asyncio.sleep(REPORTED_EVERY_S)
             signed, members = self._node.inner.core.component(Bootstrap).formation.signed
             if signed < members:
                 report(signed, members, what=UNSIGNED)
@@ -265,7 +265,7 @@ class Meshes:
     async def follow(self, ledger: LedgerDigits) -> HomeLedgerNow:
         """Follow a mesh without voting."""
         known = self._known(ledger, hint="see `p2pmed status`")
-        async with self._telling_if_it_leaves():
+        async with self._announcing_departure():
             await self._node.follow(known)
         return HomeLedgerNow(known)
 

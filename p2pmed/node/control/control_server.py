@@ -262,6 +262,10 @@ def _leaves(answer: Any) -> Iterator[Any]:
 
 def _failed(error: P2pmedError) -> dict[str, Any]:
     kind = type(error)
-    told: dict[str, Any] = {"error": str(error), "hint": error.command_hint, "type": kind.__name__}
-    told["parts"] = [to_parts(error.sentence), to_parts(error.command_hint)]
-    return {**told, **error.values(), "patients": [patient.hex() for patient in error.patients]}
+    result: dict[str, Any] = {
+        "error": str(error),
+        "hint": error.command_hint,
+        "type": kind.__name__,
+    }
+    result["parts"] = [to_parts(error.sentence), to_parts(error.command_hint)]
+    return {**result, **error.values(), "patients": [patient.hex() for patient in error.patients]}

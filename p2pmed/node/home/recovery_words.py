@@ -28,7 +28,7 @@ from p2pmed.storage.home import lock_home
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.typed_codes import read_crockford, spell_crockford
 
-TOLD: Final = "recovery"
+SHOWN_MARK: Final = "recovery"
 """File of the home: the device whose words were told."""
 TAKEN_OVER: Final = "taken-over"
 """File of the home: the box ids (16 bytes each) of the devices whose words were last entered."""
@@ -64,30 +64,30 @@ def read_secrets(text: str) -> list[bytes]:
     return secrets
 
 
-def tell_words(home: Path, passphrase: str, *, name: str = "") -> str:
+def show_recovery_words(home: Path, passphrase: str, *, name: str = "") -> str:
     """The words of the device at ``home``, which may be running, for its staff member ``name``.
 
     Takes 0.1 s. Raises ``Locked`` for another passphrase, ``ConfigError`` if the home is not
     enrolled or has several people and none is named.
     """
     opened, device = _opened(home, passphrase, name), device_of(home)
-    replace_file(home / TOLD, device)
+    replace_file(home / SHOWN_MARK, device)
     return "-".join(map(spell_words, opened.boxes[: BOXES_MAX - 1]))  # its successor has one too
 
 
-def untold_words(home: Path, passphrase: str) -> str:
+def unshown_recovery_words(home: Path, passphrase: str) -> str:
     """The words, if nobody was told them yet and ``passphrase`` is the default user's."""
-    if were_told(home, device_of(home)):
+    if were_words_shown(home, device_of(home)):
         return ""
     try:
-        return tell_words(home, passphrase, name=files.DEFAULT_NAME)
+        return show_recovery_words(home, passphrase, name=files.DEFAULT_NAME)
     except Locked, NotFound:
         return ""
 
 
-def were_told(home: Path, device: bytes) -> bool:
+def were_words_shown(home: Path, device: bytes) -> bool:
     """Whether somebody was told the words of ``device`` (its public key), whose home it is."""
-    return read_file(home / TOLD) == device
+    return read_file(home / SHOWN_MARK) == device
 
 
 def take_over(home: Path, words: str, passphrase: str, *, name: str = "") -> bytes:
@@ -101,7 +101,7 @@ def take_over(home: Path, words: str, passphrase: str, *, name: str = "") -> byt
         if (boxes := (*dict.fromkeys((*opened.boxes, *secrets)),)) != (*opened.boxes,):
             for _, raw in list(files.every_staff(home)):
                 files.keep_staff(home, with_boxes(raw, boxes, device))
-            (home / TOLD).unlink(missing_ok=True)  # a paper of this device lacks them
+            (home / SHOWN_MARK).unlink(missing_ok=True)  # a paper of this device lacks them
             replace_file(home / TAKEN_OVER, b"".join(box_id(box_public(e)) for e in secrets))
     return box_public(secrets[0])
 

@@ -93,11 +93,11 @@ def drop_own_rows(disk: Disk, now_ms: int) -> Iterator[None]:
         damaged = [key for key, rotten in keys_in(disk, space) if rotten]
         for key in damaged:
             disk.stage(space, key, None)
-        told = [key for key in damaged if space is Space.LOCAL and not key.startswith(NOTE)]
-        for key in told:
+        reported = [key for key in damaged if space is Space.LOCAL and not key.startswith(NOTE)]
+        for key in reported:
             note_damage(disk, space, key, max(0, now_ms).to_bytes(8))
         yield  # a scan fails at a rotten row until its deletion is committed
-        if told:
+        if reported:
             forget_votes(disk)
 
 

@@ -51,14 +51,14 @@ def stage_gap(home: Path, disk: Disk, incarnation: bytes, now_ms: int) -> None:
 
 async def keep_gaps_written(node: NodePort) -> None:
     """Background task: write each gap of this device that the ledger lacks."""
-    if not _untold(node):
+    if not _unreported_gaps(node):
         return
     async for _ in node.inner.changes.rounds(LOOK_S):
         if await write_gaps(node):
             return
 
 
-def _untold(node: NodePort) -> list[LogGap]:
+def _unreported_gaps(node: NodePort) -> list[LogGap]:
     core = node.inner.core
     own = core.component(DeviceNews).own_gaps
     if not own or OFFICE_ROLES.issuperset(core.scope.roles) or core.trust.is_revoked(node.key):
@@ -68,9 +68,9 @@ def _untold(node: NodePort) -> list[LogGap]:
 
 async def write_gaps(node: NodePort) -> bool:
     """Write this device's restore gaps to the ledger now, and return whether none is left."""
-    if _untold(node) and node.desk.knows(GAP, 1):
+    if _unreported_gaps(node) and node.desk.knows(GAP, 1):
         with suppress(*REQUEST_ERRORS, StorageError), node.sessions.unattended():
             await node.catch_up()
-            for gap in _untold(node):  # after a full disk: another time
+            for gap in _unreported_gaps(node):  # after a full disk: another time
                 await node.submit(gap)
-    return not _untold(node)
+    return not _unreported_gaps(node)

@@ -199,9 +199,9 @@ def issue_answer(
     retired: Iterable[Path] = (),
 ) -> str:
     """``answer_request`` with a key that is open; the folder ``authority`` knows retired roots."""
-    told = read_retirements(retired)
-    known = must_still_issue(issuer, authority, told)
-    if told:
+    reported = read_retirements(retired)
+    known = must_still_issue(issuer, authority, reported)
+    if reported:
         _write_retirements(authority, known)
     now = SystemClock().wall_ms()
     answer = issuer.issue(
@@ -216,10 +216,10 @@ def issue_answer(
 
 
 def must_still_issue(
-    issuer: Issuer, authority: Path, told: Iterable[RetirementSigned] = ()
+    issuer: Issuer, authority: Path, reported: Iterable[RetirementSigned] = ()
 ) -> tuple[RetirementSigned, ...]:
     """The known retirements of root keys. Raises ``CredentialError`` if one ends ``issuer``."""
-    known, roots = _retirements(authority, issuer.manifest_raw, told)
+    known, roots = _retirements(authority, issuer.manifest_raw, reported)
     if issuer.key in roots.retired or (issuer.chain and roots.ends(issuer.chain)):
         raise CredentialError("this issuer is no longer valid: a root key was retired")
     return known
@@ -281,12 +281,14 @@ def retired_in(folder: Path) -> tuple[RetirementSigned, ...]:
     return unwrap(read_file(folder / RETIRED_FILE) or b"", limit=FILE_BYTES_MAX)[0]
 
 
-def remember_retirements(folder: Path, manifest: bytes, told: Iterable[RetirementSigned]) -> None:
+def remember_retirements(
+    folder: Path, manifest: bytes, reported: Iterable[RetirementSigned]
+) -> None:
     """Let answers that are given from this home tell of what its node heard of.
 
     Raises ``CredentialError`` if the statements do not hold one after the other.
     """
-    _write_retirements(folder, _retirements(folder, manifest, told)[0])
+    _write_retirements(folder, _retirements(folder, manifest, reported)[0])
 
 
 def _write_retirements(folder: Path, known: Sequence[RetirementSigned]) -> None:
@@ -294,10 +296,10 @@ def _write_retirements(folder: Path, known: Sequence[RetirementSigned]) -> None:
 
 
 def _retirements(
-    folder: Path, manifest: bytes, told: Iterable[RetirementSigned]
+    folder: Path, manifest: bytes, reported: Iterable[RetirementSigned]
 ) -> tuple[tuple[RetirementSigned, ...], Roots]:
-    """What is known in ``folder`` with what it was ``told`` now. ``CredentialError``."""
-    by_number = {each.says.number: each for each in (*told, *retired_in(folder))}
+    """What is known in ``folder`` with what it was ``reported`` now. ``CredentialError``."""
+    by_number = {each.says.number: each for each in (*reported, *retired_in(folder))}
     known = tuple(by_number[number] for number in sorted(by_number))
     return known, Roots(*open_manifest(manifest), told=known)
 
@@ -327,17 +329,17 @@ def enrol(folder: Path | str, answer: str, passphrase: str) -> Credential:
     """
     folder = Path(folder)
     keys = load_keys(folder, passphrase)
-    opened, told = answer_from_text(answer)
+    opened, reported = answer_from_text(answer)
     enrolled = check_answer(
         opened, keys, network_id=_enrolled_in(folder), at_ms=SystemClock().wall_ms()
     )
-    known, roots = _retirements(folder, opened.manifest, told)
+    known, roots = _retirements(folder, opened.manifest, reported)
     if roots.ends(opened.chain):
         raise CredentialError(
             "the answer rests on a root key that was retired",
             hint="ask an authority that still counts",
         )
-    if told:
+    if reported:
         with lock_home(folder):
             _write_retirements(folder, known)
     write_home(folder, HomeFile.MANIFEST, opened.manifest)

@@ -95,7 +95,9 @@ class Services:
             return partial(load(name), self.context_of(function))
         if not function.woken_by:
             return attrgetter(name)(self.of(function))
-        late: Callable[..., Any] = self._run_when_needed if hook == "tasks" else self._tell_if_built
+        late: Callable[..., Any] = (
+            self._run_when_needed if hook == "tasks" else self._announce_if_built
+        )
         return partial(late, function, name)
 
     async def _run_when_needed(self, function: Function, method: str) -> None:
@@ -107,7 +109,7 @@ class Services:
                     await used.wait()
         await attrgetter(method)(self.of(function))()
 
-    def _tell_if_built(self, function: Function, method: str, entries: Sequence[Entry]) -> None:
+    def _announce_if_built(self, function: Function, method: str, entries: Sequence[Entry]) -> None:
         if self._used[function].is_set():
             attrgetter(method)(self.of(function))(entries)
 

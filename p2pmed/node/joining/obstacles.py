@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from p2pmed.mesh.county import closed_into, open_ledger
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import device_names
-from p2pmed.mesh.rule_changes import rules_told
+from p2pmed.mesh.rule_changes import rules_reported
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.admin.merges import name_of
 from p2pmed.replica.maintenance.findings import EARLIER_CLASS
@@ -58,7 +58,9 @@ def validators_without(core: Core, kind: str, version: int = 1) -> list[bytes]:
         return []
 
     def has_it(validator: bytes) -> bool:
-        known = (registry_under(core.registry, e) for e in rules_told(home.chain.state, validator))
+        known = (
+            registry_under(core.registry, e) for e in rules_reported(home.chain.state, validator)
+        )
         return any(each and each.find(kind, version) for each in known)
 
     return [

@@ -156,7 +156,7 @@ class News:
                     reader.came(entries)
             case node_events.Final(_, height, entries):
                 for entry, verdict in notice.judged if self._listeners else ():
-                    self._tell(
+                    self._announce(
                         Happening(
                             what="final",
                             entry=entry,
@@ -177,16 +177,16 @@ class News:
                 elif kind == "machine_missing":
                     log.warning("%s; all else goes on", text)
                 self._node.neighbours.hear(notice)
-                self._tell(Happening(what="alarm", text=f"{kind} {text}".strip(), ids=ids))
+                self._announce(Happening(what="alarm", text=f"{kind} {text}".strip(), ids=ids))
             case node_events.CameAhead(entry):
-                self._tell(Happening(what="urgent", entry=entry, body=self._node.body(entry)))
+                self._announce(Happening(what="urgent", entry=entry, body=self._node.body(entry)))
             case CatchingUp():
-                self._tell(Happening(what="progress", text=progress_text(notice)))
+                self._announce(Happening(what="progress", text=progress_text(notice)))
             case node_events.LedgerFounded(ledger):
-                self._tell(Happening(what="founded", ids=(ledger,)))
+                self._announce(Happening(what="founded", ids=(ledger,)))
                 self._waiters.moved_all()
             case node_events.Halted(ledger, reason):
-                self._tell(Happening(what="alarm", text=f"halted: {reason}", ids=(ledger,)))
+                self._announce(Happening(what="alarm", text=f"halted: {reason}", ids=(ledger,)))
                 self._waiters.moved_all()
         self.heard.set()
         self.heard = asyncio.Event()
@@ -204,7 +204,7 @@ class News:
         for log_key, seq in {entry.log_key: entry.envelope.seq for entry in entries}.items():
             self._waiters.moved(log_key, seq + 1)  # a block has each log in its order
 
-    def _tell(self, happening: Happening) -> None:
+    def _announce(self, happening: Happening) -> None:
         for queue in self._listeners:
             if len(queue) >= QUEUE_MAX:
                 queue.clear()
@@ -391,7 +391,7 @@ class Unread:
         """The logs that have unread entries."""
         return [log.key for log in self._backlog.author_logs()]
 
-    def has_told(self, entry_id: bytes) -> bool:
+    def has_announced(self, entry_id: bytes) -> bool:
         """Whether an entry is behind this reader; one that is in no log counts as such."""
         if (place := self._core.logs.position(entry_id)) is None:
             return True

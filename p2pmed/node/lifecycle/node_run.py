@@ -51,11 +51,11 @@ async def running(
 
 
 async def _log_halts(node: Node) -> None:
-    told = ""
+    reported = ""
     async for _ in node.inner.changes.rounds(HALT_PAUSE_S):
-        if (halted := node.inner.halted) and halted != told:
+        if (halted := node.inner.halted) and halted != reported:
             log.error("the ledger is halted: %s", halted)
-        told = halted
+        reported = halted
 
 
 def _tasks(node: Node) -> Iterator[Task]:

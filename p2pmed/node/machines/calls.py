@@ -148,14 +148,16 @@ class CallQueue:
         agreed = groups.agreed_schema(state, rules.prefix)
         if home is None or home.halted or home.seat is None or agreed is None:
             return False
-        told = groups.announced(state, rules.prefix, node.key)
+        reported = groups.announced(state, rules.prefix, node.key)
         if agreed == own:
-            return told not in (b"", self._own_hash)  # it has gone back to the agreed class
+            return reported not in (b"", self._own_hash)  # it has gone back to the agreed class
         if self.fit.fault():
             return False
         is_stale = epoch_of(state) != home.epoch  # the state names new seats only after a block
         return (
-            is_stale or told != self._own_hash or not groups.seats_without(state, rules.prefix, own)
+            is_stale
+            or reported != self._own_hash
+            or not groups.seats_without(state, rules.prefix, own)
         )
 
     async def _send_all(self) -> None:

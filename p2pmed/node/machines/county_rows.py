@@ -75,15 +75,15 @@ class _Keeper:
             )
             self._show(text if places else "")
             if home.seat is not None:
-                await self._tell_villages()
+                await self._notify_villages()
             return
-        told = restatement.told(node.state(), self._prefix, home.ledger)
+        reported = restatement.last_restatement(node.state(), self._prefix, home.ledger)
         text = say(
             "the county could not run the same calls of {0} as this village, and does not check "
             "their answers",
             self._name,
         )
-        self._show(text if told and told.cause else "")
+        self._show(text if reported and reported.cause else "")
         if self._queue and self._is_own_round(nodes_of(home.epoch)):
             await self._send_rows(self._queue, home.ledger)
 
@@ -96,18 +96,18 @@ class _Keeper:
 
     # --- at a county --------------------------------------------------------------------------
 
-    async def _tell_villages(self) -> None:
+    async def _notify_villages(self) -> None:
         """Write what has changed. A validator without the class leaves the schema to the others."""
         node, prefix, state = self._node, self._prefix, self._node.final_state()
         if (kind := node.desk.kind(f"{self._name}.calls.missed", 1)) is None:
             return
         causes = villages.ledgers_out_of_step(state, prefix)
-        told = {each.ledger: each for each in restatement.all_told(node.state(), prefix)}
+        reported = {each.ledger: each for each in restatement.all_reported(node.state(), prefix)}
         is_fit = self._queue is not None and not self._queue.fit.fault()
         agreed = (is_fit and groups.agreed_schema(state, prefix)) or b""
         news = []
-        for ledger in sorted({*causes, *told}):
-            before, cause = told.get(ledger), causes.get(ledger, b"")
+        for ledger in sorted({*causes, *reported}):
+            before, cause = reported.get(ledger), causes.get(ledger, b"")
             schema = agreed if cause else b""
             if before is None or before.cause != cause or (is_fit and before.schema != schema):
                 number, height = before.number + 1 if before else 0, anchored_height(state, ledger)
@@ -122,12 +122,19 @@ class _Keeper:
         node, prefix, ledger = self._node, self._prefix, self._node.ledger or b""
         if node.inner.core.is_placing:
             return False
-        state, told = node.final_state(), restatement.told(node.state(), prefix, ledger)
-        if told is None or not told.schema or not node.desk.knows(f"{self._name}.calls.rows", 1):
+        state, reported = (
+            node.final_state(),
+            restatement.last_restatement(node.state(), prefix, ledger),
+        )
+        if (
+            reported is None
+            or not reported.schema
+            or not node.desk.knows(f"{self._name}.calls.rows", 1)
+        ):
             return False
         agreed = groups.agreed_schema(state, prefix)
-        is_stated = restatement.stated_height(state, prefix, ledger) > told.height
-        return not is_stated and agreed is not None and can_follow(told.schema, agreed)
+        is_stated = restatement.stated_height(state, prefix, ledger) > reported.height
+        return not is_stated and agreed is not None and can_follow(reported.schema, agreed)
 
     def _is_own_round(self, validators: tuple[bytes, ...] | list[bytes]) -> bool:
         node, now = self._node, asyncio.get_running_loop().time()

@@ -236,7 +236,7 @@ def disputes(
             yield Dispute(name, first, statement, said, (first, second, reason) in rows)
 
 
-async def tell_villages(node: OperatorPort, rules: Rules) -> None:
+async def notify_villages(node: OperatorPort, rules: Rules) -> None:
     """As a county's validator, write the outcomes with which it has refused statements."""
     home, state = node.inner.core.home, node.final_state()
     if home is None or home.seat is None or not villages.is_county(state, home.epoch):
@@ -244,8 +244,10 @@ async def tell_villages(node: OperatorPort, rules: Rules) -> None:
     for each in list(disputes(node, rules)):
         if each.is_local and not answers.decided_by(node.state(), rules.prefix, each.discrepancy):
             found = dict(answers.disagreeing(state, rules.prefix, each.statement.author, each.said))
-            told = dict.fromkeys(found) | _fitting((id_, tuple(got)) for id_, got in found.items())
-            nonce, plain = secrets.token_bytes(_NONCE_BYTES), msgspec.msgpack.encode(told)
+            reported = dict.fromkeys(found) | _fitting(
+                (id_, tuple(got)) for id_, got in found.items()
+            )
+            nonce, plain = secrets.token_bytes(_NONCE_BYTES), msgspec.msgpack.encode(reported)
             sealed = nonce + sealing.seal(_key(each), nonce, plain, each.discrepancy)
             await node.submit(rules.decided.body(each.discrepancy, each.statement.id, sealed))
 

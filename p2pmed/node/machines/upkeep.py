@@ -18,7 +18,7 @@ from p2pmed.mesh.ledger_merge import awaited
 from p2pmed.mesh.machines import groups, leases, villages
 from p2pmed.node.joining.obstacles import differing_commands
 from p2pmed.node.machines.calls import Answer, CallQueue
-from p2pmed.node.machines.overturned_calls import OverturnedCalls, tell_villages
+from p2pmed.node.machines.overturned_calls import OverturnedCalls, notify_villages
 from p2pmed.replica import events
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.sentences import say
@@ -39,16 +39,16 @@ async def tend(node: OperatorPort, queues: list[CallQueue]) -> None:
 
     A validator refuses such a block without halting, so without the alarm calls would only wait.
     """
-    chores, told = [_Upkeep(node, queue) for queue in queues], ""
+    chores, reported = [_Upkeep(node, queue) for queue in queues], ""
     started_ms = node.desk.now_ms()
     async for _ in node.inner.changes.rounds(PAUSE_S):
         is_explained = node.inner.halted or any(queue.fit.fault() for queue in queues)
         is_explained = is_explained or _is_replaying(node, started_ms)
         trouble = "" if is_explained else differing_commands(node)
-        if trouble and trouble != told:
+        if trouble and trouble != reported:
             log.error("%s", trouble)
             node.inner.news.on_notice(events.Alarm("other_result", (), trouble))
-        told = trouble
+        reported = trouble
         for each in chores if not node.inner.core.is_placing else ():
             try:
                 await each.look()
@@ -83,7 +83,7 @@ class _Upkeep:
         await self._report_fit()
         await self._queue.answers.state_due()
         await self._queue.settler.look()
-        await tell_villages(self._node, self._rules)
+        await notify_villages(self._node, self._rules)
         self._forget_deleted()
         await self._queue.purger.look()
 

@@ -25,9 +25,9 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.node.ports import NodePort
 
-TOLD_MS: Final = 60 * DAY_MS
+REPORTED_MS: Final = 60 * DAY_MS
 """After it was written: a drive goes to the county and back in half of that."""
-TOLD_MAX: Final = 5
+REPORTED_MAX: Final = 5
 WRITE_AGAIN: Final = say(
     "it does not count at other places: remove the cause, write it again, and call the patient if "
     "it concerns one"
@@ -64,7 +64,7 @@ def _can_be_written_again(node: NodePort, entry: Entry) -> bool:
 
 def county_refusals(node: NodePort) -> list[CountyRefusal]:
     """The recent ones, oldest first; those that contradict an entry are discrepancies instead."""
-    since = node.desk.clock.wall_ms() - TOLD_MS
+    since = node.desk.clock.wall_ms() - REPORTED_MS
     refused = [
         (entry, verdict.code)
         for name, verdict in node.inner.core.county_verdicts.refusals()
@@ -112,16 +112,16 @@ def remedy(node: NodePort, entry: Entry, code: str) -> str:
 def refusal_findings(node: NodePort) -> Iterator[NodeFinding]:
     """Yield a warning for each of the newest refusals."""
     found = county_refusals(node)[::-1]
-    for each in found[:TOLD_MAX]:
+    for each in found[:REPORTED_MAX]:
         yield NodeFinding("county", "county_refused", "warn", each.says, each.remedy)
-    if found[TOLD_MAX:]:
+    if found[REPORTED_MAX:]:
         do = say("Today names their patients")
         yield NodeFinding("county", "county_refused", "warn", earlier_refusals(len(found)), do)
 
 
 def earlier_refusals(count: int) -> str:
     """What a finding says of those among so many refusals that have none of their own."""
-    return say("earlier entries that the county refused: {0}", count - TOLD_MAX)
+    return say("earlier entries that the county refused: {0}", count - REPORTED_MAX)
 
 
 def _late_entries(node: NodePort) -> Iterator[Entry]:
@@ -131,7 +131,7 @@ def _late_entries(node: NodePort) -> Iterator[Entry]:
         revocation = node.find(name) if (name := revocation_of(state, device)) else None
         if revocation is None or device == node.key:
             continue
-        if node.desk.clock.wall_ms() - revocation.envelope.wall < TOLD_MS:
+        if node.desk.clock.wall_ms() - revocation.envelope.wall < REPORTED_MS:
             work = {kind.name for kind in core.registry if core.registry.is_work(kind.name)}
             kinds = work | core.registry.ending
             late = entries_after_end(state, core.logs, device, kinds)

@@ -163,7 +163,7 @@ class Findings:
 
 def _waits(node: NodePort) -> Iterator[NodeFinding]:
     """What the home ledger waits for. Another place's validators are not to be waited for."""
-    from p2pmed.node.admin.mesh_formatters import waits_told
+    from p2pmed.node.admin.mesh_formatters import waits_reported
     from p2pmed.node.status.mesh_status import mesh_status
 
     core = node.inner.core
@@ -183,7 +183,7 @@ def _waits(node: NodePort) -> Iterator[NodeFinding]:
     status, lost = mesh_status(node), unrevoked_predecessor(node)
     if lost and {each["device"] for each in status["seats"]} <= {lost.hex(), node.key.hex()}:
         return  # a lost laptop cannot be switched on, and ``not_successor`` names the steps
-    for says, do in waits_told(status, node.desk.titled):
+    for says, do in waits_reported(status, node.desk.titled):
         yield NodeFinding("mesh", "mesh_waits", "warn", says, do)
 
 

@@ -14,7 +14,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.mesh_waits import next_election, waits_of
 from p2pmed.mesh.motions import Motion, motions, voices_missing
 from p2pmed.mesh.programs import version_of
-from p2pmed.mesh.rule_changes import rules_told
+from p2pmed.mesh.rule_changes import rules_reported
 from p2pmed.mesh.seats import keys_ahead, learners, nodes_of
 from p2pmed.node.admin.merges import describe_merges
 from p2pmed.node.status import status_types as typed
@@ -116,7 +116,7 @@ def describe_validators(node: NodePort, home: LocalLedger) -> dict[str, Any]:
         () if closed_into(home.epoch) else home.epoch.validators
     ):
         known = member(state, validator.node)
-        ready = not newer or newer[0] in rules_told(state, validator.node)
+        ready = not newer or newer[0] in rules_reported(state, validator.node)
         validators.append(
             {
                 "seat": validator_index,

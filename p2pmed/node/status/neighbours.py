@@ -106,7 +106,7 @@ class PeerEqual(Value):
 NeighbourEvent: TypeAlias = PeerUp | PeerDown | PeerBehind | PeerEqual | Alarm
 
 
-class _Told(Mutable):
+class _PeerNotice(Mutable):
     """What a listener knows of one peer."""
 
     neighbour: Neighbour
@@ -205,13 +205,13 @@ class Neighbours:
         between two iterations yields both events. Raises what stopped the node.
         """
         self._node.inner.changes.must_be_own_loop()
-        told: dict[bytes, _Told] = {}
+        reported: dict[bytes, _PeerNotice] = {}
         alarms: deque[Alarm] = deque(maxlen=ALARMS_WAITING_MAX)
         self._listeners.append(alarms)
         stopped = self._node.inner.shell.stopped
         try:
             while not stopped.done():
-                for event in changes(told, {n.device: n for n in self.now()}):
+                for event in changes(reported, {n.device: n for n in self.now()}):
                     yield event
                 while alarms:
                     yield alarms.popleft()
@@ -222,19 +222,21 @@ class Neighbours:
             self._listeners.remove(alarms)
 
 
-def changes(told: dict[bytes, _Told], now: Mapping[bytes, Neighbour]) -> list[NeighbourEvent]:
-    """What a listener who was ``told`` so much does not know yet; notes that it was told."""
+def changes(
+    reported: dict[bytes, _PeerNotice], now: Mapping[bytes, Neighbour]
+) -> list[NeighbourEvent]:
+    """What a listener who was ``reported`` so much does not know yet; notes that it was told."""
     events: list[NeighbourEvent] = []
-    for device, known in list(told.items()):
+    for device, known in list(reported.items()):
         seen = now.get(device)
         if seen is None or seen.up_ms < known.neighbour.up_ms:  # gone, or a new connection
             events.append(PeerDown(known.neighbour))
-            del told[device]
+            del reported[device]
     for device, seen in now.items():
-        known = told.get(device) or _Told(seen)
-        if device not in told:
+        known = reported.get(device) or _PeerNotice(seen)
+        if device not in reported:
             events.append(PeerUp(seen))
-            told[device] = known
+            reported[device] = known
         if seen.equal:
             known.unequal_since = None
         elif known.unequal_since is None:

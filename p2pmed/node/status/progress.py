@@ -12,13 +12,13 @@ Report: TypeAlias = Annotated[Callable[..., None], Says(hidden=True)]
 """Takes what is done, of how many, and further figures by name."""
 
 
-def silent(*told: Any, **more: Any) -> None:
+def silent(*reported: Any, **more: Any) -> None:
     """A ``Report`` that tells nobody."""
 
 
-def tell(report: Report, told: Mapping[str, Any]) -> None:
+def report_figures(report: Report, result: Mapping[str, Any]) -> None:
     """Report figures that have names: ``done``, perhaps ``of``, and others."""
-    figures = dict(told)
+    figures = dict(result)
     report(figures.pop("done"), figures.pop("of", 0), **figures)
 
 

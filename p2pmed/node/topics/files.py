@@ -73,7 +73,7 @@ class Files:
                 await in_thread(part.close)
         copies = copies or node.desk.settings.attachments.copies
         for name, size in parts:
-            node.desk.tell_files(events.Added(name, size))
+            node.desk.announce_files(events.Added(name, size))
         seen = set[bytes]()
         for name, _ in parts:
             row = FILES.get(node.state(), name, node.key)
@@ -98,7 +98,7 @@ class Files:
         for name, size in _parts(file):
             await self._ask(partial(events.Fetch, file=name, size=size))
             if not await in_thread(self._shelf.check, name, size, 0, chunk_count(size)):
-                self._node.desk.tell_files(events.Moved((name,)))
+                self._node.desk.announce_files(events.Moved((name,)))
                 raise Unavailable(
                     "the copy of this attachment here is damaged",
                     hint="it is fetched again from another node: try again in a minute",

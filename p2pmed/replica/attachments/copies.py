@@ -45,7 +45,7 @@ class Copies:
         policy: AttachmentPolicy,
         is_far: Callable[[bytes], bool],
         sites: Sites,
-        told_of: Callable[[bytes], Collection[bytes] | None],
+        reported_of: Callable[[bytes], Collection[bytes] | None],
         gets_plain_of: Callable[[bytes, bytes], bool],
         is_behind_line: Callable[[bytes], bool],
     ) -> None:
@@ -68,7 +68,7 @@ class Copies:
         """Whether a node hears of an author's plain files, though not of all."""
         self.leaves_out: frozenset[bytes] = frozenset()
         """Authors whose logs this node does not follow."""
-        self.told_of = told_of
+        self.reported_of = reported_of
         """The only authors that a peer is told of, or ``None``."""
         self.is_behind_line = is_behind_line
         """Whether this node's other peers may have no way to a peer."""
@@ -217,12 +217,12 @@ class Copies:
             return True
         if node == self._me:
             return author not in self.leaves_out
-        only = self.told_of(node)
+        only = self.reported_of(node)
         return author not in self.neighbours[node].leaves_out and (only is None or author in only)
 
     def for_peer(self, peer: bytes, files: Iterable[bytes]) -> Iterable[bytes]:
         """Those of ``files`` that ``peer`` is told of."""
-        only = self.told_of(peer)
+        only = self.reported_of(peer)
 
         def is_told(file: bytes) -> bool:
             if only is None or (author := self.author_of(file)) in only:
@@ -233,7 +233,7 @@ class Copies:
 
     def shown_to(self, peer: bytes) -> list[ByName[None]] | list[ByName[int]]:
         """The files here that ``peer`` is told of, in tables that share none."""
-        if (only := self.told_of(peer)) is None:
+        if (only := self.reported_of(peer)) is None:
             return [self._held]
         others = (e for e in self._plain if e not in only and self.gets_plain_of(peer, e))
         return [*self.held_of(only), *(self._plain[each] for each in others)]

@@ -66,7 +66,7 @@ LOOK_FILES: Final = 256
 """Files looked at in one go: some milliseconds."""
 LOOK_MAX: Final = 4_096
 """Files that wait to be looked at; for more, all are gone through."""
-TELL_MS: Final = 250
+ANNOUNCE_MS: Final = 250
 REPEAT_MS, RELOOK_MS = 60_000, 600_000
 """How often a head is told again, and all files are looked at: somebody may be away for good."""
 ROOM_MS: Final = 30_000
@@ -98,7 +98,7 @@ class AttachmentEngine:
         disk_room: int,
         is_far: Callable[[bytes], bool] = lambda _: False,
         sites: Sites,
-        told_of: Callable[[bytes], Collection[bytes] | None] = lambda peer: None,
+        reported_of: Callable[[bytes], Collection[bytes] | None] = lambda peer: None,
         gets_plain_of: Callable[[bytes, bytes], bool] = lambda peer, author: False,
         is_behind_line: Callable[[bytes], bool] = lambda peer: False,
     ) -> None:
@@ -122,7 +122,7 @@ class AttachmentEngine:
             policy=policy,
             is_far=is_far,
             sites=sites,
-            told_of=told_of,
+            reported_of=reported_of,
             gets_plain_of=gets_plain_of,
             is_behind_line=is_behind_line,
         )
@@ -147,7 +147,7 @@ class AttachmentEngine:
         self._look_at: Instant | None = None
         self._news: tuple[dict[bytes, None], dict[bytes, None]] = {}, {}
         """Held and gone since the last head."""
-        self._tell_at: Instant | None = None
+        self._announce_at: Instant | None = None
         self._repeat_at = Instant(0)
         self._giving = Giving(self.held, self._jobs, self._rotted)
         self._for_room: dict[int, tuple[int, Instant]] = {}
@@ -180,7 +180,7 @@ class AttachmentEngine:
         """The earliest of all that is waited for."""
         return earliest(
             self._look_at,
-            self._tell_at,
+            self._announce_at,
             self._repeat_at,
             self._giving.deadline,
             self.fetching.deadline,
@@ -246,12 +246,14 @@ class AttachmentEngine:
 
     def _on_deadline(self, step: Step) -> None:
         now = step.now
-        if self._tell_at is not None and self._tell_at <= now:
-            self._tell(step)
+        if self._announce_at is not None and self._announce_at <= now:
+            self._announce_held(step)
         if self._repeat_at <= now:
             self._repeat_at = Instant(now + REPEAT_MS)
             is_relook = now // RELOOK_MS != (now - REPEAT_MS) // RELOOK_MS
-            self._tell(step, everybody=True, far_too=is_relook or self._tell_at is not None)
+            self._announce_held(
+                step, everybody=True, far_too=is_relook or self._announce_at is not None
+            )
             if self.copies.moved() or is_relook:
                 self._look_again(step, None)
         if self._look_at is not None and self._look_at <= now:
@@ -325,7 +327,7 @@ class AttachmentEngine:
         if len(news := now_held if held else now_gone) < LOOK_MAX:  # far more than a head tells
             news[file] = None
         (now_gone if held else now_held).pop(file, None)
-        self._tell_at = self._tell_at or Instant(step.now + TELL_MS)
+        self._announce_at = self._announce_at or Instant(step.now + ANNOUNCE_MS)
         self._look_again(step, (file,))
         step.effects.append(Grown(file))
 
@@ -344,16 +346,16 @@ class AttachmentEngine:
             gone=tuple(gone),
         )
 
-    def _tell(self, step: Step, *, everybody: bool = False, far_too: bool = True) -> None:
+    def _announce_held(self, step: Step, *, everybody: bool = False, far_too: bool = True) -> None:
         """Tell peers what is held; one that hears of some authors only, if it concerns those."""
         held, gone = (tuple(changes) for changes in self._news)
-        self._news, self._tell_at = ({}, {}), None
+        self._news, self._announce_at = ({}, {}), None
         if max(len(held), len(gone)) > CHANGES_MAX:
             held = gone = ()  # the sum does not fit then, and they ask
         head, copies = self._head([self.held], held, gone), self.copies
         linked = self.neighbours.linked()
         for peer in linked if far_too else filterfalse(self._is_far, linked):
-            if copies.told_of(peer) is None:
+            if copies.reported_of(peer) is None:
                 step.say(peer, head)
                 continue
             came, went = ([*copies.for_peer(peer, files)] for files in (held, gone))
@@ -489,7 +491,7 @@ class AttachmentEngine:
             step.effects.append(Answer(request, self._no_room(size)))
         else:
             self._for_room[request] = size, Instant(step.now + ROOM_MS)
-            self._tell_at = self._tell_at or step.now
+            self._announce_at = self._announce_at or step.now
             self._measure(step)
 
     def _no_room(self, size: int = 0) -> Invalid | Unavailable:

@@ -160,8 +160,8 @@ class Neighbours:
         eased = (neighbour.pressed, neighbour.room > 0) != (head.pressed, head.room > 0)
         neighbour.room, neighbour.pressed = head.room, head.pressed
         self._change(step, peer, head.held, head.gone)
-        told = (head.count, int.from_bytes(head.sum, "big"))
-        if told == (len(neighbour.files), neighbour.files.sum):
+        announced = (head.count, int.from_bytes(head.sum, "big"))
+        if announced == (len(neighbour.files), neighbour.files.sum):
             neighbour.wait_ms = ASK_AGAIN_MS
         elif step.now >= neighbour.ask_at:  # also if a page was lost on its way
             neighbour.listed = b""
@@ -183,9 +183,9 @@ class Neighbours:
             return []  # the answer to an earlier question
         known = list(islice(neighbour.files.after(after), COMPARED_MAX))
         ends = [*(files[-1:] if page.more else ()), *known[COMPARED_MAX - 1 :]]
-        end, told, remembered = min(ends, default=None), frozenset(files), frozenset(known)
+        end, announced, remembered = min(ends, default=None), frozenset(files), frozenset(known)
         held = [f for f in files if f not in remembered and (end is None or f <= end)]
-        gone = [f for f in known if f not in told and (end is None or f <= end)]
+        gone = [f for f in known if f not in announced and (end is None or f <= end)]
         self._change(step, peer, held, gone)
         neighbour.listed = None if self._is_full(neighbour) and held else end
         if neighbour.listed is not None:

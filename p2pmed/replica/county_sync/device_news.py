@@ -224,8 +224,8 @@ class DeviceNews(Component):
     def _has_caught_up_with(self, peer: bytes) -> bool:
         logs = filter(None, map(self._logs.log_key, self._filter_server.of_counties()))
         growing = (e for e in logs if not e.frozen and not self._trust.is_revoked(e.key.author))
-        told = self._gossip.peer_next_seq
-        return self.has_all_of(peer) and all(told(peer, e.key) <= e.next_seq for e in growing)
+        announced = self._gossip.peer_next_seq
+        return self.has_all_of(peer) and all(announced(peer, e.key) <= e.next_seq for e in growing)
 
     # --- one device -----------------------------------------------------------------------------
 
@@ -238,8 +238,8 @@ class DeviceNews(Component):
 
     def has_all_of(self, device: bytes) -> bool:
         """Whether a device is connected, and all is here that it says it has written."""
-        told = self._gossip.peer_next_seq
-        ends = [(told(device, log.key), log.next_seq) for log in self.logs_of(device)]
+        announced = self._gossip.peer_next_seq
+        ends = [(announced(device, log.key), log.next_seq) for log in self.logs_of(device)]
         return any(theirs for theirs, _ in ends) and all(theirs <= ours for theirs, ours in ends)
 
     def is_linked(self, device: bytes) -> bool:
@@ -402,7 +402,7 @@ class DeviceNews(Component):
         state = self._ledgers.overlay.state()
         if gap_answers(state, device).rows:  # a person's word counts, whatever the reason
             return True
-        if any(map(self._tells_loss, revocations)):
+        if any(map(self._reports_loss, revocations)):
             # Only a line shows that nothing is missing: the device's own dates may be ahead.
             return heard_from(self._final, self._disk, device) < until
         if has_left_in_order(state, device) or self.has_left(device):
@@ -429,7 +429,7 @@ class DeviceNews(Component):
             return False
         return True
 
-    def _tells_loss(self, revocation: Entry) -> bool:
+    def _reports_loss(self, revocation: Entry) -> bool:
         body = self._registry.body(revocation)
         return not (isinstance(body, Revocation) and body.reason in ORDERLY)
 

@@ -180,13 +180,13 @@ def _involved(
     """The places that get an entry for having a part in earlier ones."""
     subject = entry.envelope.subject
     yield from _custodians(entry, facts)
-    yield from _told_before(entry, facts)
+    yield from _reported_before(entry, facts)
     if concerns_of(facts.registry, entry).erases:
         yield from facts.whole_log_holders(subject)
     # Her entries go only to her readers; an erasure's receipts also go to its author.
     is_hers = bool(subject) and facts.is_patient(subject)
-    told = [each for each in answered if not is_hers or concerns_of(facts.registry, each).ends]
-    for earlier in (*told, *filter(None, map(facts.find, named))):
+    announced = [each for each in answered if not is_hers or concerns_of(facts.registry, each).ends]
+    for earlier in (*announced, *filter(None, map(facts.find, named))):
         yield from (facts.home(earlier.author), *_called(earlier, facts))
 
 
@@ -213,7 +213,7 @@ def _called(entry: Entry, facts: RoutingFacts) -> list[str]:
     return facts.addressed(facts.place_of(to)) if to else []
 
 
-def _told_before(entry: Entry, facts: RoutingFacts) -> Iterator[str]:
+def _reported_before(entry: Entry, facts: RoutingFacts) -> Iterator[str]:
     """The addressees of what an entry refers to, such as a shipment that it takes back."""
     names = () if entry.envelope.subject or entry.kind == HELD else entry.envelope.refs
     for earlier in filter(None, map(facts.find, names)):

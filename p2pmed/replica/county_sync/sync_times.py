@@ -376,7 +376,7 @@ class SyncTimes(Component):
         if self._shared_logs.owes_word(peer, effects.now):  # its timer brings us back
             return
         is_by_need = self._filter_server.is_by_need(peer)
-        if is_by_need and not self._copy_server.has_told_all(peer, since):
+        if is_by_need and not self._copy_server.has_announced_all(peer, since):
             return  # the end of its pass, or the village's next question, brings us back
         del self._asks[peer]
         marks = tuple(islice(self._missing(peer), MISSING_MAX + 1))

@@ -182,8 +182,8 @@ class Urgent(Component):
 
     def announce(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` of the newest urgent entries that concern it."""
-        told = (name for name in reversed(self._known) if self._concerns(peer, name))
-        if names := tuple(islice(told, NAMES_MAX)):
+        announced = (name for name in reversed(self._known) if self._concerns(peer, name))
+        if names := tuple(islice(announced, NAMES_MAX)):
             effects.send(peer, UrgentNames(names), control=True)
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
@@ -215,9 +215,9 @@ class Urgent(Component):
                 if entry.id[:16] in self._ahead:
                     self._forget(entry)
                     effects.staged = True
-        self._tell(effects, fresh, source)
+        self._announce(effects, fresh, source)
 
-    def _tell(self, effects: StepEffects, entries: list[Entry], source: bytes | None) -> None:
+    def _announce(self, effects: StepEffects, entries: list[Entry], source: bytes | None) -> None:
         new = [
             entry
             for entry in entries
@@ -256,9 +256,9 @@ class Urgent(Component):
             if peer not in self._wishes[name].peers:
                 self._wishes[name].peers.append(peer)
             return
-        told = [known for known, wish in self._wishes.items() if wish.peers[0] == peer]
-        if len(told) >= NAMES_MAX:
-            del self._wishes[told[0]]
+        announced = [known for known, wish in self._wishes.items() if wish.peers[0] == peer]
+        if len(announced) >= NAMES_MAX:
+            del self._wishes[announced[0]]
         self._wishes[name] = _Wish([peer], Instant(effects.now + GRACE_MS))
 
     def on_deadline(self, effects: StepEffects) -> None:
@@ -350,7 +350,7 @@ class Urgent(Component):
         def then(later: StepEffects) -> None:
             later.notify(events.CameAhead(entry))
             self._trust.enforce(later, [entry], self._links)
-            self._tell(later, [entry], peer)
+            self._announce(later, [entry], peer)
 
         effects.when_durable(then)
 

@@ -299,7 +299,7 @@ class Admission(Component):
         try:
             for draft in submit.drafts:
                 if isinstance(draft.body, Revocation) and not draft.is_repeated:
-                    self._tell_held(effects, draft.body.subject)
+                    self._announce_held(effects, draft.body.subject)
             self._open_for(effects, submit.drafts)
             return self._sign(submit.drafts, submit.local, submit.signed)
         except StorageError, InvariantError:
@@ -314,7 +314,7 @@ class Admission(Component):
         if log is not self._own and not self._own.frozen and (opening := log.opening()):
             self._append(effects, self._sign_in(log, (opening,)), (), None)
 
-    def _tell_held(
+    def _announce_held(
         self, effects: StepEffects, device: bytes, revocation: Entry | None = None
     ) -> None:
         """Say how much of a device's logs is here, before or after it is revoked."""
@@ -408,7 +408,7 @@ class Admission(Component):
         """Carry out the revocations, reports and erasures among durable entries."""
         self._trust.enforce(effects, entries, self._links)
         for entry, device in self._revocation_cutoffs.revoked_by(entries):
-            self._tell_held(effects, device, entry)
+            self._announce_held(effects, device, entry)
         self._ledgers.evidence_pool.told(effects, entries)
         self._erasures.stored(effects, entries, [p for p in self._links if p != source])
 

@@ -149,8 +149,8 @@ class Backfill(Component):
         self._deferred_entries.found(effects)
         effects.work = True
         self._anchoring.soon(effects.now)
-        told = events.EntriesStored(tuple(entries), peer)
+        announced = events.EntriesStored(tuple(entries), peer)
         asked = [peer] if peer is not None else list(self._links)
-        effects.when_durable(lambda later: later.notify(told))
+        effects.when_durable(lambda later: later.notify(announced))
         effects.when_durable(lambda later: self._erasures.stored(later, entries, asked))
         effects.when_durable(self._anchoring.advance)

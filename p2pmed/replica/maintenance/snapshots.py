@@ -411,7 +411,7 @@ class Snapshots(Component):
         assert founding is not None  # its blocks vouched for the state
         if old.ledger != placing.ledger:
             self._disk.stage(Space.META, HOME, placing.ledger)
-            effects.when_durable(self._tell_moved)
+            effects.when_durable(self._announce_moved)
         self._ledgers.live_in(founding)
         self._forget_epochs()
         effects.when_durable(lambda later: self._live(later, placing, grown))
@@ -424,7 +424,7 @@ class Snapshots(Component):
             if (epoch := home.chain.epochs.numbered(number)) is not None:
                 home.forget(epoch)
 
-    def _tell_moved(self, effects: StepEffects) -> None:
+    def _announce_moved(self, effects: StepEffects) -> None:
         home = self._ledgers.home
         assert home is not None
         effects.notify(events.LedgerFounded(home.ledger, home.seat))

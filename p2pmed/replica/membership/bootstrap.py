@@ -287,7 +287,7 @@ class Bootstrap(Component):
     def _form(self, effects: StepEffects, event: formation.FormationEvent) -> None:
         if self._ledgers.identity.muted:  # it may have signed a genesis that it does not remember
             return
-        self.formation.tell_time(self._common_wall())
+        self.formation.announce_time(self._common_wall())
         for effect in self.formation.step(event, effects.now):
             match effect:
                 case formation.SendFormation(peer, message):
@@ -299,8 +299,8 @@ class Bootstrap(Component):
                     effects.staged = True
                     self._refuse(effects)
                 case formation.Complete(founding):
-                    teller = event.peer if isinstance(event, formation.FromFounder) else None
-                    self._complete(effects, founding, teller)
+                    translator = event.peer if isinstance(event, formation.FromFounder) else None
+                    self._complete(effects, founding, translator)
         self._keep_offers(effects)
 
     def _keep_offers(self, effects: StepEffects) -> None:

@@ -37,8 +37,8 @@ class LogSources:
 
     def held(self, log_key: LogKey, end: int, revocation: Entry) -> int:
         """The seq below which this node speaks for a log that is here up to ``end``."""
-        told = reversed(self._runs.get(revocation.log_key, ()))
-        by_file = next((not giver for giver, first in told if first <= revocation.seq), False)
+        announced = reversed(self._runs.get(revocation.log_key, ()))
+        by_file = next((not giver for giver, first in announced if first <= revocation.seq), False)
         for giver, first in reversed(self._runs.get(log_key, ())):
             knew = self._holds(giver, revocation.log_key) > revocation.seq if giver else by_file
             if giver == log_key.author or not knew:

@@ -288,7 +288,7 @@ class Formation:
         """Whether an offer of this node is open."""
         return self._offer is not None and self._offer.proposer == self._me
 
-    def tell_time(self, wall_ms: int) -> None:
+    def announce_time(self, wall_ms: int) -> None:
         """The time as this node and its peers believe, for when a genesis was made."""
         self._wall_ms = wall_ms
 

@@ -314,8 +314,8 @@ class Migration(Component):
             height += 1
         if height == start:
             return None, start
-        told = MeshImport.of(into, ledger, start, height, verdicts)
-        return Draft(body=told, refs=tuple(tips.values())[:REFS_MAX]), height
+        announced = MeshImport.of(into, ledger, start, height, verdicts)
+        return Draft(body=announced, refs=tuple(tips.values())[:REFS_MAX]), height
 
     # --- in the new ledger ------------------------------------------------------------------
 

@@ -26,7 +26,7 @@ from p2pmed.ledger.epochs import next_epoch_of
 from p2pmed.ledger.execution import clock_in
 from p2pmed.limits import HLC_AHEAD_MS_MAX, PEERS_MAX
 from p2pmed.mesh.rule_changes import MeshReady
-from p2pmed.mesh.seat_changes import KEYS_TOLD_MAX, MeshChange, MeshKeys
+from p2pmed.mesh.seat_changes import KEYS_REPORTED_MAX, MeshChange, MeshKeys
 from p2pmed.mesh.seats import STANDING, keys_ahead, keys_wanted, lost_validators, nodes_of
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.replica import events
@@ -76,7 +76,7 @@ class Validators(Component):
         self._links = links
         self._write = write
         self._wall_ms = wall_ms
-        self._told_at: dict[bytes, Instant] = {}
+        self._announced_at: dict[bytes, Instant] = {}
         """By peer: when it may be told again that one of us is in another epoch."""
         self._lived_at: dict[int, Instant] = {}
         """By seat: when the engine was last told that it lives."""
@@ -100,7 +100,7 @@ class Validators(Component):
     def on_deadline(self, effects: StepEffects) -> None:
         """Say what is due, if anything is."""
         if effects.due(self._clock_at):
-            self._tell_time(effects)
+            self._announce_time(effects)
         if effects.due(self._tending.deadline):
             self._tending.look(effects)
 
@@ -136,10 +136,10 @@ class Validators(Component):
             validator = self.seats.get(peer)
             if validator is not None:
                 home.run(effects, Receive(validator, frame.message))
-        elif effects.now >= self._told_at.get(peer, effects.now):
-            if len(self._told_at) > PEERS_MAX:
-                self._told_at.clear()
-            self._told_at[peer] = Instant(effects.now + SEAL_MS)
+        elif effects.now >= self._announced_at.get(peer, effects.now):
+            if len(self._announced_at) > PEERS_MAX:
+                self._announced_at.clear()
+            self._announced_at[peer] = Instant(effects.now + SEAL_MS)
             if frame.epoch < home.epoch.number:
                 self._offer_seal(effects, peer, frame.epoch)
             else:
@@ -160,7 +160,7 @@ class Validators(Component):
         home = self._ledgers.home
         assert home is not None
         self.take(home)
-        self._told_at = {}
+        self._announced_at = {}
         effects.notify(events.EpochBegun(home.ledger, home.epoch.number, home.seat))
         self.speak(effects)
         if not decided_here:
@@ -181,15 +181,15 @@ class Validators(Component):
         self._ledgers.rule_upgrades.tell(effects)
         self._tending.soon(effects)
 
-    def _tell_time(self, effects: StepEffects) -> None:
+    def _announce_time(self, effects: StepEffects) -> None:
         """Write something if a Raft ledger has not heard this seat's clock for long."""
         home = self._ledgers.home
         if home is None or home.seat is None or home.founding.genesis.engine != "raft":
             self._clock_at = None
             return
         self._clock_at = Instant(effects.now + CLOCK_MS)
-        told = clock_in(home.chain.state, self._me) or home.founding.genesis.created
-        if home.halted or self._wall_ms() - told < CLOCK_MS:
+        announced = clock_in(home.chain.state, self._me) or home.founding.genesis.created
+        if home.halted or self._wall_ms() - announced < CLOCK_MS:
             return
         known = self._ledgers.rule_upgrades.announced()
         with suppress(*REQUEST_ERRORS):  # a log that forked takes nothing more
@@ -281,7 +281,7 @@ class Validators(Component):
         final = keys_ahead(home.chain.state, self._me)  # their secret halves are durable, or gone
         lost = [key for key in ahead if key in final and self._is_lost(home, key)]
         wanted = keys_wanted(home.epoch, home.founding.genesis.engine)
-        lacking = min(wanted - len(ahead) + len(lost), KEYS_TOLD_MAX)
+        lacking = min(wanted - len(ahead) + len(lost), KEYS_REPORTED_MAX)
         if keyless and home.seat is not None and self._me not in lost_validators(state, home.epoch):
             lost.append(home.epoch.validators[home.seat].vote_key)
         drafts: list[Draft] = []

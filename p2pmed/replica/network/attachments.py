@@ -95,7 +95,7 @@ class AttachmentDriver(Component):
         provisional: Callable[[], Readable],
         is_far: Callable[[bytes], bool],
         sites: Sites,
-        told_of: Callable[[bytes], Collection[bytes] | None],
+        reported_of: Callable[[bytes], Collection[bytes] | None],
         gets_plain_of: Callable[[bytes, bytes], bool],
         is_behind_line: Callable[[bytes], bool],
     ) -> None:
@@ -119,7 +119,7 @@ class AttachmentDriver(Component):
             disk_room=files.room(),
             is_far=is_far,
             sites=sites,
-            told_of=told_of,
+            reported_of=reported_of,
             gets_plain_of=gets_plain_of,
             is_behind_line=is_behind_line,
         )
@@ -203,9 +203,9 @@ class AttachmentDriver(Component):
             elif isinstance(body, AttachmentDrop):
                 self._drop_later(effects, body.file)
 
-    def leaves_out(self, effects: StepEffects, told: gossip.LeavesOut) -> None:
+    def leaves_out(self, effects: StepEffects, announced: gossip.LeavesOut) -> None:
         """A peer, or this node, follows the logs of some authors no further."""
-        self.run(effects, attached.LeavesOut(told.peer or self._me, told.authors))
+        self.run(effects, attached.LeavesOut(announced.peer or self._me, announced.authors))
 
     def _want(self, effects: StepEffects, file: bytes, wish: Wish) -> None:
         assert self.engine is not None
@@ -265,17 +265,17 @@ class AttachmentDriver(Component):
     def _compare(self, effects: StepEffects, state: Readable, first: bytes) -> bool:
         """Compare a 256th of the certified state with what is wanted; whether it has any file."""
         assert self.engine is not None
-        told: dict[bytes, Wish] = {}
+        announced: dict[bytes, Wish] = {}
         for key, row in FILES.scan(state, first):
             file, author = (first + key)[:32], key[31:]
-            before = told.get(file, Wish(row.size, 0, author))
+            before = announced.get(file, Wish(row.size, 0, author))
             if not row.dropped:
                 before = Wish(before.size, max(before.copies, row.copies), before.author)
-            told[file] = before
-        for file, wish in told.items():
+            announced[file] = before
+        for file, wish in announced.items():
             known = self.engine.wanted.get(file)
             if wish.copies and (known is None or not known.author):
                 self._want(effects, file, wish)
             elif not wish.copies and (known is not None or file in self.engine.held):
                 self._unwant(effects, file)  # perhaps power was cut before it was deleted
-        return bool(told)
+        return bool(announced)

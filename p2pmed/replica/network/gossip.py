@@ -103,7 +103,7 @@ class GossipDriver(Component):
         """Wall clocks of connected peers as their last ping told, less our monotonic clock then."""
         self._apart: set[bytes] = set()
         """Connected peers whose last ping was more than a day from our wall clock."""
-        self._told = 0
+        self._announced = 0
         """Place in the carried ledgers from which the next ping tells."""
 
     @property
@@ -133,13 +133,13 @@ class GossipDriver(Component):
             return list(chains.heads())
         home = () if self._ledgers.home is None else (self._ledgers.home.ledger,)
         counties = sorted(self._anchoring.watches)[: HEADS_MAX // 2]
-        told = dict.fromkeys((*home, *counties, *chains.latest(HEADS_MAX // 4)))
-        while len(told) < HEADS_MAX:
-            self._told = (self._told + 1) % len(known)
-            told[known[self._told]] = None
-        return [(ledger, chains.height(ledger)) for ledger in told]
+        announced = dict.fromkeys((*home, *counties, *chains.latest(HEADS_MAX // 4)))
+        while len(announced) < HEADS_MAX:
+            self._announced = (self._announced + 1) % len(known)
+            announced[known[self._announced]] = None
+        return [(ledger, chains.height(ledger)) for ledger in announced]
 
-    def tell_grown(self, effects: StepEffects) -> None:
+    def announce_grown(self, effects: StepEffects) -> None:
         """Hand on what has become durable, one event for what one source gave."""
         self._filter_server.grew(effects, effects.grown)
         # Parts of a long record are neither urgent nor open anything, and outgrow the logs' cache.
@@ -243,12 +243,12 @@ class GossipDriver(Component):
         self._clock.confirm(wall_ms)
         self._ledgers.time.witness(wall_ms)
 
-    def _on_state(self, effects: StepEffects, peer: bytes, told: Ping | gossip.AtRest) -> None:
-        heads = tuple((head.ledger, head.height) for head in told.heads)
+    def _on_state(self, effects: StepEffects, peer: bytes, announced: Ping | gossip.AtRest) -> None:
+        heads = tuple((head.ledger, head.height) for head in announced.heads)
         self._ledgers.hear(effects, chain_events.HeadsSeen(peer, heads))
         if peer in self._filter_server or self._filter_client.is_narrowed(peer):
             return  # to compare, a county would read all its ids for each village
-        if told.frontier == self._gossip.frontier_digest(peer):
+        if announced.frontier == self._gossip.frontier_digest(peer):
             self._reconciliation.equal(effects, peer, self._gossip.scopes.left_out(peer))
 
     def common_wall(self) -> int:

@@ -242,11 +242,13 @@ class Reconciliation(Component):
         asked, self._asked = self._asked, {}
         for peer, message in asked.items():
             try:
-                told = Reconciler(self._items, frame_bytes_max=FRAME_BYTES).answer(message.ranges)
+                announced = Reconciler(self._items, frame_bytes_max=FRAME_BYTES).answer(
+                    message.ranges
+                )
             except RemoteProtocolError as error:
                 effects.drop(peer, str(error))
                 continue
-            effects.send(peer, Compared(message.session, told), control=False)
+            effects.send(peer, Compared(message.session, announced), control=False)
 
     def _take(self, effects: StepEffects, peer: bytes, message: Compared) -> None:
         session = self._session

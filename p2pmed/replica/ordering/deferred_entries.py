@@ -277,8 +277,10 @@ class DeferredEntries(Component):
         if len(self._waiting) >= WAITING_MAX:
             self._is_full = True
         elif self._may_come(home, entry):
-            told = entry.envelope
-            self._waiting[entry.id] = _Waiting(told.hlc, entry.kind, told.kind_version, told.ledger)
+            announced = entry.envelope
+            self._waiting[entry.id] = _Waiting(
+                announced.hlc, entry.kind, announced.kind_version, announced.ledger
+            )
 
     def _seek(self, home: LocalLedger) -> None:
         """Search the disk: after a start, a change of the rules, or the end of another ledger."""

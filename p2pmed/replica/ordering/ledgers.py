@@ -80,7 +80,7 @@ VILLAGES: Final = "villages"
 class Ledgers(Component):
     """Known ledgers and the home.
 
-    ``holds`` says how far a peer has a log; ``tell_heads`` renews what pings say; ``settled``
+    ``holds`` says how far a peer has a log; ``announce_heads`` renews what pings say; ``settled``
     tells whoever founds that there is a home now, and returns the request that waits for it.
     ``kept`` reads what a node without a ledger had worked out when it was closed.
 
@@ -106,7 +106,7 @@ class Ledgers(Component):
         anchoring: AnchorRounds,
         links: Linked,
         holds: Callable[[bytes, LogKey], int],
-        tell_heads: Callable[[], None],
+        announce_heads: Callable[[], None],
         settled: Callable[[], int | None],
         write: Callable[[StepEffects, tuple[Draft, ...]], Sequence[Entry]],
         lacks_rules: Callable[[bytes], bool],
@@ -133,7 +133,7 @@ class Ledgers(Component):
         self._trust = trust
         self._anchoring = anchoring
         self._links, self._holds = links, holds
-        self._tell_heads, self._settled = tell_heads, settled
+        self._announce_heads, self._settled = announce_heads, settled
         self._kept, self._heads_seen, self._carried = kept, heads_seen, carried
         self._decided, self._contradicted, self._finalized = decided, contradicted, finalized
         self._me = identity.keys.node_id
@@ -542,7 +542,7 @@ class Ledgers(Component):
             self.overlay.restart()
         else:  # with the epoch the rules may change
             self.overlay = self.make_overlay()
-        self._tell_heads()
+        self._announce_heads()
         self._anchoring.soon(effects.now)
         final = events.Final(
             decided.header.ledger,

@@ -138,7 +138,7 @@ class LocalLedger:
         forked = world.disk.get(Space.LOCAL, FORKED + self.ledger) is not None
         self.halted = LEDGER_FORKED if forked else PLACING if is_placing(world.disk) else ""
         """Why nothing is ordered or executed any more; empty if all is well."""
-        self.is_halt_untold = False
+        self.is_halt_unannounced = False
         """It met unknown rules, which ``rule_outlines.py`` may still rebuild."""
         self._links = links
         self._gave_way = Instant(world.clock.now() - GIVE_WAY_MS), 0
@@ -498,7 +498,7 @@ class LocalLedger:
         self.epoch = self.chain.epoch
         self.seat = self.proven.seat_of(self._me)
         if not self.chain.knows_rules:
-            self.halted, self.is_halt_untold = OTHER_RULES, True
+            self.halted, self.is_halt_unannounced = OTHER_RULES, True
 
     def start_engine(self, effects: StepEffects) -> None:
         """Begin to vote in the new epoch, if this node may."""
@@ -511,7 +511,7 @@ class LocalLedger:
 
     def resume(self, now: Instant) -> None:
         """The rules that it lacked have been rebuilt: go on, and vote if it has a seat."""
-        self.halted, self.is_halt_untold = "", False
+        self.halted, self.is_halt_unannounced = "", False
         self._skippable = self._registry.skippable
         self.proven.carried = carried_height(self._world.disk, self.ledger)
         self._start_engine(now)

@@ -25,7 +25,7 @@ from p2pmed.mesh import outlines
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import device_names
 from p2pmed.mesh.outlines import Outline
-from p2pmed.mesh.rule_changes import rules_told
+from p2pmed.mesh.rule_changes import rules_reported
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica import events
 from p2pmed.replica.basics import NodeBasics
@@ -100,7 +100,7 @@ class RuleOutlines(Component):
         """By peer: the rules at which it is halted, and until when that is believed."""
         self._ask_at = Instant(0)
         self._is_resuming = False
-        self._told: list[str] = []
+        self._announced: list[str] = []
         self._missing: list[str] = []
         """The machines for which the home ledger has a stand-in."""
         if any(map(is_applications, basics.registry)):
@@ -132,7 +132,7 @@ class RuleOutlines(Component):
         if not self._others_decide(home, self.halted_validators(effects.now)):
             self._registry.assumed.clear()
             home.retire(OTHER_RULES)
-            home.is_halt_untold = True
+            home.is_halt_unannounced = True
             ledgers.validators.take(home)
             ledgers.overlay = ledgers.make_overlay()
 
@@ -143,7 +143,7 @@ class RuleOutlines(Component):
         if home is not None and (home.seat is not None or home.chain.height):
             state, rules = home.chain.state, home.chain.rules
             has_run = not home.chain.height or rules == rules_of(state, home.founding.genesis.rules)
-            known = rules if has_run or rules in rules_told(state, self._me) else b""
+            known = rules if has_run or rules in rules_reported(state, self._me) else b""
         self._disk.stage(Space.LOCAL, _RELEASED, known)
 
     def _is_released(self, home: LocalLedger) -> bool:
@@ -233,13 +233,13 @@ class RuleOutlines(Component):
     def deadline(self) -> Instant | None:
         """When there is something to try, to ask or to tell."""
         home = self._without_rules()
-        if self._missing != self._told:
+        if self._missing != self._announced:
             return Instant(0)
         if home is None or self._is_resuming:
             return None
         if home.chain.rules != self._sought:
             return Instant(0)
-        if home.is_halt_untold and not self._asks:
+        if home.is_halt_unannounced and not self._asks:
             return Instant(0)
         return self._ask_at if self._asks or self._links else None
 
@@ -247,10 +247,10 @@ class RuleOutlines(Component):
         """Try the outlines at hand, ask the peers, or give up."""
         if not effects.due(self.deadline):
             return
-        if self._missing != self._told:
-            self._told = self._missing
+        if self._missing != self._announced:
+            self._announced = self._missing
             if self._missing:
-                text = f"the network runs machines that this program lacks: {', '.join(self._told)}"
+                text = f"the network runs machines that this program lacks: {', '.join(self._announced)}"
                 effects.notify(events.Alarm("machine_missing", (), text))
         if (home := self._without_rules()) is None or self._is_resuming:
             return
@@ -263,8 +263,8 @@ class RuleOutlines(Component):
         self._ask_at = Instant(effects.now + (AGAIN_MS if self._asks else RETRY_MS))
         for peer in self._asks or self._links:
             self._ask(effects, peer, self._sought, is_halted=not self._asks)
-        if not self._asks and home.is_halt_untold:
-            home.is_halt_untold = False
+        if not self._asks and home.is_halt_unannounced:
+            home.is_halt_unannounced = False
             home.halt(effects, OTHER_RULES)
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:

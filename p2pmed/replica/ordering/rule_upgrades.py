@@ -32,11 +32,11 @@ from p2pmed.mesh.outlines import (
 )
 from p2pmed.mesh.rule_changes import (
     READY,
-    RULES_TOLD_MAX,
+    RULES_REPORTED_MAX,
     MeshReady,
     MeshRules,
     ready_for,
-    rules_told,
+    rules_reported,
 )
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica.component import Component
@@ -122,14 +122,16 @@ class RuleUpgrades(Component):
         """The rules that this device says it knows, the newest first."""
         home, known = self._ledgers.home, self._ledgers.machine.rules_known
         present = (home.chain.rules,) if home and not home.lacks_rules else ()
-        return tuple(dict.fromkeys((*self.newer(), *present, *known)))[:RULES_TOLD_MAX]
+        return tuple(dict.fromkeys((*self.newer(), *present, *known)))[:RULES_REPORTED_MAX]
 
     def is_fit_to_vote(self, home: LocalLedger) -> bool:
         """Whether this program has all machines and commands of the ledger that a validator has."""
         rules = registry_under(self._registry, home.chain.rules)
-        told = {rules_told(home.chain.state, validator) for validator in nodes_of(home.epoch)}
+        announced = {
+            rules_reported(home.chain.state, validator) for validator in nodes_of(home.epoch)
+        }
         is_whole = rules is not None and not lacks_commands(self._registry, rules)
-        return not home.assumes_rules and (is_whole or told == {self.announced()})
+        return not home.assumes_rules and (is_whole or announced == {self.announced()})
 
     def _only_adds(self, home: LocalLedger, rules: bytes) -> bool:
         """Whether ``rules`` change only machines and topics, which followers need not have."""
@@ -189,9 +191,9 @@ class RuleUpgrades(Component):
 
     def _has_news(self, home: LocalLedger, known: tuple[bytes, ...]) -> bool:
         if home.seat is not None:
-            told = rules_told(self._ledgers.overlay.state(), self._me)
+            announced = rules_reported(self._ledgers.overlay.state(), self._me)
             is_other = home.chain.rules != self._ledgers.machine.rules_hash
-            return told != known and bool(is_other or told or self._has_changed())
+            return announced != known and bool(is_other or announced or self._has_changed())
         last = self._followers.announcement(self._me)
         if last and self._followers.rules_of(self._me) != known:
             return True
@@ -208,8 +210,10 @@ class RuleUpgrades(Component):
         followers = self._followers.of(home) if ready else {}
         # After a start, who has long been silent gets the time to connect.
         is_early = effects.now < (self._since or 0) + LOOK_MS
-        told = [self._followers.rules_of(e) for e, heard in followers.items() if heard or is_early]
-        due = (e for e in ready if all(e in each for each in told) or self._only_adds(home, e))
+        announced = [
+            self._followers.rules_of(e) for e, heard in followers.items() if heard or is_early
+        ]
+        due = (e for e in ready if all(e in each for each in announced) or self._only_adds(home, e))
         return next(due, b"")
 
     def followers_heard(self) -> list[bytes]:

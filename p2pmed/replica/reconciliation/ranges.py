@@ -164,8 +164,8 @@ class Reconciler:
             if differs and mode == FINGERPRINT:
                 part += self._divided(writer, at, end, bound)
             elif differs:
-                told, end = self._listed(writer, at, end, bound, len(out))
-                out += part + told
+                announced, end = self._listed(writer, at, end, bound, len(out))
+                out += part + announced
                 part = b""
             if len(out) + len(part) > self._room:
                 rest = self._items.fingerprint(end, len(self._items))

@@ -23,7 +23,7 @@ from p2pmed.testing.core.plots_raft import (
     late_words,
     newcomer_leads,
     torn_leaders,
-    untold,
+    unannounced_decision,
 )
 from p2pmed.testing.core.world import Weather
 
@@ -47,7 +47,7 @@ AIMED: Final = MappingProxyType[str, Callable[["CoreMischief", Random], bool]](
         "figure 8": figure_8,
         "newcomer leads": newcomer_leads,
         "late words": late_words,
-        "untold decision": untold,
+        "untold decision": unannounced_decision,
         "lonely amnesia": lonely_amnesia,
         "amnesia of the next leader": leader_amnesia,
         "amnesia beside a laggard": laggard_amnesia,

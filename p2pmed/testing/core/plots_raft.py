@@ -168,7 +168,7 @@ def _late_entries(mischief: CoreMischief, dice: Random) -> bool:
     return True
 
 
-def untold(mischief: CoreMischief, dice: Random) -> bool:
+def unannounced_decision(mischief: CoreMischief, dice: Random) -> bool:
     """A leader decides, tells a few of it, and is lost; nothing new is ordered for a while."""
     world = mischief.world
     leader = begin(mischief)
@@ -301,14 +301,14 @@ class _Figure8:
             every=1,
         )
 
-    def _end(self, again: Member, rival: Member, told: list[Member]) -> None:
+    def _end(self, again: Member, rival: Member, reported: list[Member]) -> None:
         """(d)"""
         world, mischief = self._world, self._mischief
         again.crash()
         world.net.heal()
         world.slow_disks.pop(again.place, None)
         if not self._torn:
-            sever(world, told, all_but(world, *told))
+            sever(world, reported, all_but(world, *reported))
             again.start()
         rival.start()
 

@@ -355,8 +355,8 @@ class Run:
         lies = {m.seat: m for m in world.members if not m.honest}
         for validator_index, strategy in self.cast.lying.items():
             faulty = lies[validator_index]
-            told = faulty.lies if isinstance(faulty, FaultyValidator) else 1
-            faults[strategy] = faults.get(strategy, 0) + told
+            reported = faulty.lies if isinstance(faulty, FaultyValidator) else 1
+            faults[strategy] = faults.get(strategy, 0) + reported
         broken = () if self.violation is None else (f"at {world.now} ms: {self.violation}",)
         return SeedReport(
             scenario=self.cast.engine,

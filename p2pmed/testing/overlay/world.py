@@ -379,10 +379,10 @@ class World:
         self._channels += 1
         self._live[self._channels] = (node.number, other.number, dialled.way)
         node.links[other.key] = other.links[node.key] = self._channels
-        self._tell_up(node, other, str(other.number), dialled.by_book)
-        self._tell_up(other, node, f"{node.number}:", False)
+        self._announce_up(node, other, str(other.number), dialled.by_book)
+        self._announce_up(other, node, f"{node.number}:", False)
 
-    def _tell_up(self, node: LightNode, peer: LightNode, address: str, by_book: bool) -> None:
+    def _announce_up(self, node: LightNode, peer: LightNode, address: str, by_book: bool) -> None:
         if node.book is not None:
             self._book(node, hints.Connected(peer.key, address if by_book else None))
         self._step(node, events.PeerUp(peer.key, address, near=self.cell))

@@ -11,7 +11,7 @@ from p2pmed.bench.people import Villager, villagers
 from p2pmed.medical.record.keys.keyring import Category, CategoryKey
 from p2pmed.medical.record.names.name_spelling import name_words, sounds
 from p2pmed.medical.record.names.search_terms import person_terms
-from p2pmed.medical.record.searches import AuditSearch, are_told, day_key, is_told, make_search
+from p2pmed.medical.record.searches import AuditSearch, are_reported, day_key, is_told, make_search
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.values import replace
 
@@ -41,7 +41,7 @@ def test_each_patient_finds_it_and_nobody_else_does() -> None:
     assert not any(is_told(told, day_key(key(number), 3)) for number in range(100, 400))
     assert not any(is_told(told, day_key(key(number), 4)) for number in range(1, 100))
     other = search([100], SimEntropy(b"two"))
-    assert are_told([other, told, other], day_key(key(1), 3)) == [False, True, False]
+    assert are_reported([other, told, other], day_key(key(1), 3)) == [False, True, False]
 
 
 @pytest.mark.promise("threats.md", "seeing who is read together")

@@ -10,10 +10,10 @@ from p2pmed.identity.staff import open_staff
 from p2pmed.node.home import staff_files
 from p2pmed.node.home.recovery_words import (
     read_words,
+    show_recovery_words,
     spell_words,
     take_over,
-    tell_words,
-    were_told,
+    were_words_shown,
 )
 from p2pmed.node.home.setup import load_keys
 
@@ -29,9 +29,12 @@ def test_a_slip_of_the_pen_or_a_missing_group_is_noticed():
 def test_a_new_device_takes_over_the_secret_of_a_lost_one_once(make_home):
     lost, new = make_home("lost"), make_home("new")
     keys = load_keys(lost, PASSPHRASE)
-    assert not were_told(lost, keys.node_id)
-    words = tell_words(lost, PASSPHRASE)
-    assert (were_told(lost, keys.node_id), were_told(lost, bytes(32))) == (True, False)
+    assert not were_words_shown(lost, keys.node_id)
+    words = show_recovery_words(lost, PASSPHRASE)
+    assert (were_words_shown(lost, keys.node_id), were_words_shown(lost, bytes(32))) == (
+        True,
+        False,
+    )
     assert [take_over(new, words, PASSPHRASE) for _ in range(2)] == [keys.box_public] * 2
     _, raw = staff_files.file_of(new, "")
     device, pepper = load_keys(new, PASSPHRASE).node_id, staff_files.pepper_of(new)
@@ -43,8 +46,8 @@ def test_a_new_device_takes_over_the_secret_of_a_lost_one_once(make_home):
 def test_a_replacements_words_hand_on_what_it_took_over(make_home):
     """Patients with a card have given their keys only to the first device."""
     first, second, third = map(make_home, ("first", "second", "third"))
-    alone = tell_words(second, PASSPHRASE)
-    take_over(second, oldest := tell_words(first, PASSPHRASE), PASSPHRASE)
-    assert not were_told(second, load_keys(second, PASSPHRASE).node_id)
-    take_over(third, tell_words(second, PASSPHRASE), PASSPHRASE)
-    assert tell_words(third, PASSPHRASE).endswith(f"-{alone}-{oldest}")
+    alone = show_recovery_words(second, PASSPHRASE)
+    take_over(second, oldest := show_recovery_words(first, PASSPHRASE), PASSPHRASE)
+    assert not were_words_shown(second, load_keys(second, PASSPHRASE).node_id)
+    take_over(third, show_recovery_words(second, PASSPHRASE), PASSPHRASE)
+    assert show_recovery_words(third, PASSPHRASE).endswith(f"-{alone}-{oldest}")

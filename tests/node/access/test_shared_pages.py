@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.app.web import tls
 from p2pmed.app.web.own_certificate import read_certificate
-from p2pmed.app.web.shared_pages import OWN_ROW, ROW, told
+from p2pmed.app.web.shared_pages import OWN_ROW, ROW, answer_lines
 from p2pmed.errors import ConfigError
 from tests.harness.certificates import issue
 from tests.node.access.staffed import is_durable
@@ -101,9 +101,11 @@ async def test_a_device_that_trusts_the_authority_accepts_the_pages(clinic):
 
 
 def test_the_lines_for_people_say_what_is_served_and_what_has_ended():
-    assert "for this machine alone" in told({"addresses": ()})[0]
+    assert "for this machine alone" in answer_lines({"addresses": ()})[0]
     answer = {"addresses": ["https://mu.local"], "fingerprint": "F", "thumbprint": "T"}
-    assert "as soon as p2pmed runs" in told(answer | {"served": False})[1]
+    assert "as soon as p2pmed runs" in answer_lines(answer | {"served": False})[1]
     answer |= {"served": True, "own_until": "2030-01-01"}
-    assert told(answer)[1] == "the clinic's own certificate ended on 2030-01-01"
-    assert told(answer | {"own_address": "A"})[1] == "A opens on any device, until 2030-01-01"
+    assert answer_lines(answer)[1] == "the clinic's own certificate ended on 2030-01-01"
+    assert (
+        answer_lines(answer | {"own_address": "A"})[1] == "A opens on any device, until 2030-01-01"
+    )

@@ -61,7 +61,7 @@ async def test_one_statement_covers_many_calls_and_the_village_hears_each_that_d
                 await beds.take(bed, "Li")
             first._state_at, calls = 0, beds.overturned()
             with monkeypatch.context() as patch:
-                patch.setattr(upkeep, "tell_villages", lambda *_: asyncio.sleep(0))
+                patch.setattr(upkeep, "notify_villages", lambda *_: asyncio.sleep(0))
                 meet(west, county)
                 assert (await anext(calls)).now.what == "unknown"
             known = (call async for call in calls if call.now.what != "unknown")

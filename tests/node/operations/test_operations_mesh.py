@@ -66,7 +66,7 @@ async def test_who_founds_hears_whom_it_waits_for(
     """Nobody has accepted yet at the other clinic: without a word that looks like a hang."""
     mu, tam = await opened("Mu clinic"), await opened("Tam clinic")
     await carry(mu, tam)
-    monkeypatch.setattr(meshes, "TOLD_EVERY_S", 0.01)
+    monkeypatch.setattr(meshes, "REPORTED_EVERY_S", 0.01)
     peer = Neighbour(node=tam.key, roles=("clinic",), vote_key=bytes(32), free=True)
     mu.inner.replica.bootstrap.formation._seen = {mu.key: replace(peer, node=mu.key), tam.key: peer}
     mu.inner.replica.links[tam.key] = tam.inner.replica.identity.chain

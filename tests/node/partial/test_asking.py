@@ -32,7 +32,7 @@ from tests.node.test_own_part import GTIN, County, enrolled
 @pytest.fixture
 async def linked(monkeypatch):
     """The county's office, mu, and a patient of tam's as mu would ask about her."""
-    monkeypatch.setattr(shared_logs, "TELL_MS", 5)
+    monkeypatch.setattr(shared_logs, "ANNOUNCE_MS", 5)
     async with local_network() as network, AsyncExitStack() as stack:
         county = County(network, stack, "line")
         county.office = await county.open("county", "shan")

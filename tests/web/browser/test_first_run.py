@@ -23,7 +23,7 @@ from p2pmed.app.backup import daily_backup
 from p2pmed.app.provisioning.laptops.first_run import FirstRun
 from p2pmed.app.web.pages import first_run
 from p2pmed.app.web.server import serve_site
-from p2pmed.node.home.recovery_words import tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words
 from p2pmed.node.home.setup import load_issuer
 from p2pmed.node.joining import issuing_keys
 
@@ -190,7 +190,7 @@ async def test_a_county_and_a_laptop_that_is_switched_off_half_way(browser, tmp_
             assert (await me.finish(lambda: None)).endswith("/today")
             assert all(part.adopted for part in clinics[0].medicines.starter().parts)
             assert None is not clinics[0].ledger != nodes[0].ledger is not None
-    assert words.split() == tell_words(home, PASSPHRASE).split("-")
+    assert words.split() == show_recovery_words(home, PASSPHRASE).split("-")
     assert len(list((media / "backups").iterdir())) == 2
     assert not load_issuer(next((tmp_path / "drawer").iterdir()), CLERK).chain, "it is the root"
     assert issuing_keys.open_key(tmp_path / "county", CLERK).chain, "and this one is not"

@@ -20,7 +20,7 @@ from markupsafe import escape
 from technical_words import technical_on
 
 from p2pmed.app.web.pages.commands import linked
-from p2pmed.app.web.pages.outcomes import told
+from p2pmed.app.web.pages.outcomes import outcome_lines
 from p2pmed.app.web.pages.task_search import is_patient
 from p2pmed.functions.sheet_files import TYPES
 from p2pmed.medical.care.visits.measurements.danger_signs import PREGNANT
@@ -122,7 +122,7 @@ def english_in(page):
 def answer_in_chinese(act, answer):
     """The lines of an operation's answer, as its page has them."""
     return "\n".join(
-        escape(linked(CHINESE.said(line), CHINESE.told)) for line in told(act, answer)[1]
+        escape(linked(CHINESE.said(line), CHINESE.told)) for line in outcome_lines(act, answer)[1]
     )
 
 

@@ -63,7 +63,7 @@ ELSEWHERE = {
 }
 """Modules by whom their sentences are for."""
 REPEATED = (
-    *(mesh_formatters.waits_told, mesh_formatters._waiting_types, mesh_formatters._waits),
+    *(mesh_formatters.waits_reported, mesh_formatters._waiting_types, mesh_formatters._waits),
     *(stick_words.imported, stick_words._refusal_text),
     *(merges.find_mesh, merges.must_be_admitted, merges.must_not_have_admitted),
     merges.must_see_if_mutual,

@@ -27,7 +27,7 @@ from p2pmed.identity.credentials import Role
 from p2pmed.identity.enrolment import Request, request_from_text
 from p2pmed.node.home import setup, staff_files
 from p2pmed.node.home.config import Config
-from p2pmed.node.home.recovery_words import tell_words
+from p2pmed.node.home.recovery_words import show_recovery_words
 from p2pmed.node.joining import issuing_keys, mesh_settlement
 from p2pmed.node.joining.folders import building, delete, is_vacant
 from p2pmed.node.node import open_node
@@ -230,7 +230,7 @@ class FirstRun:
                 if file.name == staff_files.ENVELOPE:
                     staff_files.remove_staff(self.home, file.person)
             envelope = first_envelope(self.home, self.passphrase, cheap=self._cheap)
-            self._words = tell_words(self.home, self.passphrase), envelope
+            self._words = show_recovery_words(self.home, self.passphrase), envelope
             self._envelope = read_file(self.home / staff_files.ENVELOPE) or b""
         return self._words
 

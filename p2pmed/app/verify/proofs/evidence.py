@@ -140,7 +140,7 @@ class Evidence:
                     suspended=row.suspends,
                 )
             )
-        proofs = tuple(Proof(**_told(raw, case)) for raw, case in self._proofs())
+        proofs = tuple(Proof(**_case_summary(raw, case)) for raw, case in self._proofs())
         return AllEvidence(cases=tuple(known), proofs=proofs)
 
     @act(ANYBODY, example="3f2a9c01")
@@ -153,7 +153,7 @@ class Evidence:
             if place == found.place
         ]
         devices = tuple(map(self._desk.describe, found.guilty))
-        return ShownCase(**_told(raw, found), devices=devices, decided=tuple(decided))
+        return ShownCase(**_case_summary(raw, found), devices=devices, decided=tuple(decided))
 
     @act(ADMINISTRATOR, example="3f2a9c01 fork.evidence", words=formatters.written_file)
     async def export(
@@ -166,7 +166,7 @@ class Evidence:
         """Write the proof of a case to a new file."""
         raw, found = self._find(case)
         await in_thread(lambda: write_new(file, raw, force=force))
-        return WrittenProof(**_told(raw, found), file=str(file))
+        return WrittenProof(**_case_summary(raw, found), file=str(file))
 
     @act(ADMINISTRATOR, example="3f2a9c01 restored --reason power_cut")
     async def settle(
@@ -216,7 +216,7 @@ class Evidence:
         return found[find_one(found, text, "case", HINT)]
 
 
-def _told(raw: bytes, case: Case) -> dict[str, Any]:
+def _case_summary(raw: bytes, case: Case) -> dict[str, Any]:
     return {
         "case": case.place,
         "kind": case.kind,
@@ -235,4 +235,4 @@ def proof_in(path: Path) -> tuple[bytes, Proof]:
     """
     raw = read_given(path, EVIDENCE_BYTES_MAX, "evidence")
     evidence = decode_evidence(raw)
-    return evidence.network, Proof(**_told(raw, check_evidence(evidence)))
+    return evidence.network, Proof(**_case_summary(raw, check_evidence(evidence)))

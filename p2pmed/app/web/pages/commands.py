@@ -76,8 +76,8 @@ LABELS: Final = {
 LABEL_WORDS_MAX: Final = 4
 
 
-def linked(said: str, told: Callable[[str], str]) -> str:
-    """A sentence with its commands as links, each with a short label (``told`` translates it).
+def linked(said: str, result: Callable[[str], str]) -> str:
+    """A sentence with its commands as links, each with a short label (``result`` translates it).
 
     One that has no form, such as ``p2pmed run``, stands as it is typed.
     """
@@ -85,24 +85,24 @@ def linked(said: str, told: Callable[[str], str]) -> str:
     def link(found: re.Match[str]) -> str:
         operation = _operation_typed_as(" ".join(found[1].split()[:2]))
         if operation is None and (page := ON_A_PAGE.get(" ".join(found[1].split()[:2]))):
-            return Markup('<a class="act" href="{}">{}</a>').format(page[0], told(page[1]))
+            return Markup('<a class="act" href="{}">{}</a>').format(page[0], result(page[1]))
         if operation is None:
             return f'<code dir="ltr" class="command">{found[0][1:-1]}</code>'
         path = PAGES.get(found[1].split()[0], f"/acts/{operation.operation}")
         path = "/me" if operation.operation in ("staff.pin", "staff.passwd") else path
-        return Markup('<a class="act" href="{}">{}</a>').format(path, _label(operation, told))
+        return Markup('<a class="act" href="{}">{}</a>').format(path, _label(operation, result))
 
     if not COMMAND.search(said):
         return said
     return Markup(COMMAND.sub(link, str(escape(said))))  # noqa: S704
 
 
-def _label(operation: DeclaredOperation, told: Callable[[str], str]) -> str:
+def _label(operation: DeclaredOperation, result: Callable[[str], str]) -> str:
     if operation.typed_as in LABELS:
-        return told(LABELS[operation.typed_as])
+        return result(LABELS[operation.typed_as])
     if len(operation.help.split()) <= LABEL_WORDS_MAX:
-        return told(operation.help)
-    return told(say("Open the form") if operation.changes else say("Details"))
+        return result(operation.help)
+    return result(say("Open the form") if operation.changes else say("Details"))
 
 
 @lru_cache(256)

@@ -252,7 +252,7 @@ class Drafts:
         self, request: web.Request, page: str, person: bytes = b""
     ) -> tuple[str, list[Restored]]:
         """The page with this person's drafts in its forms."""
-        told = []
+        result = []
         for draft in self.own(person):
             forms = [(_fit(draft, e, request.path_qs), e) for e in form_filler.FORM.finditer(page)]
             fit, form = max(forms, key=lambda pair: pair[0], default=(0, None))
@@ -271,8 +271,8 @@ class Drafts:
                 one for name in left if name not in (FIELD, SHOWN, "act") for one in left[name]
             )
             shown = tuple(one for one in values if one and not self._handles.named(one))
-            told.append(Restored(name=draft.name, left=shown))
-        return page, told
+            result.append(Restored(name=draft.name, left=shown))
+        return page, result
 
     def _of(self, person: bytes) -> bytes:
         return DRAFT + self._digest(person)[:8]

@@ -213,10 +213,10 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
         return await _form(
             site, request, function, operation, given, fault, is_unclear=bool(error.patients)
         )
-    told = await outcome(site, operation, answer)
-    told["lines"] += decoded
+    result = await outcome(site, operation, answer)
+    result["lines"] += decoded
     return site.show(
-        request, "answer.html", function=function, act=operation, answer=answer, **told
+        request, "answer.html", function=function, act=operation, answer=answer, **result
     )
 
 
@@ -235,8 +235,10 @@ async def _asked_first(
     if operation.confirm:
         first = next(each for each in function.acts() if each.name == operation.confirm)
         known = {each.name: values[each.name] for each in first.parameters if each.name in values}
-        told = await carry_out(function, first, site.node, Arguments(known), lambda progress: None)
-        return first.lines(told)
+        result = await carry_out(
+            function, first, site.node, Arguments(known), lambda progress: None
+        )
+        return first.lines(result)
     warning = [sentence for name, sentence in operation.warns if values.get(name)][:1]
     if not ((operation.deletes or warning) and values.get("patient")):
         return warning

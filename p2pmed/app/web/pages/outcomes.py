@@ -35,7 +35,7 @@ async def outcome(
     site: Site, operation: DeclaredOperation, answer: Mapping[str, Any]
 ) -> dict[str, Any]:
     """What ``answer.html`` needs."""
-    good, lines = told(operation, answer or {})
+    good, lines = outcome_lines(operation, answer or {})
     people = await site.frame.people(islice(_unnamed(answer), PEOPLE_MAX))
     names = {each.hex(): person.name for each, person in people.items()}
     lines = [with_values(each, partial(_named, names)) for each in lines]
@@ -54,7 +54,9 @@ async def outcome(
     }
 
 
-def told(operation: DeclaredOperation, answer: Mapping[str, Any]) -> tuple[bool, list[str]]:
+def outcome_lines(
+    operation: DeclaredOperation, answer: Mapping[str, Any]
+) -> tuple[bool, list[str]]:
     """Whether it is as hoped for, and lines without the receipt: the page says that itself."""
     good, answer = operation.is_good(answer), with_terms(answer, operation.response())
     if not operation.writes:

@@ -12,7 +12,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import find_one
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.appointments.answers import Time, Visit
-from p2pmed.medical.care.appointments.contents import Visitor, open_visitor, told_key
+from p2pmed.medical.care.appointments.contents import Visitor, open_visitor, unwrapped_key
 from p2pmed.medical.care.appointments.formatters import SENTENCES
 from p2pmed.medical.care.appointments.rules import (
     Minutes,
@@ -114,7 +114,7 @@ def open_booking(desk: Desk, booking: bytes, key: bytes | None) -> tuple[Visitor
     if entry is None or not isinstance(body, SlotBook):
         return None
     name = entry.envelope.subject
-    key = key or told_key(body.told, desk.secrets(), network=desk.network, name=name)
+    key = key or unwrapped_key(body.told, desk.secrets(), network=desk.network, name=name)
     if key is None:
         return None
     place = SealBinding(network=desk.network, patient=name, author=entry.author)

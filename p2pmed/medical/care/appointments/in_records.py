@@ -61,8 +61,8 @@ def _note(node: Records, patient: bytes, entry: Entry, key: bytes | None) -> Res
     if opened is None:  # it names a secret: by that key, or as this place was told, until her no
         keys: list[tuple[Category, bytes | None]]
         keys = [(each.category, key_of(each, name)) for each in closed_keys(node, patient)]
-        if (told := opening_key(node, patient, entry)) or not last_no(desk, patient):
-            keys.append((NARROWEST, told))
+        if (reported := opening_key(node, patient, entry)) or not last_no(desk, patient):
+            keys.append((NARROWEST, reported))
         for category, own in keys:
             if opened := open_booking(desk, entry.id, own):
                 secret = category

@@ -26,7 +26,7 @@ from p2pmed.kinds.roles import CARE_ROLES, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
 from p2pmed.mesh.colleagues import SINCE, is_at, places_of
@@ -251,7 +251,7 @@ class SlotBook(Wire):
     """``slot.book``: somebody comes then. Its id names the booking."""
 
     slot: Bytes32
-    told: Told
+    told: PlaceKeys
     """The key of what is sealed, for the hospital and the author's place."""
     sealed: SealedContent
     """Who comes."""

@@ -52,7 +52,12 @@ from p2pmed.medical.care.appointments.booking_lookup import (
     visit_of,
     visitor_of,
 )
-from p2pmed.medical.care.appointments.contents import Visitor, names_of, seal_visitor, tell_key
+from p2pmed.medical.care.appointments.contents import (
+    Visitor,
+    names_of,
+    seal_visitor,
+    wrap_for_readers,
+)
 from p2pmed.medical.care.appointments.rules import (
     MINUTES_MAX,
     SLOTS,
@@ -355,11 +360,11 @@ class Appointments:
         return await self._audited(self._booked())
 
     async def _audited(self, found: Visits) -> Visits:
-        await self._node.reader.reading(lines=_told_by(found))
+        await self._node.reader.reading(lines=_reported_by(found))
         return self._for_role(found)
 
     def _audited_soon(self, found: Visits) -> Visits:
-        self._node.reader.reading_soon(_told_by(found))
+        self._node.reader.reading_soon(_reported_by(found))
         return self._for_role(found) if self._node.reader.viewer() else found
 
     def _for_role(self, found: Visits) -> Visits:
@@ -562,8 +567,8 @@ class Appointments:
 
         def booking() -> SlotBook:
             key, sealed = seal_visitor(decided, usual=usual, place=place, entropy=desk.entropy)
-            told = tell_key(key, readers, network=desk.network, name=name)
-            return SlotBook(slot=slot.id, told=told, sealed=sealed)
+            reported = wrap_for_readers(key, readers, network=desk.network, name=name)
+            return SlotBook(slot=slot.id, told=reported, sealed=sealed)
 
         return validated_body(booking)
 
@@ -614,9 +619,9 @@ class Appointments:
         return print_slip(slip, network=desk.network, seed=seed, signer=desk.key)
 
 
-def _told_by(found: Visits) -> Iterator[tuple[bytes, Category]]:
-    told = (Category.DEMOGRAPHICS, Category.GENERAL)
-    return ((visit.patient, each) for visit in found.visits if visit.patient for each in told)
+def _reported_by(found: Visits) -> Iterator[tuple[bytes, Category]]:
+    reported = (Category.DEMOGRAPHICS, Category.GENERAL)
+    return ((visit.patient, each) for visit in found.visits if visit.patient for each in reported)
 
 
 def _without_secret(time: Time) -> Time:

@@ -184,12 +184,12 @@ def vaccination_card(doses: Iterable[tuple[str, str]], day: int) -> Told:
         for at in range(0, len(whens), DAYS_A_LINE)
     ]
     for name, when in parts:
-        told = f"{_line(name, LINE_CHARS - 2 - len(when))}: {when}"
-        joined = f"{lines[-1]}; {told}" if lines[-1] else told
+        reported = f"{_line(name, LINE_CHARS - 2 - len(when))}: {when}"
+        joined = f"{lines[-1]}; {reported}" if lines[-1] else reported
         if len(joined) <= LINE_CHARS:
             lines[-1] = joined
         elif len(lines) < LINES_MAX - 1:
-            lines.append(told)
+            lines.append(reported)
         else:
             more += 1
     lines += [f"and {more} more in the record"] if more else []

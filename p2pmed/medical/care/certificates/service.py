@@ -72,7 +72,7 @@ class Certificates:
     def __init__(self, node: CertificatesContext) -> None:
         self._node = node
 
-    async def _must_tell_no_secret(self, patient: bytes, *texts: str, sure: bool) -> None:
+    async def _must_reveal_no_secret(self, patient: bytes, *texts: str, sure: bool) -> None:
         """Raises ``NamesSecret``, also for a diagnosis that was closed by hand.
 
         A village may be called like an illness, so the writer can insist.
@@ -114,7 +114,7 @@ class Certificates:
         sure: Sure = False,
     ) -> Issued:
         """Issue a signed certificate of fitness for one purpose."""
-        await self._must_tell_no_secret(patient, purpose, limits, sure=sure)
+        await self._must_reveal_no_secret(patient, purpose, limits, sure=sure)
         today = self._node.desk.days.this_day()
         return await self.issue(patient, today, fitness(today, purpose, result, limits))
 
@@ -160,13 +160,13 @@ class Certificates:
         sure: Sure = False,
     ) -> Issued:
         """Write the birth notice for the registrar; it names no father and no illness."""
-        await self._must_tell_no_secret(mother, place, twin, sure=sure)
+        await self._must_reveal_no_secret(mother, place, twin, sure=sure)
         person = await self._person(mother)
         await check_dates(self._node, [("day", day_text(day))])
         check_birth(person.birth_date, day, hour=hour, weight=weight)
         more = {"Weight": weight, "Of several": twin}
-        told = birth(person.name, child, day, sex=sex, at=hour, place=place, more=more)
-        return await self.issue(mother, self._node.desk.days.this_day(), told)
+        reported = birth(person.name, child, day, sex=sex, at=hour, place=place, more=more)
+        return await self.issue(mother, self._node.desk.days.this_day(), reported)
 
     @act(
         CARE,
@@ -187,7 +187,7 @@ class Certificates:
 
         The person is then on no list of visits or calls.
         """
-        await self._must_tell_no_secret(patient, place, reported, sure=sure)
+        await self._must_reveal_no_secret(patient, place, reported, sure=sure)
         node, person = self._node, await self._person(patient)
         await check_dates(self._node, [("day", day_text(day))])
         known = describe_person(await node.people.details(patient) or b"{}")["died"]
@@ -203,10 +203,10 @@ class Certificates:
             )
         note_saved_so_far(say("the day of death"), say("write the death notice again"))
         cards = [fallback_number(card) for card in node.cards.known(patient)]
-        told = death(
+        result = death(
             day, sex=person.gender, card=", ".join(cards[:1]), place=place, reported=reported
         )
-        return await self.issue(patient, node.desk.days.this_day(), told)
+        return await self.issue(patient, node.desk.days.this_day(), result)
 
     async def _person(self, patient: bytes) -> Person:
         person = (await self._node.visits._people([patient])).get(patient)
@@ -215,9 +215,9 @@ class Certificates:
         return person
 
     async def issue(
-        self, patient: bytes, seen: int, told: dict[str, Any], *, of: Sequence[bytes] = ()
+        self, patient: bytes, seen: int, result: dict[str, Any], *, of: Sequence[bytes] = ()
     ) -> Issued:
-        """Sign a certificate with the fields in ``told``, and add it to the patient's record.
+        """Sign a certificate with the fields in ``result``, and add it to the patient's record.
 
         That entry is as closed as the records ``of`` which it tells.
         """
@@ -233,7 +233,7 @@ class Certificates:
             number=node.desk.entropy.token(16)[:8],
             seen=seen,
             by=", ".join(filter(None, issuers))[:100],
-            **whose | told,
+            **whose | result,
         )
         code = print_certificate(certificate, seed=node.keys.signing_seed, signer=node.key)
         lines, title = tuple(formatters.lines_of(certificate)), formatters.TITLES[certificate.paper]

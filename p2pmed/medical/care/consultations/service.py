@@ -100,7 +100,7 @@ if TYPE_CHECKING:
 SPECIALISTS_MAX: Final = 16
 """On one consultation."""
 TextT = TypeVar("TextT", Question, Reply)
-TOLD_DAYS: Final = 14
+REPORTED_DAYS: Final = 14
 """How long *Today* tells of a withdrawn answer."""
 
 
@@ -481,8 +481,8 @@ class Consultations:
         if not words.strip():
             raise Invalid("the answer is empty", hint="write what you advise")
         node.desk.must_know([end := ConsultWithdraw(consult=consult, reply=answer)])
-        told = Reply(words=words, attachments=())
-        drafts = await self._replying(patient, consult, self._keys(consult), told, actor)
+        reported = Reply(words=words, attachments=())
+        drafts = await self._replying(patient, consult, self._keys(consult), reported, actor)
         refs = node.consent.refs(patient, consult, answer)
         drafts.append(Draft(body=end, subject=patient, refs=refs, actor=actor))
         return (await node.submit_drafts(drafts))[-1]
@@ -583,7 +583,7 @@ class Consultations:
 
     def withdrawn_lately(self) -> list[tuple[bytes, bytes]]:
         """Patient and id of this place's questions, closed ones too, that have lost an answer."""
-        node, since = self._node, self._node.desk.now_ms() - TOLD_DAYS * DAY_MS
+        node, since = self._node, self._node.desk.now_ms() - REPORTED_DAYS * DAY_MS
         lately = (key[:32] for key, row in WITHDRAWN.scan(node.state()) if row.hlc >> 16 > since)
         return [
             (each.envelope.subject, each.id)

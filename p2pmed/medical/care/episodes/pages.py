@@ -65,9 +65,9 @@ async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeE
     if "change" in typed:
         async with AsyncExitStack() as stack:
             second = await second_person(site.node, typed, stack)
-            told = {"why": typed["why"], "because": typed["because"]}
+            result = {"why": typed["why"], "because": typed["because"]}
             return await episodes.change(
-                patient, typed["change"], typed["to"], second=second, **told
+                patient, typed["change"], typed["to"], second=second, **result
             )
     day = picked_day(typed["day"])
     if day is None:

@@ -61,13 +61,13 @@ def danger_signs(filled: Filled) -> tuple[str, ...]:
     answers that rule out no others; without any of those, that such a notice is shown.
     """
     marked = [each for each in filled.every() if each.is_asked and each.item.says(SEE_FIRST)]
-    told = (
+    reported = (
         shown(e)
         for one in marked
         for e in one.answers
         if shown(e) not in exclusive_answers(one.item)
     )
-    if signs := tuple(say_as("name", each) for each in told):
+    if signs := tuple(say_as("name", each) for each in reported):
         return signs
     is_shown = any(each.item.type == "display" and not each.unsure for each in marked)
     return (say("An emergency by the limits of a form"),) if is_shown else ()

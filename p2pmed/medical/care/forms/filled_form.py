@@ -552,7 +552,7 @@ class _Calculation:
             try:
                 return [each.data for each in self._value(asked, expression)] == [True]
             except INPUT_ERRORS as error:
-                asked.unsure = self._told(error)
+                asked.unsure = self._failure_reason(error)
                 return True
         met = is_met(asked.item, lambda link: self._nearest(asked, link))
         asked.unsure = NEEDS_UNKNOWN if met is None else ""
@@ -568,7 +568,7 @@ class _Calculation:
             return None
         return tuple(answer for each in found for answer in each.answers)
 
-    def _told(self, error: P2pmedError) -> str:
+    def _failure_reason(self, error: P2pmedError) -> str:
         """Why one calculation failed. Raises ``ConfigError`` if the form has used up its steps."""
         if self._budget.left < 0:
             raise Invalid(say("not calculated: {0}", error))
@@ -650,7 +650,7 @@ class _Calculation:
             said = say("calculated as {0}: {1}", texts[0][:40], fault)
             asked.unknown, asked.fault = (sentence_of(fault), "") if asked.is_hidden else ("", said)
         except INPUT_ERRORS as error:
-            asked.unknown = self._told(error)
+            asked.unknown = self._failure_reason(error)
 
     def _is_all_weighed(self, expression: Expression) -> bool:
         """Whether it adds up weights, and every question that has some is answered."""
@@ -676,7 +676,7 @@ class _Calculation:
             self._look()
             self._value(asked, expression)
         except INPUT_ERRORS as error:
-            return bool(self._told(error))
+            return bool(self._failure_reason(error))
         finally:
             self._blank = set()
             self._response, self._items, self._variables = kept

@@ -149,18 +149,18 @@ class Forms:
                 put(rows, head, bytes(form.source), package=package.name, now_ms=now)
 
         await self._node.desk.library.write(write)
-        told = tuple([await self._told(form) for form in made])
+        reported = tuple([await self._form_answer(form) for form in made])
         others = package.left + sum(
             kind not in (QUESTIONNAIRE, *CODES) for kind, _, _ in package.resources
         )
-        return LoadedForms(forms=told, works=len(loaded.works) if loaded else 0, others=others)
+        return LoadedForms(forms=reported, works=len(loaded.works) if loaded else 0, others=others)
 
     @act(ANYBODY, name="list", words=formatters.listed)
     async def all(self) -> AllForms:
         """Forms that can be filled in."""
         loaded = await self._loaded()
         every = {**self._shipped(), **{form.url: form for form in loaded}}
-        return AllForms(tuple([await self._told(form) for form in every.values()]))
+        return AllForms(tuple([await self._form_answer(form) for form in every.values()]))
 
     @act(
         ADMINISTRATOR,
@@ -207,7 +207,7 @@ class Forms:
         raw = work.body.encode()
         return await self._node.desk.by_size(len(raw), read_form, raw, work.called)
 
-    async def _told(self, form: Questionnaire) -> Form:
+    async def _form_answer(self, form: Questionnaire) -> Form:
         lacks = await asyncio.to_thread(list, lacking(form))
         if await asyncio.to_thread(_is_scored, form):
             lacks += unweighed(await self._offers(form, {}))
@@ -233,7 +233,7 @@ class Forms:
         found = await self.form(form)
         offers = await self._offers(found, {})
         questions = tuple(_questions(found.items, offers, 0))
-        return FormShown(form=await self._told(found), questions=questions)
+        return FormShown(form=await self._form_answer(found), questions=questions)
 
     # --- filling in -------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from p2pmed.medical.care.inbox.answers import Gravity
 from p2pmed.medical.care.inbox.measures import judged
-from p2pmed.medical.care.inbox.resources import tells_death
+from p2pmed.medical.care.inbox.resources import mentions_death
 from p2pmed.medical.care.visits.measurements.danger_signs import find_danger
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual_values import Level
@@ -115,7 +115,7 @@ def _signs(members: Members) -> Iterator[Gravity]:
         yield Gravity.UNCOMPARED
     if kind == "Observation" and status in ("corrected", "amended", "cancelled"):
         yield Gravity.TREATMENT  # the version that it changes may stand elsewhere
-    if tells_death(members):
+    if mentions_death(members):
         yield Gravity.CRITICAL
     is_danger = kind == "Flag" and any(
         "safety" in codes_in(each) for each in json_objects(members.get("category"))

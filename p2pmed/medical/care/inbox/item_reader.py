@@ -18,8 +18,8 @@ from p2pmed.medical.care.inbox.resources import (
     is_warning,
     paper_source,
     reported_death,
+    reported_first,
     shortened,
-    told_first,
 )
 from p2pmed.medical.fhir.display.findings import warning_heading
 from p2pmed.medical.fhir.display.full_text import has_files, is_all_in, other_texts
@@ -136,11 +136,11 @@ class Received:
             own_news=own_news,
         )
         changed = {(e.id, e.covers): e for one in referrals for e in one.found(versions, seen)}
-        told = {name for one in referrals for name in one.versions}
+        reported = {name for one in referrals for name in one.versions}
         others = changes_in(versions, is_own=is_own, seen=seen, since_ms=since_ms)
         found = [
             *changed.values(),
-            *(each for each in others if each.record not in told),
+            *(each for each in others if each.record not in reported),
             *(
                 Found(
                     id=name,
@@ -220,7 +220,7 @@ class Received:
         if record not in self.members:
             return ""
         line = self._references.describe(self._references[record]).sentence() or say("no words")
-        return told_first(self.members[record], line)
+        return reported_first(self.members[record], line)
 
     def _changed(self, record: bytes, other: bytes) -> str:
         """The line of a version, with those words of its long texts that the ``other`` lacks."""

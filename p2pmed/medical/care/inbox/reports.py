@@ -13,7 +13,7 @@ from typing import Any
 from p2pmed.medical.care.inbox.answers import Change, Gravity
 from p2pmed.medical.care.inbox.changes import Found
 from p2pmed.medical.care.inbox.gravity import gravest
-from p2pmed.medical.care.inbox.resources import shortened, told_first
+from p2pmed.medical.care.inbox.resources import reported_first, shortened
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import join_parts, json_objects, one_line, text_or_empty
 from p2pmed.medical.fhir.display.record import (
@@ -107,7 +107,7 @@ def report_line(found: Found, members: Mapping[bytes, Members]) -> str:
         said.append(line)
     if parts and report.get("status") in ("appended", "corrected", "unknown"):
         own = replace(own, marks=())  # its lines say which of them that holds for
-    return told_first(
+    return reported_first(
         report, join_parts(": ", (_with_marks(own.about, own), join_parts("; ", said)))
     )
 

@@ -104,7 +104,7 @@ def is_warning(members: Members) -> bool:
     return is_issue and concept_text(members.get("code")) == WARNED
 
 
-def tells_death(members: Members) -> bool:
+def mentions_death(members: Members) -> bool:
     """Whether a Patient, the end of a stay, or a finding says that the patient has died."""
     ends = [
         each.get("dischargeDisposition") for each in json_objects([members.get("hospitalization")])
@@ -117,7 +117,7 @@ def tells_death(members: Members) -> bool:
 
 def reported_death(members: Members) -> str:
     """The day of the death that a resource reports, ``DIED`` without one, or else nothing."""
-    if not tells_death(members) or is_of_another(members) or not stands_in_summary(members):
+    if not mentions_death(members) or is_of_another(members) or not stands_in_summary(members):
         return ""
     # A stay's first day, or the day of writing, is not that of the death.
     ends = [each.get("end") for each in json_objects([members.get("period")])]
@@ -125,9 +125,9 @@ def reported_death(members: Members) -> str:
     return (death_of(members) or next(filter(None, map(text_or_empty, days)), DIED))[:10]
 
 
-def told_first(members: Members, line: str) -> str:
+def reported_first(members: Members, line: str) -> str:
     """A resource's line, with what it leaves out of a death or of a referral's answer."""
-    if tells_death(members) and members.get("resourceType") in ("Encounter", "Patient"):
+    if mentions_death(members) and members.get("resourceType") in ("Encounter", "Patient"):
         return say("Died: {0}", line)
     if members.get("resourceType") != "Task":
         return line

@@ -36,7 +36,7 @@ class _CallNote(Wire):
     outcome: Code
 
 
-async def tell_call(node: Records, patient: bytes, name: str, outcome: str) -> None:
+async def announce_call(node: Records, patient: bytes, name: str, outcome: str) -> None:
     """Write the note of a call, if the ledger's rules have notes."""
     text = codec.encode(_CallNote(patient, name, outcome))
     if node.desk.knows(NOTE, 1) and (drafts := note_drafts(node.desk, TOPIC, [text], NOTE_BYTES)):

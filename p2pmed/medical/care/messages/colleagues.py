@@ -49,7 +49,7 @@ def _keys(node: Records, patient: bytes, name: bytes) -> Iterator[bytes]:
         yield key.derive(salt=name, info=b"p2pmed/1 shared text")[:KEY_BYTES]
 
 
-async def tell_urgent(
+async def announce_urgent(
     node: Records, name: bytes, message: Arrived, senders: Sequence[bytes]
 ) -> bool:
     """Send a message to the colleagues, if there are any; whether that was done."""
@@ -85,7 +85,7 @@ def _opened(node: Records, note: _TextNote) -> Arrived | None:
     return next(filter(None, (_ENVELOPE.open_as(e, note.message, Arrived) for e in keys)), None)
 
 
-def tell_sorted(desk: Desk, name: bytes) -> None:
+def announce_sorted(desk: Desk, name: bytes) -> None:
     """Say that a shared message is in a record, or was dropped."""
     share_row(desk, _SORTED + name, b"\1")
 
@@ -95,7 +95,7 @@ def is_sorted(desk: Desk, name: bytes) -> bool:
     return SHARED_ROWS.get(desk.disk, _SORTED + name) is not None
 
 
-def tell_modem(desk: Desk, modem: Modem | None) -> None:
+def notify_modem(desk: Desk, modem: Modem | None) -> None:
     """Say between which hours this computer sends, if that is news."""
     hours = bytes((modem.from_hour, modem.until_hour) if modem else (0, 0))
     if shares_rows(desk) and hours != _hours(desk).get(desk.key, bytes(2)):

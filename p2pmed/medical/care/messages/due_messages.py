@@ -40,7 +40,7 @@ LATE_DAYS: Final = 30
 CHILDREN_MAX: Final = 500
 CLOCKS_MS: Final = 3_600_000
 """So far the network's clock may be behind ours."""
-TOLD: Final = "told"
+NOTIFIED: Final = "told"
 """The outcome of a call that was ticked off on the list of reminders."""
 MUST_SPEAK: Final = (Occasion.RECALL, Occasion.LOT)
 _ASKS_TO_COME: Final = (Occasion.VISIT, Occasion.MISSED, Occasion.READING, Occasion.VACCINE)
@@ -319,8 +319,8 @@ class Occasions:
         said = noted_outcome(self._node, due.patient, self.key(due.name)) or CALL.get(
             self._node.desk.disk, due.patient + due.key
         )
-        outcome = said.decode() if said else TOLD * (due.fate is Fate.CALLED)
-        is_reached = outcome in (TOLD, *(each.value for each in REACHED))
+        outcome = said.decode() if said else NOTIFIED * (due.fate is Fate.CALLED)
+        is_reached = outcome in (NOTIFIED, *(each.value for each in REACHED))
         unreached = None if due.fate is Fate.CALLED else due.fate
         return replace(due, outcome=outcome, fate=Fate.CALLED if is_reached else unreached)
 
@@ -331,7 +331,7 @@ class Occasions:
     def _of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:
         """A visit's reminder or cancellation; a day that is planned again gets new ones."""
         which: object = day
-        while _was_told(self._due(patient, Occasion.CANCELLED, which)):
+        while _was_notified(self._due(patient, Occasion.CANCELLED, which)):
             which = (which,)
         return self._due(patient, occasion, which, day_text(day))
 
@@ -347,11 +347,11 @@ class Occasions:
             if (
                 _has_come(facts, written)
                 or today < planned <= today + AHEAD_DAYS
-                or _was_told(self._of_visit(patient, planned))
+                or _was_notified(self._of_visit(patient, planned))
             ):
                 continue
             for day in range(today, today + AHEAD_DAYS + 1):
-                if day != planned and _was_told(self._of_visit(patient, day)):
+                if day != planned and _was_notified(self._of_visit(patient, day)):
                     yield self._of_visit(patient, day, Occasion.CANCELLED)
 
     def _of_visits(self) -> Iterator[Due]:
@@ -415,7 +415,9 @@ def _is_wanted(due: Due, facts: list[Fact]) -> bool:
     if any(each.what is FactKind.DIED for each in facts):
         return False
     seen = (e for e in facts if e.what in (FactKind.VISIT, FactKind.PLANNED) and e.mine)
-    last = max((*seen, *(e for e in facts if e.what is FactKind.CALLED)), key=_told, default=None)
+    last = max(
+        (*seen, *(e for e in facts if e.what is FactKind.CALLED)), key=_notified_day, default=None
+    )
     said = last.code if last and last.what is FactKind.CALLED else ""
     if said == "died":
         return due.occasion in MUST_SPEAK
@@ -426,11 +428,11 @@ def _name(patient: bytes, occasion: Occasion, which: object) -> str:
     return digest("reminder", repr((patient, occasion.value, which)).encode())[:KEY_BYTES].hex()
 
 
-def _told(fact: Fact) -> int:
+def _notified_day(fact: Fact) -> int:
     return fact.told
 
 
-def _was_told(due: Due) -> bool:
+def _was_notified(due: Due) -> bool:
     return due.fate in (Fate.SENT, Fate.CALLED)
 
 

@@ -116,7 +116,7 @@ class Inbox:
     async def drop(self, key: bytes) -> None:
         """Delete a message."""
         if SHARED.get(self._node.desk.disk, key):
-            colleagues.tell_sorted(self._node.desk, key)
+            colleagues.announce_sorted(self._node.desk, key)
         self._unstage(key)
         await self._node.desk.flush()
 
@@ -169,7 +169,9 @@ class Inbox:
             await desk.flush()
             if shared or (number and await self._may_be_urgent(message, senders)):
                 self.urgent.add(key)
-                if not shared and await colleagues.tell_urgent(self._node, key, message, senders):
+                if not shared and await colleagues.announce_urgent(
+                    self._node, key, message, senders
+                ):
                     SHARED.put(desk.disk, key, TOLD)
             self._tried.add(key)
         return filed
@@ -280,12 +282,12 @@ class Inbox:
             WHERE patient = ? AND occasion = 'visit' AND written > ?"""
         node, since = self._node, at_ms - (AHEAD_DAYS + 1) * DAY_MS
         names = self._occasions.names(patient)
-        told = [row for each in names for row in node.views.query(TEXTED, sql, [each, since])]
-        if not told:
+        reported = [row for each in names for row in node.views.query(TEXTED, sql, [each, since])]
+        if not reported:
             return False
         await node.views.refresh(DAYS, patients=names)
         due = self._occasions.planned(patient)
-        return due is not None and due.name == max(told)[1]
+        return due is not None and due.name == max(reported)[1]
 
     def sent_ms(self, message: Arrived) -> int:
         """By the network's clock, if that can be; else when it came."""

@@ -34,8 +34,8 @@ from p2pmed.medical.care.messages.answers import (
     UnsortedMessage,
     WhyCall,
 )
-from p2pmed.medical.care.messages.call_notes import NOTED, tell_call
-from p2pmed.medical.care.messages.due_messages import MUST_SPEAK, TOLD, Agreed, Due, Occasions
+from p2pmed.medical.care.messages.call_notes import NOTED, announce_call
+from p2pmed.medical.care.messages.due_messages import MUST_SPEAK, NOTIFIED, Agreed, Due, Occasions
 from p2pmed.medical.care.messages.inbox import NO_HEADERS, Inbox
 from p2pmed.medical.care.messages.message_parser import dialled, distinct, is_same_number
 from p2pmed.medical.care.messages.recipients import (
@@ -79,7 +79,7 @@ GRACE_MS: Final = 15 * 60_000
 SHOWN_MS: Final = 3 * DAY_MS
 KEPT_MS: Final = 400 * DAY_MS
 PATIENCE_S: Final = 2.0
-TELLS: Final = {
+REVEALED_CATEGORIES: Final = {
     Occasion.VACCINE: Category.IMMUNIZATION,
     **dict.fromkeys(MUST_SPEAK, Category.MEDICATION),
 }
@@ -256,7 +256,7 @@ class Messages:
                     self._is_failing = True
                     return 0
             if node.sessions.unlocked:
-                colleagues.tell_modem(node.desk, modem)
+                colleagues.notify_modem(node.desk, modem)
                 await self._inbox.take_shared()
             if not (node.sessions.unlocked and self._inbox.has_work()):
                 return 0
@@ -273,7 +273,7 @@ class Messages:
         for due in pending:
             has_failed = due.fate in (Fate.FAILED, Fate.WITHDRAWN)
             if has_failed and self._occasions.noted(due) is Fate.SENT:
-                await self._tell_colleagues(due, Fate.FAILED)
+                await self._notify_colleagues(due, Fate.FAILED)
             if has_failed and self._occasions.recorded(due.name) is Fate.SENT:
                 with contextlib.suppress(Denied, NotFound, InvalidTransaction):
                     await self._entry(due, Fate.FAILED, self._text(due, Tongue.EN)).write()
@@ -372,20 +372,20 @@ class Messages:
     async def _note(self, due: Due, fate: Fate, text: str) -> None:
         key, row = rows.OUT.prefix + due.patient + due.key, self._row(fate)
         if due.occasion is Occasion.LOT and fate is Fate.CALLED:
-            rows.CALL.put(self._node.desk.disk, due.patient + due.key, TOLD.encode())
-            await tell_call(self._node, due.patient, due.name, TOLD)
+            rows.CALL.put(self._node.desk.disk, due.patient + due.key, NOTIFIED.encode())
+            await announce_call(self._node, due.patient, due.name, NOTIFIED)
         if due.occasion in NAMELESS:
             await self._set(key, row)
-            await self._tell_colleagues(due, fate)
+            await self._notify_colleagues(due, fate)
             return
         written = self._entry(due, fate, text)
         written.local.append((key, row))
         await written.write()
 
-    async def _tell_colleagues(self, due: Due, fate: Fate) -> None:
+    async def _notify_colleagues(self, due: Due, fate: Fate) -> None:
         """Of an appointment's reminder, which no record has. A recall's call has its own note."""
         if due.occasion not in MUST_SPEAK and shares_rows(self._node.desk):
-            await tell_call(self._node, due.patient, due.name, NOTED[fate])
+            await announce_call(self._node, due.patient, due.name, NOTED[fate])
 
     def _entry(self, due: Due, fate: Fate, text: str) -> RecordBatch:
         written = RecordBatch(self._node, due.patient)
@@ -435,7 +435,9 @@ class Messages:
         ]
         await node.visits._people(each.patient for each in found)
         await node.reader.reading(
-            lines=((e.patient, TELLS.get(e.occasion, Category.GENERAL)) for e in found)
+            lines=(
+                (e.patient, REVEALED_CATEGORIES.get(e.occasion, Category.GENERAL)) for e in found
+            )
         )
         return Reminders(people=tuple(found), unread=unread)
 
@@ -492,7 +494,7 @@ class Messages:
         """Store what came of the call to somebody whom ``lot_calls`` lists."""
         for due in (each for each in await self._got(code, lot) if each.patient == patient):
             await self._set(rows.CALL.prefix + due.patient + due.key, outcome.encode())
-            await tell_call(self._node, due.patient, due.name, outcome)
+            await announce_call(self._node, due.patient, due.name, outcome)
 
     async def _got(self, code: str, lot: str) -> list[Due]:
         await self._occasions.refresh(None, is_asked=True)

@@ -176,12 +176,14 @@ def advice_within(chart: Chart, shown: Chart, *, alarmed: bool = False) -> Itera
 
     Where a line would, as "your midwife" does, its topic says to ask instead.
     """
-    lines, told = (list(advice_for(each, alarmed=alarmed)) for each in (chart, shown))
+    lines, reported = (list(advice_for(each, alarmed=alarmed)) for each in (chart, shown))
     for topic in (FOOD, MOVEMENT, SLEEP):
         some = [each for each in lines if each.topic == topic]
-        if topic in ASK_INSTEAD and any(each not in told for each in some):
+        if topic in ASK_INSTEAD and any(each not in reported for each in some):
             yield AdviceLine(topic=topic, text=ASK_INSTEAD[topic], source=OWN_RULE)
-            some = [each for each in some if each.text in (TOO_LOW, MAY_BE_LOW) and each in told]
+            some = [
+                each for each in some if each.text in (TOO_LOW, MAY_BE_LOW) and each in reported
+            ]
         yield from some
 
 
@@ -263,8 +265,10 @@ HAEMOGLOBIN: Final = 8
 def is_unwell(chart: Chart, records: Sequence[SourceRecord], complaints: Illness) -> bool:
     """Whether the patient needs care, by danger signs, ``complaints`` or latest readings."""
     lately = str(chart.day - timedelta(days=SIGN_DAYS))
-    told = (e for _, e in records if e.get("resourceType") in ("Observation", "Flag", "Encounter"))
-    recent = (each for each in told if shown_day(each) >= lately and not is_void(each))
+    reported = (
+        e for _, e in records if e.get("resourceType") in ("Observation", "Flag", "Encounter")
+    )
+    recent = (each for each in reported if shown_day(each) >= lately and not is_void(each))
     is_warned = any(_is_warning(each, complaints, chart.catalogue) for each in recent)
     return is_warned or _has_bad_reading(chart, lately) or _has_bad_result(chart)
 

@@ -296,20 +296,24 @@ class History:
         return self._holds("pregnant", day) or (age.is_known and age.may_be(0, BABY_MONTHS))
 
     @cached_property
-    def _before_it_was_told(self) -> list[tuple[date, date]]:
+    def _before_it_was_reported(self) -> list[tuple[date, date]]:
         """For each record of a pregnancy: since when it must have lasted, and the record's day."""
         found = []
-        for told in map(date.fromordinal, sorted({e.day for e in self._clues if e.day > 0})):
-            then = pregnancy_by(self._clues, self._gender, age_of(self._birth_date, told), told)
+        for reported in map(date.fromordinal, sorted({e.day for e in self._clues if e.day > 0})):
+            then = pregnancy_by(
+                self._clues, self._gender, age_of(self._birth_date, reported), reported
+            )
             if then.alarms:
-                lately = date.fromordinal(max(1, told.toordinal() - LATELY_DAYS))
-                found.append((then.begun or lately, told))
+                lately = date.fromordinal(max(1, reported.toordinal() - LATELY_DAYS))
+                found.append((then.begun or lately, reported))
         return found
 
     def _holds(self, who: str, day: int) -> bool:
         on, age = EPOCH + timedelta(days=day), self.age(day)
         if who == "pregnant":
-            is_known_later = any(first <= on < told for first, told in self._before_it_was_told)
+            is_known_later = any(
+                first <= on < reported for first, reported in self._before_it_was_reported
+            )
             return is_known_later or pregnancy_by(self._clues, self._gender, age, on).alarms
         if who == "heart failure":
             return bool(problems_of(self._ill, on, closed=False, catalogue=self._catalogue).items)

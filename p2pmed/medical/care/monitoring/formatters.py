@@ -54,14 +54,14 @@ def _due(each: Answer) -> str:
 def saved(answer: Answer) -> list[str]:
     """How many readings were saved, and the alarms."""
     counts = answer["saved"], answer["doubted"], answer["known"]
-    told = say("readings saved: {0}; doubtful: {1}; already recorded: {2}", *counts)
+    result = say("readings saved: {0}; doubtful: {1}; already recorded: {2}", *counts)
     gone = answer.get("taken_back")
     why = (
         [say("readings skipped because they were corrected or withdrawn earlier: {0}", gone)]
         if gone
         else []
     )
-    return [told, *why, *left_out_lines(answer), *_alarms(answer)]
+    return [result, *why, *left_out_lines(answer), *_alarms(answer)]
 
 
 def watchlist(answer: Answer) -> list[str]:

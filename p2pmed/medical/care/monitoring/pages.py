@@ -30,8 +30,11 @@ def add_monitoring(site: Site) -> None:
     monitoring = site.node.monitoring
 
     async def listed(request: web.Request) -> web.StreamResponse:
-        told: dict[str, Any] = {"watched": await monitoring.alarms(), "handle": site.handles.handle}
-        return site.show(request, "monitoring.html", unconfirmed=UNCONFIRMED, **told)
+        result: dict[str, Any] = {
+            "watched": await monitoring.alarms(),
+            "handle": site.handles.handle,
+        }
+        return site.show(request, "monitoring.html", unconfirmed=UNCONFIRMED, **result)
 
     async def decided(request: web.Request) -> web.StreamResponse:
         typed = {name: str(value).strip() for name, value in (await request.post()).items()}

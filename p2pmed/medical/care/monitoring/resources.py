@@ -170,14 +170,14 @@ def observations(
 ) -> Iterator[bytes]:
     """The Observations of a visit, with the patient as their performer."""
     converted = {e.name: e.typed for e in readings if _is_converted(e)}
-    given, told = origin.time_given, list[dict[str, Any]]()
+    given, reported = origin.time_given, list[dict[str, Any]]()
     extensions = [{"url": FILE, "valueString": origin.file}] if origin.file else []
     if given:
         extensions.append({"url": TIME_GIVEN, "valueDateTime": given})
-        told.append({"text": say("time given: {0}", given[:16].replace("T", " "))})
+        reported.append({"text": say("time given: {0}", given[:16].replace("T", " "))})
     if origin.note:
         extensions.append({"url": NOTE, "valueCode": "to-read" if origin.to_read else "timing"})
-        told.append({"authorReference": patient_reference(about.patient), "text": origin.note})
+        reported.append({"authorReference": patient_reference(about.patient), "text": origin.note})
     for names, raw in numbers(about, readings):
         notes = [
             {"text": say("typed: {0}", converted[name])} for name in names if name in converted
@@ -188,7 +188,7 @@ def observations(
             method={"text": say(AT_HOME)},
             device={"display": origin.device} if origin.device else None,
             extension=extensions,
-            note=[*notes, *told],
+            note=[*notes, *reported],
         )
 
 

@@ -484,8 +484,10 @@ class Monitoring:
             found = (await self.alarms()).alarms
         await self._node.visits._people(each.patient for each in found)
         await self._node.reader.reading(lines=((each.patient, Category.GENERAL) for each in found))
-        told = (AlarmedPatient(patient=e.patient, name=e.name, urgency=e.urgency) for e in found)
-        return AlarmedPatients(alarms=tuple(told))
+        reported = (
+            AlarmedPatient(patient=e.patient, name=e.name, urgency=e.urgency) for e in found
+        )
+        return AlarmedPatients(alarms=tuple(reported))
 
     @act(CARE, example="77c0 called", within=by_hand, reads_to="decide")
     async def close(
@@ -600,11 +602,11 @@ class Monitoring:
         """The advice for a record that is open already; it tells only what is in ``shown``."""
         alarmed = any(e.topic and e.urgency is not Urgency.SOON for e in history.alarms())
         chart = await self._node.charts._build(opened)
-        told = chart if shown is None else await self._node.charts._build(shown)
+        reported = chart if shown is None else await self._node.charts._build(shown)
 
         def advised() -> Advice:
             must_ask = alarmed or needs_asking(chart, opened.records)
-            lines = tuple(advice_within(chart, told, alarmed=must_ask))
+            lines = tuple(advice_within(chart, reported, alarmed=must_ask))
             return Advice(lines=lines, closed=opened.has_unread, unchecked=unchecked(chart))
 
         return await in_thread_if_many(len(opened.items), advised)
@@ -686,19 +688,19 @@ def _with_unit(reading: Taken) -> str:
 
 def _summary(lines: Sequence[Line], new: Sequence[Taken], known: int) -> Summary:
     sums = {"new": len(new), "known": known, "doubted": sum(each.doubted for each in new)}
-    told = [say("new readings: {0}; already recorded: {1}; doubtful: {2}", *sums.values())]
+    reported = [say("new readings: {0}; already recorded: {1}; doubtful: {2}", *sums.values())]
     for measure in Measure:
         name = measure.first
         if some := sorted((e for e in new if name in e.values), key=lambda e: e.values[name]):
             ends = join_sentences(" – ", map(_with_unit, (some[0], some[-1])))
-            told.append(say("{0}: {1}", say(measure.label), ends + f" ({len(some)})"))
+            reported.append(say("{0}: {1}", say(measure.label), ends + f" ({len(some)})"))
     first, last = (minute_text(end(each.at_ms or 0 for each in lines))[:10] for end in (min, max))
     rows = (
         (minute_text(e.at) if e.at else day_text(e.day), _with_unit(e), e.origin.note)
         for e in new[:SHOWN]
     )
     return Summary(
-        lines=len(lines), first=first, last=last, sums=sums, told=(*told,), rows=(*rows,)
+        lines=len(lines), first=first, last=last, sums=sums, told=(*reported,), rows=(*rows,)
     )
 
 

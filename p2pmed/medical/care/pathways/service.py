@@ -130,12 +130,12 @@ class Pathways:
 
         await self._node.desk.library.write(write)
         others = package.left + len(package.resources) - len(plans)
-        return AllPathways(tuple(_told(plan) for plan, _ in plans), others)
+        return AllPathways(tuple(_pathway_answer(plan) for plan, _ in plans), others)
 
     @act(ANYBODY, name="list", words=formatters.listed)
     async def all(self) -> AllPathways:
         """Care pathways that are loaded, and those of the place's country."""
-        return AllPathways(tuple(map(_told, await self._loaded())))
+        return AllPathways(tuple(map(_pathway_answer, await self._loaded())))
 
     @act(ADMINISTRATOR, example="'Diabetes, first year'", words=formatters.listed, deletes=True)
     async def remove(self, pathway: PathwayName) -> AllPathways:
@@ -470,7 +470,7 @@ def _in_order(
     return sorted(due, key=lambda each: (each[1].until, each[1].last, each[0]))
 
 
-def _told(plan: Plan) -> Pathway:
+def _pathway_answer(plan: Plan) -> Pathway:
     return Pathway(
         url=plan.url,
         version=plan.version,

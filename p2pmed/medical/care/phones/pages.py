@@ -241,8 +241,8 @@ class Day:
         await self._site.node.phones.audit_taking(name)
         now = self._site.node.desk.clock.wall_ms()  # by it a phone with a wrong clock writes times
         sealed, secrets = (b64encode(raw).decode() for raw in (lent.sealed, lent.secrets))
-        told = {"now": now, "until": lent.until_ms, "sealed": sealed, "secrets": secrets}
-        return web.json_response(told)
+        result = {"now": now, "until": lent.until_ms, "sealed": sealed, "secrets": secrets}
+        return web.json_response(result)
 
     async def taken(self, request: web.Request) -> web.StreamResponse:
         """It is on the phone's disk."""

@@ -141,7 +141,7 @@ class PhoneVisits:
     async def _save(
         self, carried: Carried, visit: CarriedVisit, patient: bytes, secrets: Secrets
     ) -> Saved | None:
-        node, told = self._node, [visit.note]
+        node, reported = self._node, [visit.note]
         if (new := visit.new) is not None:
             who, left = self._person(new, patient)
             if patient != _pseudonym(new, secrets):  # somebody said who it was
@@ -151,7 +151,7 @@ class PhoneVisits:
                 if who.birth_date:  # worked out from an age and today's date
                     node.desk.days.must_be_sure()
                 await node.patients.register(who, another_person=True)
-            told += left
+            reported += left
         at_ms = min(visit.at_ms, carried.came_ms)
         if carried.step is Step.BEGUN and await self._is_there(patient, at_ms):
             await self.drop(carried)
@@ -166,12 +166,12 @@ class PhoneVisits:
         ]
         coming = _day(visit.next)
         if visit.next and (coming is None or coming <= (moment.date() - EPOCH).days):
-            told.append(say("Next visit: {0}", visit.next))
+            reported.append(say("Next visit: {0}", visit.next))
             coming = None
-        told.append(say("Recorded away from the clinic by {0}.", by))
+        reported.append(say("Recorded away from the clinic by {0}.", by))
         known = {each.name for each in usual_clinic_values().measurements}
         numbers: Any = {name: text for name, text in visit.numbers.items() if name in known}
-        told += [f"{name}: {text}" for name, text in visit.numbers.items() if name not in known]
+        reported += [f"{name}: {text}" for name, text in visit.numbers.items() if name not in known]
         recorded = await node.visits.record(
             patient,
             reasons=visit.reasons,
@@ -179,7 +179,7 @@ class PhoneVisits:
             signs=visit.signs,
             gives=visit.gives,
             happened=True,
-            note=join_parts("\n", told),
+            note=join_parts("\n", reported),
             next_visit=coming,
             at=at_ms,
             **numbers,

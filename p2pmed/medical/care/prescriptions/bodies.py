@@ -14,7 +14,7 @@ from p2pmed.kinds.entry_ids import EntryId, UndoneEntryId
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.kinds.reasons import RefusalReason
 from p2pmed.medical.care.prescriptions.rows import Terms, Units
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.supply.drugs.packs import Dispense, DispenseOnPrescription
 from p2pmed.wire.codec import Wire
@@ -63,7 +63,7 @@ class PrescriptionIssue(Wire):
     """``prescription.issue``: a medicine for a patient. The id names the prescription."""
 
     terms: Terms
-    told: Told
+    told: PlaceKeys
     """The key of what is sealed, for the prescriber's place and the pharmacy that is named."""
     sealed: SealedContent
     """What is prescribed, for whom, and how it is taken."""
@@ -83,7 +83,7 @@ class PrescriptionHold(Wire):
 
     prescription: EntryId
     day: Day
-    told: Told
+    told: PlaceKeys
     """The key of what is sealed, so that each till of the pharmacy can go on."""
 
 
@@ -99,7 +99,7 @@ class PrescriptionGive(Wire):
     prescription: EntryId
     day: Day
     quantity: Units
-    told: Told
+    told: PlaceKeys
     """The key of what is sealed, so that the place finds the patient after a recall."""
     sealed: SealedContent
     """Which medicine, and who gave it."""

@@ -154,7 +154,7 @@ def _named(key: bytes, key_id: bytes) -> CategoryKey:
     return key_of_one(key, key_id, Category.MEDICATION)
 
 
-tell_key = partial(named_things.tell_key, domain=DOMAIN)
+wrap_for_readers = partial(named_things.wrap_for_readers, domain=DOMAIN)
 """A prescription's key for the holders of some X25519 keys."""
-told_key = partial(named_things.told_key, domain=DOMAIN)
-"""Inverse of ``tell_key``, for whoever has one of the secrets; else ``None``."""
+unwrapped_key = partial(named_things.unwrapped_key, domain=DOMAIN)
+"""Inverse of ``wrap_for_readers``, for whoever has one of the secrets; else ``None``."""

@@ -272,8 +272,8 @@ def _given_dosages(
             return dosages_json(replace(given.order, instruction=_further(given)[1])) or []
         return _dosages(given.prescribed, noted)
     except INPUT_ERRORS:  # an earlier release gave it without working the dose out
-        told = join_parts("; ", (each["text"] for each in _dosages(said, None)))
-        return [{"text": say("Prescribed was {0}: {1}", said.medicine, told)}]
+        reported = join_parts("; ", (each["text"] for each in _dosages(said, None)))
+        return [{"text": say("Prescribed was {0}: {1}", said.medicine, reported)}]
 
 
 def _dosages(said: PrescriptionContent, noted: NotedOrder | None) -> list[dict[str, Any]]:

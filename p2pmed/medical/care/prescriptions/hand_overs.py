@@ -12,7 +12,7 @@ from p2pmed.functions.typed_lookups import day_at, day_text
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionIssue
-from p2pmed.medical.care.prescriptions.contents import Handed, names_of, told_key
+from p2pmed.medical.care.prescriptions.contents import Handed, names_of, unwrapped_key
 from p2pmed.medical.care.prescriptions.fhir import DISPENSE, goods_members
 from p2pmed.medical.care.prescriptions.goods import FilledGoods, bill_of_supply, goods_in
 from p2pmed.medical.care.prescriptions.in_records import GAVE
@@ -116,8 +116,8 @@ def fill_of(desk: NodeDesk, given: bytes) -> Fill | None:
     if entry is None or not isinstance(body, PrescriptionGive):
         return None
     name, row = entry.envelope.subject, GIVEN.get(desk.state(), body.prescription, given)
-    told = (*body.told, *_told_to_prescriber(desk, body))
-    key = told_key(told, desk.secrets(), network=desk.network, name=name) or b""
+    reported = (*body.told, *_note_for_prescriber(desk, body))
+    key = unwrapped_key(reported, desk.secrets(), network=desk.network, name=name) or b""
     handed = handed_of(desk, given, key)
     if row is None or handed is None or (goods := goods_in(handed)) is None:
         return None
@@ -133,7 +133,7 @@ def fill_of(desk: NodeDesk, given: bytes) -> Fill | None:
     )
 
 
-def _told_to_prescriber(desk: NodeDesk, body: PrescriptionGive) -> tuple[WrappedKeys, ...]:
+def _note_for_prescriber(desk: NodeDesk, body: PrescriptionGive) -> tuple[WrappedKeys, ...]:
     """The key of our own prescription: a supply does not tell it to a laptop that still waits."""
     entry = desk.find(body.prescription)
     issued = desk.body(entry) if entry and entry.author == desk.key else None

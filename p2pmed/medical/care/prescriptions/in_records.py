@@ -112,7 +112,7 @@ def prescribed_here(node: _WithClosing, patient: bytes) -> Iterator[tuple[int, i
             yield day, entry.envelope.wall, said.medicine if said else "", visit
 
 
-TOLD: Final = (Category.DEMOGRAPHICS, Category.MEDICATION)
+SHARED_CATEGORIES: Final = (Category.DEMOGRAPHICS, Category.MEDICATION)
 """What a prescription shows of a record."""
 
 
@@ -170,7 +170,7 @@ async def audit_lines(
             sought = wanted | anybodys if len(node.people.versions(patient)) > 1 else anybodys
             if sought and _has(node, patient, sought):
                 owners.append(patient)
-    return [(patient, each) for patient in owners for each in TOLD]
+    return [(patient, each) for patient in owners for each in SHARED_CATEGORIES]
 
 
 def _has(node: Records, patient: bytes, prescriptions: Container[bytes]) -> bool:
@@ -244,8 +244,8 @@ def _opened(
             return found
         keys = (key_of(each, found.name) for each in closed_keys(node, patient))
         entry = node.find(prescription)
-        told = opening_key(node, patient, entry) if entry else None
-        first = () if told is None and last_no(node.desk, patient) else (told,)
+        reported = opening_key(node, patient, entry) if entry else None
+        first = () if reported is None and last_no(node.desk, patient) else (reported,)
         tried = (opened(node.desk, prescription, each) for each in (*first, *keys))
         return next((each for each in tried if each.prescribed is not None), found)
     except INPUT_ERRORS:

@@ -83,13 +83,15 @@ async def open_despite(node: Node, patient: bytes) -> tuple[str, ...]:
     """The patient's prescriptions that can still be filled, with each allergy against them."""
     with reads_to("select"):  # each medicine is audited as it is screened
         lines = node.prescriptions.unfinished(patient=patient).prescriptions
-    told = []
+    result = []
     for medicine in dict.fromkeys(each.medicine for each in lines if each.state not in OVER):
         await node.desk.give_way()
         found = (await node.medicines.screen(patient, medicine)).whole.found
-        told += [say("{0}: {1}", medicine, e.text) for e in found if e.is_allergy and e.is_compared]
+        result += [
+            say("{0}: {1}", medicine, e.text) for e in found if e.is_allergy and e.is_compared
+        ]
         await node.desk.give_way()
-    return tuple(told)
+    return tuple(result)
 
 
 async def _sheet(site: Site, request: web.Request, number: str) -> web.StreamResponse:

@@ -18,7 +18,7 @@ from p2pmed.medical.care.prescriptions.contents import (
     Handed,
     PrescriptionContent,
     open_handed,
-    told_key,
+    unwrapped_key,
 )
 from p2pmed.medical.care.prescriptions.fhir import NotedOrder, label_words, prescribed_order
 from p2pmed.medical.care.prescriptions.prescribers import prescriber_faults
@@ -169,7 +169,7 @@ def handed_of(desk: Desk, given: bytes, key: bytes | None = None) -> Handed | No
     if entry is None or not isinstance(body, PrescriptionGive):
         return None
     name = entry.envelope.subject
-    key = key or told_key(body.told, desk.secrets(), network=desk.network, name=name)
+    key = key or unwrapped_key(body.told, desk.secrets(), network=desk.network, name=name)
     if key is None:
         return None
     place = SealBinding(network=desk.network, patient=name, author=entry.author)

@@ -25,7 +25,7 @@ from p2pmed.medical.care.prescriptions.bodies import (
 from p2pmed.medical.care.prescriptions.contents import (
     PrescriptionContent,
     open_prescribed,
-    told_key,
+    unwrapped_key,
 )
 from p2pmed.medical.care.prescriptions.rows import (
     PRESCRIPTIONS,
@@ -205,8 +205,8 @@ def opened(desk: Desk, prescription: bytes, key: bytes | None = None) -> FoundPr
     name, written = entry.envelope.subject, [entry_id for entry_id, _ in facts.given]
     written += [facts.held.id] if facts.held else []
     bodies = [body, *(desk.body(each) for each in map(desk.find, written) if each is not None)]
-    told = [wrap for each in bodies for wrap in getattr(each, "told", ())]
-    key = key or told_key(told, desk.secrets(), network=desk.network, name=name)
+    reported = [wrap for each in bodies for wrap in getattr(each, "told", ())]
+    key = key or unwrapped_key(reported, desk.secrets(), network=desk.network, name=name)
     prescribed = None
     if key is not None:
         place = SealBinding(network=desk.network, patient=name, author=entry.author)

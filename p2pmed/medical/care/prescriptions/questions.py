@@ -110,7 +110,7 @@ def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[
     Raises ``Against`` with all findings if nobody has given one, or if a second person is needed.
     """
     found = sentences(checked.found)
-    told, grave = (
+    reported, grave = (
         quoted(checked.found),
         any(each.level is FindingLevel.STOP for each in checked.found),
     )
@@ -118,10 +118,10 @@ def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[
         hint = "prescribe something else, or give a reason for prescribing this (--because)"
         if grave and not second:
             hint = REASON_AND_SECOND
-        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=grave, field="because")
+        raise Against(say("CHECK FIRST: {0}", reported), hint=hint, grave=grave, field="because")
     if grave and not second:
         raise Against(
-            say("DO NOT PRESCRIBE WITHOUT A SECOND PRESCRIBER: {0}", told),
+            say("DO NOT PRESCRIBE WITHOUT A SECOND PRESCRIBER: {0}", reported),
             grave=True,
             field="second",
             hint=(
@@ -157,16 +157,16 @@ def ask_about_findings(new: Sequence[SafetyFinding], because: str) -> bool:
     Raises ``Against`` unless somebody says why it is given all the same. What is grave takes two
     people, so it needs a new prescription.
     """
-    told = quoted(new)
+    reported = quoted(new)
     if any(each.level is FindingLevel.STOP for each in new):
         hint = (
             "the prescriber did not confirm this warning when prescribing: ask for a new "
             "prescription"
         )
-        raise Against(say("DO NOT GIVE IT: {0}", told), hint=hint, grave=True)
+        raise Against(say("DO NOT GIVE IT: {0}", reported), hint=hint, grave=True)
     if new and not because.strip():
         hint = "give another medicine, or say why it is right (--because)"
-        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=False, field="because")
+        raise Against(say("CHECK FIRST: {0}", reported), hint=hint, grave=False, field="because")
     return bool(new)
 
 

@@ -6,7 +6,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.fields import check_body
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive
-from p2pmed.medical.care.prescriptions.contents import Handed, seal_handed, tell_key
+from p2pmed.medical.care.prescriptions.contents import Handed, seal_handed, wrap_for_readers
 from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescription
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.sealed_body import SealBinding
@@ -40,14 +40,14 @@ def supply_of(
         prescription=found.id,
         day=desk.days.this_day(),
         quantity=quantity,
-        told=told_here(desk, found),
+        told=reported_here(desk, found),
         sealed=seal_handed(handed, key=found.key, place=place, entropy=desk.entropy),
     )
 
 
-def told_here(desk: Desk, found: FoundPrescription) -> tuple[WrappedKeys, ...]:
+def reported_here(desk: Desk, found: FoundPrescription) -> tuple[WrappedKeys, ...]:
     """The key for each till of this place: the sheet goes home with the patient."""
     if found.key is None:
         return ()
     readers = desk.readers_at(own_place(desk))
-    return tell_key(found.key, readers, network=desk.network, name=found.name)
+    return wrap_for_readers(found.key, readers, network=desk.network, name=found.name)

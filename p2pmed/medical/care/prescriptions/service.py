@@ -58,7 +58,7 @@ from p2pmed.medical.care.prescriptions.contents import (
     key_of,
     names_of,
     seal_prescribed,
-    tell_key,
+    wrap_for_readers,
 )
 from p2pmed.medical.care.prescriptions.fhir import (
     NotedOrder,
@@ -70,7 +70,7 @@ from p2pmed.medical.care.prescriptions.fhir import (
 from p2pmed.medical.care.prescriptions.formatters import NO_ANSWER
 from p2pmed.medical.care.prescriptions.goods import joined_to_fit
 from p2pmed.medical.care.prescriptions.in_records import (
-    TOLD,
+    SHARED_CATEGORIES,
     audit,
     audit_lines,
     noted_order,
@@ -120,7 +120,7 @@ from p2pmed.medical.care.prescriptions.questions import (
 from p2pmed.medical.care.prescriptions.readers import readers_of
 from p2pmed.medical.care.prescriptions.renewals import NoteAside, as_listed, check_prescription
 from p2pmed.medical.care.prescriptions.rows import Terms
-from p2pmed.medical.care.prescriptions.sealed_notes import supply_of, told_here
+from p2pmed.medical.care.prescriptions.sealed_notes import reported_here, supply_of
 from p2pmed.medical.care.prescriptions.sentences import counted, why_not
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.sheet_contents import sheet_contents
@@ -445,8 +445,8 @@ class Prescriptions:
             refuse_unqualified(self._desk, body, found.name)
 
     async def _hold(self, found: FoundPrescription) -> Receipt:
-        day, told = self._desk.days.this_day(), told_here(self._desk, found)
-        body = PrescriptionHold(prescription=found.id, day=day, told=told)
+        day, reported = self._desk.days.this_day(), reported_here(self._desk, found)
+        body = PrescriptionHold(prescription=found.id, day=day, told=reported)
         return await self._step(found, body)
 
     async def _may_give_all(self, found: FoundPrescription) -> bool:
@@ -724,7 +724,7 @@ class Prescriptions:
         place = SealBinding(network=desk.network, patient=name, author=desk.key)
         body = PrescriptionIssue(
             terms=terms,
-            told=tell_key(key, readers, network=desk.network, name=name),
+            told=wrap_for_readers(key, readers, network=desk.network, name=name),
             sealed=seal_prescribed(decided, usual=medicines, place=place, entropy=desk.entropy),
         )
         self._must_be_known()
@@ -872,7 +872,7 @@ class Prescriptions:
         with with_card(self._node, card):
             found = prescriptions_of(self._node, patient)
             if any(each.prescribed for each in found):
-                self._node.reader.reading_soon((patient, each) for each in TOLD)
+                self._node.reader.reading_soon((patient, each) for each in SHARED_CATEGORIES)
         return Waiting(prescriptions=tuple(line(self._desk, each) for each in found))
 
     def uncoded(self, *, shown: bool = False) -> list[str]:
@@ -943,8 +943,8 @@ class Prescriptions:
             if entry.id not in ended and (handed := handed_of(self._desk, entry.id)):
                 issued = [each.id for each in entries if each.kind == KIND]
                 self._audit_soon((opened(self._desk, each) for each in issued), issued)
-                told = {"name": handed.patient, "birth_date": handed.birth}
-                return {**told, "phone": handed.reach}
+                reported = {"name": handed.patient, "birth_date": handed.birth}
+                return {**reported, "phone": handed.reach}
         return {}
 
     async def against(

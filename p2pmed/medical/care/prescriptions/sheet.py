@@ -83,8 +83,8 @@ def _with_lines(said: PrescriptionContent, kept: int) -> PrescriptionContent:
     accepted, unchecked = said.accepted[:kept], said.unchecked[: max(0, kept - len(said.accepted))]
     if left := len(said.accepted) + len(said.unchecked) - kept:
         things = counted_noun(left, "more thing" if kept else "thing")
-        told = f"{things} to look at: call the clinic, or read it with a connection"
-        unchecked = (*unchecked, told)
+        reported = f"{things} to look at: call the clinic, or read it with a connection"
+        unchecked = (*unchecked, reported)
     return msgspec.structs.replace(
         said, checked=(), agreed=(), accepted=accepted, unchecked=unchecked
     )

@@ -44,8 +44,8 @@ def _unsent(answer: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _undeliverable(remedy: str) -> list[str]:
-    told = say("NOT DELIVERED: the county has refused this patient’s registration")
-    return [told, say("To do: {0}", remedy)] if remedy else []
+    result = say("NOT DELIVERED: the county has refused this patient’s registration")
+    return [result, say("To do: {0}", remedy)] if remedy else []
 
 
 def _state(row: Mapping[str, Any]) -> str:
@@ -94,13 +94,13 @@ def _who_comes(row: Mapping[str, Any]) -> str:
 
 def shown(answer: Mapping[str, Any]) -> list[str]:
     """The letter, with each record in words."""
-    told = {**answer, **answer["described"]}
-    del told["described"], told["answer"]
-    delivery = IN_WORDS[told.pop("delivery", ReferralDelivery.UNCONFIRMED)]
-    changes = [line for each in told.pop("changes", ()) for line in (*item(each), "")]
+    result = {**answer, **answer["described"]}
+    del result["described"], result["answer"]
+    delivery = IN_WORDS[result.pop("delivery", ReferralDelivery.UNCONFIRMED)]
+    changes = [line for each in result.pop("changes", ()) for line in (*item(each), "")]
     return [
         *([say("Changes to the record since the letter was sent"), *changes] if changes else []),
-        *field_lines(told),
+        *field_lines(result),
         delivery,
         *(line for each in answer["answer"] for line in ("", *item(each))),
     ]

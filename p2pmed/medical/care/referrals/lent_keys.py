@@ -139,11 +139,11 @@ def _key_of(node: ReferralsContext, record: bytes) -> tuple[RecordKey, ...]:
     return ()
 
 
-def quoted(told: ResourceDescription, members: dict[str, Any]) -> str:
+def quoted(reported: ResourceDescription, members: dict[str, Any]) -> str:
     """A record as a line of a letter, behind the heading that it has in a summary."""
     section = "not_to_be_given" if grounds_in(members) - {BarReason.ENTRY} else section_of(members)
     title = TITLES.get(section) or str(members.get("resourceType"))
-    return f"{title}: {told.line(LINE_CHARS_MAX, before=occurred_day(members))}"
+    return f"{title}: {reported.line(LINE_CHARS_MAX, before=occurred_day(members))}"
 
 
 def _is_quoted(node: ReferralsContext, patient: bytes, record: bytes, *, is_named: bool) -> bool:

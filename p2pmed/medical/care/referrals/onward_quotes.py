@@ -62,7 +62,7 @@ def received_quotes(node: Records, patient: bytes) -> dict[bytes, ReceivedQuote]
             continue
         for record, now in current_copies(node, registration, key, row.place, ()):
             quote = QuotedEntry(record, b"", False)  # its fate depends on the id alone
-            told = ReceivedQuote(fate_of_quote(node, quote, key, row.place).outcome, now)
+            reported = ReceivedQuote(fate_of_quote(node, quote, key, row.place).outcome, now)
             later = copies_under(node, quote.subject(key), key, row.place)
-            found |= dict.fromkeys((record, *later), told)
+            found |= dict.fromkeys((record, *later), reported)
     return found

@@ -53,7 +53,7 @@ from p2pmed.medical.pages.current_facts import Held, now
 from p2pmed.medical.pages.people import Row, rows_of
 from p2pmed.medical.pages.person import OpenedPatient, Said, person_of
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.story import Happening, moment_of, story, told
+from p2pmed.medical.pages.story import Happening, moment_of, story, story_entries
 from p2pmed.medical.patient.chart import GONE, BarReason, chart_of, sources
 from p2pmed.medical.patient.chart.inheritance import COMPLAINT
 from p2pmed.medical.patient.chart.measurements import repeat_times
@@ -251,7 +251,9 @@ def _urgent(site: Site, request: web.Request, person: OpenedPatient) -> dict[str
 def _special(node: Node, person: OpenedPatient) -> list[Happening]:
     """Curves and pictures, the newest first: each is chosen by itself."""
     found = [
-        item for item in told(person) if has_media(item.resource) and GONE.isdisjoint(item.marks)
+        item
+        for item in story_entries(person)
+        if has_media(item.resource) and GONE.isdisjoint(item.marks)
     ]
     return story(node, person, found[:CHOSEN_MAX]) if found else []
 
@@ -400,10 +402,10 @@ async def _complaints(node: Node, person: OpenedPatient, *, with_closed: bool) -
     return list(dict.fromkeys(found))
 
 
-def _notes(told: dict[bytes, Said]) -> dict[bytes, str]:
+def _notes(result: dict[bytes, Said]) -> dict[bytes, str]:
     """The whole text of each visit's note, by its key."""
     notes = (
-        (at, members) for at, (_, members) in told.items() if members.get("resourceType") == NOTE
+        (at, members) for at, (_, members) in result.items() if members.get("resourceType") == NOTE
     )
     return {at: text for at, members in notes if (text := members.get("summary"))}
 
@@ -423,31 +425,31 @@ def _dose_line(members: Mapping[str, Any]) -> tuple[str, int, str, str]:
     )
 
 
-def _sent_for(told: dict[bytes, Said]) -> dict[bytes, Held]:
+def _sent_for(result: dict[bytes, Said]) -> dict[bytes, Held]:
     """The danger signs that still hold, although sending the patient has ended their flags."""
-    flags = ((at, replace(e, marks=()), _sent_on(members)) for at, (e, members) in told.items())
+    flags = ((at, replace(e, marks=()), _sent_on(members)) for at, (e, members) in result.items())
     return {at: Held(described=said, since=day) for at, said, day in flags if day}
 
 
 def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
     """The records that go along, under the headings of a letter."""
-    told = {b"%08d" % at: each for at, each in enumerate(along)}
-    records = ((record, members) for record, (_, members) in told.items())
+    result = {b"%08d" % at: each for at, each in enumerate(along)}
+    records = ((record, members) for record, (_, members) in result.items())
     codes, catalogue = node.hooks.resolver(), node.codes.catalogue()
     chart = chart_of({}, records, today(node), codes=codes, catalogue=catalogue)
     reactions = {e.record: e for e in chart.must_not_have.items if e.ground is BarReason.REACTION}
-    notes = _notes(told)
-    doses, sent = dict(doses_given(chart)), _sent_for(told)
+    notes = _notes(result)
+    doses, sent = dict(doses_given(chart)), _sent_for(result)
     apart = {*reactions, *notes, *doses, *sent}
     return {
         "notes": [*notes.values()],
-        "allergies": allergies(chart.must_not_have, lambda item: told[item.record][0]),
+        "allergies": allergies(chart.must_not_have, lambda item: result[item.record][0]),
         "now": now(along, chart),
         "doses": [*map(_dose_line, doses.values())],
         "sent_for": [*sent.values()],
         "pregnancy": chart.pregnancy,
-        "reactions": [(each.name, told[at][0], each.day) for at, each in reactions.items()],
-        **_findings([each for at, each in told.items() if at not in apart]),
+        "reactions": [(each.name, result[at][0], each.day) for at, each in reactions.items()],
+        **_findings([each for at, each in result.items() if at not in apart]),
     }
 
 

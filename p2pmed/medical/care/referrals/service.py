@@ -581,7 +581,7 @@ class Referrals:
         )
         omitted = omitted_names(opened, chart, contents.withheld, chosen)
         return Sent(
-            left_out=tuple(await self._told(patient, omitted)),
+            left_out=tuple(await self._chart_attachments(patient, omitted)),
             has_unread=opened.has_unread,
             did_not_fit=lent.did_not_fit,
             receipt=(await node.submit_drafts([*given, *drafts]))[-1],
@@ -601,9 +601,11 @@ class Referrals:
         """Internal: by name, the chart's restricted entries outside the categories ``whole``."""
         opened, chart = await self._chart(patient)
         withheld = choose_contents(opened, chart).withheld
-        return await self._told(patient, omitted_names(opened, chart, withheld, whole))
+        return await self._chart_attachments(patient, omitted_names(opened, chart, withheld, whole))
 
-    async def _told(self, patient: bytes, omitted: dict[str, bytes]) -> dict[str, bytes]:
+    async def _chart_attachments(
+        self, patient: bytes, omitted: dict[str, bytes]
+    ) -> dict[str, bytes]:
         if omitted:  # their names are shown, and that is a reading
             await self._node.timelines.of(patient, person=True, only={*omitted.values()})
         return omitted
@@ -974,5 +976,6 @@ async def _skimmed(raws: Sequence[bytes]) -> tuple[str, ...]:
     """Each record as a doctor skims it: the day and what it says."""
     found = await in_thread_if_large(sum(map(len, raws)), describe_together, raws)
     return tuple(
-        told.sentence(before=occurred_day(members)) or say("no words") for told, members in found
+        reported.sentence(before=occurred_day(members)) or say("no words")
+        for reported, members in found
     )

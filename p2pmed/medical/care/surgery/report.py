@@ -77,8 +77,8 @@ def operation_report(
     if any(each.step == "complication" for each in steps):
         members.setdefault("complication", [{"text": say("noted during the operation")}])
     earlier = members["note"] if isinstance(members.get("note"), list) else []
-    told = [{"time": instant_of(at), "text": text} for at, text in (*notes, *_denied(written))]
-    if new := [each for each in told if each["text"] and each not in earlier]:
+    reported = [{"time": instant_of(at), "text": text} for at, text in (*notes, *_denied(written))]
+    if new := [each for each in reported if each["text"] and each not in earlier]:
         members["note"] = [*earlier, *new]
     return encode_json(members)
 

@@ -104,7 +104,7 @@ from p2pmed.medical.care.surgery.texts import (
 )
 from p2pmed.medical.care.surgery.theatre import (
     SURGERY_BODIES,
-    Told,
+    OperationFindings,
     Written,
     assess,
     number_of,
@@ -158,7 +158,7 @@ class Operation(Redacted, kw_only=True):
     patient: bytes
     written: tuple[Written, ...]
     """The operation's entries by hybrid clock; a status is provisional until it is final."""
-    told: Told
+    told: OperationFindings
     closed: bool
     decided_at: str = ""
     """The place whose ledger decides whether its signatures count, if that is not known here."""

@@ -50,7 +50,7 @@ class Written(Value, kw_only=True):
         return self.status is VerdictStatus.APPLIED
 
 
-class Told(Value, kw_only=True):
+class OperationFindings(Value, kw_only=True):
     """What is odd about an operation, in codes and sentences."""
 
     missing: tuple[str, ...]
@@ -96,7 +96,7 @@ def signed_close(written: Sequence[Written]) -> Written | None:
     return _counting([each for each in written if isinstance(each.body, SurgeryClose)])
 
 
-def assess(written: Sequence[Written]) -> Told:
+def assess(written: Sequence[Written]) -> OperationFindings:
     """Judge the entries of one operation, given in the order of their hybrid clocks.
 
     An entry that another ledger decides was signed, so it is not missing.
@@ -105,7 +105,7 @@ def assess(written: Sequence[Written]) -> Told:
     phases = {phase: each for phase in Phase if (each := signed_phase(taken, phase))}
     disorder = _out_of_order(taken, phases)
     unsigned = (say("no {0} was signed", _said(phase)) for phase in Phase if phase not in phases)
-    return Told(
+    return OperationFindings(
         missing=(*unsigned, *disorder, *_unwritten(taken)),
         out_of_order=tuple(disorder),
         late=tuple(_late(taken)),

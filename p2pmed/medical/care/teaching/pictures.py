@@ -169,9 +169,9 @@ def _colours(found: Any) -> Any:
     if (found.SamplesPerPixel, found.BitsAllocated) != (3, 8) or not 0 < count <= xrays.PIXELS_MAX:
         raise ValueError  # another kind
     if syntax in xrays.PLAIN and space in ("RGB", "YBR_FULL"):
-        raw, told = get_decoder(syntax).as_buffer(found, index=0)
+        raw, reported = get_decoder(syntax).as_buffer(found, index=0)
         mode = "RGB" if space == "RGB" else "YCbCr"
-        if not told["planar_configuration"]:
+        if not reported["planar_configuration"]:
             return Image.frombytes(mode, size, bytes(raw)).convert("RGB")
         planes = [Image.frombytes("L", size, bytes(raw[count * at :])) for at in range(3)]
         return Image.merge(mode, planes).convert("RGB")

@@ -52,15 +52,15 @@ def _code(row: tuple[str, str, str, int, int]) -> Code:
 
 def look_up(rows: Rows, code: str, system: str = "") -> LookedUp:
     """A concept with all that is known of it. Raises ``UnknownCode``, ``Invalid``."""
-    work, at, raw, told = _concept(rows, code, system)
+    work, at, raw, reported = _concept(rows, code, system)
     concept = msgspec.json.decode(raw, type=Concept)
     names = [
         (each.language, each.use.display or each.use.code if each.use else "", each.value)
-        for more in (concept, *_supplements(rows, work.url, told.code))
+        for more in (concept, *_supplements(rows, work.url, reported.code))
         for each in more.designation
     ]
     return LookedUp(
-        **msgspec.structs.asdict(told),
+        **msgspec.structs.asdict(reported),
         version=work.version,
         source=work.called,
         definition=concept.definition,

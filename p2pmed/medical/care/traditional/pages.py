@@ -38,7 +38,7 @@ def add_traditional(site: Site) -> None:
 
 async def _pressed(page: FormPage) -> None:
     """Sets results as far as it gets. What stands in the box of ingredients is all of them."""
-    patient, typed, told = page.named(), page.typed, page.results
+    patient, typed, result = page.named(), page.typed, page.results
     traditional, name = page.node.traditional, typed["formula"]
     book = (e for e in traditional.book().formulas if herb_key(e.name) == herb_key(name))
     usual = next((each.ingredients for each in book), ())
@@ -61,15 +61,15 @@ async def _pressed(page: FormPage) -> None:
         shown = _seal(await traditional.check(patient, name, **asked), typed["days"])
     await save_answers(page, patient)
     if name or kept:
-        told["check"] = check = await traditional.check(patient, name, **asked)
-        told["gaps"] = _gaps(check)
-        told["seen"] = _seal(check, typed["days"])
+        result["check"] = check = await traditional.check(patient, name, **asked)
+        result["gaps"] = _gaps(check)
+        result["seen"] = _seal(check, typed["days"])
         if typed["seen"] == shown:  # *No known allergy* has only closed a gap
-            typed["seen"] = told["seen"]
-        if typed["act"] not in ("give", "happened") or typed["seen"] != told["seen"]:
+            typed["seen"] = result["seen"]
+        if typed["act"] not in ("give", "happened") or typed["seen"] != result["seen"]:
             return
     async with AsyncExitStack() as stack:
-        told["saved"] = saved = await traditional.record(
+        result["saved"] = saved = await traditional.record(
             patient,
             name,
             how=typed["how"],

@@ -163,7 +163,7 @@ class Traditional:
         judged = await self._node.visits._preview(
             patient, orders, words=(*diagnoses, *illnesses), weight=weight
         )
-        return _told(name, judged)
+        return _formula_check(name, judged)
 
     @act(
         CARE,
@@ -204,8 +204,8 @@ class Traditional:
         unchecked = await self._unchecked(found)
         orders = await self._orders(patient, name, parts, days)
         if not parts:  # needles or massage: no formula carries the directions
-            told = (note.strip(), how.strip(), f"days: {days}" if days else "")
-            note = "; ".join(filter(None, told))
+            reported = (note.strip(), how.strip(), f"days: {days}" if days else "")
+            note = "; ".join(filter(None, reported))
 
         def more(about: VisitSubject) -> Iterator[bytes]:
             yield from (resources.condition(about, each) for each in found)
@@ -231,7 +231,7 @@ class Traditional:
         )
         return Treated(
             receipt=saved.receipt,
-            check=_told(name, judged),
+            check=_formula_check(name, judged),
             unchecked_codes=unchecked,
             not_given=tuple(saved.held_because),
             withheld=tuple(each.text for each in saved.withheld),
@@ -309,14 +309,14 @@ def _must_pass(judged: Sequence[CheckedMedicine], because: str, *, seconded: boo
     stopped = [each for each in judged if not each.passes(because, seconded=seconded)]
     if stopped:
         gravest = max(stopped, key=lambda each: each.grave).refusal(because, seconded=seconded)
-        told = join_sentences(
+        reported = join_sentences(
             " ", (say("{0}: {1}", e.text, quoted(e.whole.found)) for e in stopped)
         )
-        said = say("CHECK FIRST: {0}", told)
+        said = say("CHECK FIRST: {0}", reported)
         raise Against(said, hint=gravest.hint, grave=gravest.grave, field=gravest.field)
 
 
-def _told(name: str, judged: Sequence[CheckedMedicine]) -> FormulaCheck:
+def _formula_check(name: str, judged: Sequence[CheckedMedicine]) -> FormulaCheck:
     parts = (
         IngredientCheck(
             name=each.text,

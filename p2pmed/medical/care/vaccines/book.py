@@ -53,14 +53,14 @@ _DOSE: Final = msgspec.msgpack.Decoder(Dose)
 
 
 def _rows(record: OpenedRecord) -> Iterator[Row]:
-    told = record.written_ms
+    reported = record.written_ms
     if record.type == "Patient":
         yield "vaccine_person", birth_as_written(record.raw) or None, without_files(record.raw)
-    elif dose := dose_of(record.raw, record=record.id, by_device=record.author, told=told):
-        first = EPOCH + timedelta(days=told // DAY_MS - NEW_DOSE_DAYS - 2)  # in any time zone
+    elif dose := dose_of(record.raw, record=record.id, by_device=record.author, told=reported):
+        first = EPOCH + timedelta(days=reported // DAY_MS - NEW_DOSE_DAYS - 2)  # in any time zone
         is_new = dose.day is not None and dose.day >= first
         spelled: Any = replace(dose, products=sorted(dose.products))  # equal in every process
-        yield "vaccine_dose", told, is_new, msgspec.msgpack.encode(spelled)
+        yield "vaccine_dose", reported, is_new, msgspec.msgpack.encode(spelled)
 
 
 DOSES: Final = View(
@@ -231,8 +231,8 @@ class VaccineBook:
             opened = await open_all(self._node.opener, name, own)
             for entry in own:
                 if entry.id in opened:
-                    raw, told = opened[entry.id][1], entry.envelope.hlc >> 16
-                    read = partial(dose_of, record=entry.id, by_device=entry.author, told=told)
+                    raw, reported = opened[entry.id][1], entry.envelope.hlc >> 16
+                    read = partial(dose_of, record=entry.id, by_device=entry.author, told=reported)
                     found.append(await self._node.desk.by_size(len(raw), read, raw))
         return tuple(filter(None, found))
 

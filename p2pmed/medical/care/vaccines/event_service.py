@@ -40,7 +40,12 @@ from p2pmed.medical.record.decided_entries import (
 )
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.category_keys import Category
-from p2pmed.medical.record.named_things import READERS_MAX, key_of_one, tell_key, told_key
+from p2pmed.medical.record.named_things import (
+    READERS_MAX,
+    key_of_one,
+    unwrapped_key,
+    wrap_for_readers,
+)
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding, open_body, seal_body
 from p2pmed.medical.supply.coldchain import ColdHold
@@ -229,7 +234,7 @@ class EventDesk:
             serious=serious,
             county=self.overseer(),
             name=name,
-            told=tell_key(key, readers, domain=DOMAIN, network=desk.network, name=name),
+            told=wrap_for_readers(key, readers, domain=DOMAIN, network=desk.network, name=name),
             sealed=seal_body(
                 codec.encode(validated_body(lambda: reaction)),
                 kind=sealed_type(SEALED, decided),
@@ -292,7 +297,7 @@ class EventDesk:
             return None
         if entry.envelope.subject and is_erased(desk.state(), entry.envelope.subject):
             return None  # also one that still waits
-        key = told_key(
+        key = unwrapped_key(
             body.told, desk.secrets(), domain=DOMAIN, network=desk.network, name=body.name
         )
         if key is None:
@@ -303,9 +308,11 @@ class EventDesk:
             return None
 
 
-def secret_in_reaction(told: Reaction) -> Category | None:
+def secret_in_reaction(reported: Reaction) -> Category | None:
     """The restricted privacy category that a vaccine reaction's free text implies, if any."""
-    return next(filter(None, map(hints_at, (told.symptoms, told.began, told.diluent))), None)
+    return next(
+        filter(None, map(hints_at, (reported.symptoms, reported.began, reported.diluent))), None
+    )
 
 
 def open_reaction(
@@ -318,8 +325,8 @@ def open_reaction(
     place = SealBinding(network=network, patient=body.name, author=author)
     named = key_of_one(key, body.sealed.key_id, Category.IMMUNIZATION)
     opened = open_body(body.sealed, key=named, place=place)
-    told = codec.decode(opened.resource, Reaction, limit=REACTION_BYTES_MAX)
-    return told, sealed_category(opened.type, lambda: secret_in_reaction(told))
+    reported = codec.decode(opened.resource, Reaction, limit=REACTION_BYTES_MAX)
+    return reported, sealed_category(opened.type, lambda: secret_in_reaction(reported))
 
 
 def _details(reaction: Reaction) -> Iterator[str]:

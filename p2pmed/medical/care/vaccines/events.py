@@ -24,7 +24,7 @@ from p2pmed.kinds.tables import Table
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import MedicalTrait, PublicReason, SealedFor
 from p2pmed.mesh.colleagues import places_of
@@ -92,7 +92,7 @@ class VaccineEvent(Wire):
     """Who investigates it: the overseer's place."""
     name: Bytes16
     """Random; what is sealed is bound to it."""
-    told: Told
+    told: PlaceKeys
     sealed: SealedContent
 
 

@@ -37,9 +37,9 @@ def dropped(names: Sequence[str]) -> list[str]:
 
 def published(answer: Mapping[str, Any]) -> list[str]:
     """How many vaccines, from when on, and whether somebody answers for them."""
-    told = say("{0}, from {1}", say_count(answer["vaccines"], "vaccine"), answer["since"])
+    result = say("{0}, from {1}", say_count(answer["vaccines"], "vaccine"), answer["since"])
     unconfirmed, ended = answer["unconfirmed"], dropped(answer.get("dropped", ()))
-    return [say("published: {0}", told), *left_out_lines(answer), *ended] + (
+    return [say("published: {0}", result), *left_out_lines(answer), *ended] + (
         [
             say_check(
                 "CAREFUL: nobody has confirmed {0} of these vaccines for this country",
@@ -71,7 +71,7 @@ def card(answer: Mapping[str, Any]) -> list[str]:
 
 def _stands(line: Mapping[str, Any]) -> str:
     """What is next of a vaccine."""
-    told = {
+    result = {
         "complete": say("complete"),
         "ahead": say("dose {0} from {1}", line["dose"], line["due"]),
         "possible": say("dose {0} may be given; due {1}", line["dose"], line["due"]),
@@ -80,7 +80,7 @@ def _stands(line: Mapping[str, Any]) -> str:
         "over": say("no longer given at this age"),
         "barred": say_check("NOT NOW"),
     }
-    return told[line["stand"]]
+    return result[line["stand"]]
 
 
 def _dose(dose: Mapping[str, Any]) -> str:

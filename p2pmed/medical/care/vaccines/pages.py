@@ -51,7 +51,7 @@ WAITED_FOR: Final = 1_000
 Form = Mapping[str, str]
 
 
-class Told(Redacted, kw_only=True):
+class VaccineButtonResult(Redacted, kw_only=True):
     """What came of the last press of a button."""
 
     done: str = ""
@@ -96,8 +96,8 @@ async def _press(page: FormPage) -> web.StreamResponse | None:
     if (action := BUTTONS.get(page.typed["act"])) is None:
         raise Invalid("nothing was chosen", hint="choose one of the answers")
     patient = page.named() if "handle" in page.request.match_info else b""
-    page.results["told"] = told = await action(page.node, patient, page.typed)
-    return await _card(page, told.paper) if told.paper else None
+    page.results["told"] = result = await action(page.node, patient, page.typed)
+    return await _card(page, result.paper) if result.paper else None
 
 
 async def _card(page: FormPage, paper: Issued) -> web.StreamResponse:
@@ -123,7 +123,7 @@ async def _session(page: FormPage) -> web.StreamResponse:
     page.typed = page.typed or Fields(page.request.query)
     vaccines, late = page.node.vaccines, bool(page.typed["late"])
     always = {
-        "told": Told(fault=page.fault),
+        "told": VaccineButtonResult(fault=page.fault),
         "held": [each for each in vaccines.event_facts().events if each.held],
         "schedule": vaccines.schedule,
     }
@@ -157,7 +157,7 @@ async def _child(page: FormPage) -> web.StreamResponse:
     return page.show(
         "vaccinate.html",
         person=person,
-        told=Told(fault=page.fault),
+        told=VaccineButtonResult(fault=page.fault),
         card=card,
         today=today_lines,
         unchecked=unchecked,
@@ -215,7 +215,7 @@ def _sealed(node: Node) -> list[Sealed]:
     return sorted(found, key=lambda each: -each.warm)
 
 
-async def _give(node: Node, patient: bytes, typed: Form) -> Told:
+async def _give(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     async with AsyncExitStack() as stack:
         gave = await node.vaccines.give(
             patient,
@@ -228,10 +228,10 @@ async def _give(node: Node, patient: bytes, typed: Form) -> Told:
             second=await second_person(node, typed, stack),
             happened=bool(typed["happened"]),
         )
-    return Told(done="given", gave=gave)
+    return VaccineButtonResult(done="given", gave=gave)
 
 
-async def _elsewhere(node: Node, patient: bytes, typed: Form) -> Told:
+async def _elsewhere(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     day = picked_day(typed["on"])
     if day is None:
         raise Invalid(
@@ -239,56 +239,60 @@ async def _elsewhere(node: Node, patient: bytes, typed: Form) -> Told:
         )
     source = typed["source"] or "card seen"
     gave = await node.vaccines.elsewhere(patient, typed["vaccine"], day, source=source)
-    return Told(done="elsewhere", gave=gave)
+    return VaccineButtonResult(done="elsewhere", gave=gave)
 
 
-async def _skip(node: Node, patient: bytes, typed: Form) -> Told:
+async def _skip(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     await node.vaccines.skip(patient, typed["vaccine"], choice(NotVaccinated, typed["reason"]))
-    return Told(done="skipped")
+    return VaccineButtonResult(done="skipped")
 
 
-async def _ill(node: Node, patient: bytes, typed: Form) -> Told:
+async def _ill(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     reported = await node.vaccines.reaction(
         node.desk.record(typed["record"], patient),
         typed["symptoms"],
         serious=choice(SeriousReaction, typed["serious"]) if typed["serious"] else None,
         began=typed["began"],
     )
-    return Told(done="ill", reported=reported)
+    return VaccineButtonResult(done="ill", reported=reported)
 
 
-async def _paper(node: Node, patient: bytes, typed: Form) -> Told:
-    return Told(done="paper", paper=await node.vaccines.paper(patient))
+async def _paper(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
+    return VaccineButtonResult(done="paper", paper=await node.vaccines.paper(patient))
 
 
-async def _undo(node: Node, patient: bytes, typed: Form) -> Told:
+async def _undo(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     await node.vaccines.undo(node.desk.record(typed["record"], patient))
-    return Told(done="undone")
+    return VaccineButtonResult(done="undone")
 
 
-async def _open(node: Node, patient: bytes, typed: Form) -> Told:
+async def _open(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
     item, _, lot = typed["item"].partition("\n")
     opened = await node.vaccines.open_vial(
         item, lot=lot.strip(), team=typed["team"], because=typed["because"]
     )
     vials = (await node.vaccines.vials()).vials
     at = next((each.opened for each in vials if each.vial == opened.vial), "")
-    return Told(done="opened", opened=opened, opened_at=at)
+    return VaccineButtonResult(done="opened", opened=opened, opened_at=at)
 
 
-async def _close(node: Node, patient: bytes, typed: Form) -> Told:
-    return Told(done="counted", evening=await node.vaccines.close_vial(typed["vial"]))
+async def _close(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
+    return VaccineButtonResult(
+        done="counted", evening=await node.vaccines.close_vial(typed["vial"])
+    )
 
 
-async def _evening(node: Node, patient: bytes, typed: Form) -> Told:
-    return Told(done="counted", evening=await node.vaccines.evening(team=typed["team"]))
+async def _evening(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
+    return VaccineButtonResult(
+        done="counted", evening=await node.vaccines.evening(team=typed["team"])
+    )
 
 
-async def _list(node: Node, patient: bytes, typed: Form) -> Told:
-    return Told()
+async def _list(node: Node, patient: bytes, typed: Form) -> VaccineButtonResult:
+    return VaccineButtonResult()
 
 
-BUTTONS: Final[Mapping[str, Callable[[Node, bytes, Form], Awaitable[Told]]]] = {
+BUTTONS: Final[Mapping[str, Callable[[Node, bytes, Form], Awaitable[VaccineButtonResult]]]] = {
     "give": _give,
     "elsewhere": _elsewhere,
     "skip": _skip,

@@ -41,7 +41,7 @@ DAY_MS: Final = 86_400_000
 
 
 async def decided_reaction(
-    node: Records, patient: bytes, told: Reaction, dose: bytes
+    node: Records, patient: bytes, reported: Reaction, dose: bytes
 ) -> DecidedEntry[Reaction]:
     """Decide a vaccine reaction report's privacy category from its text.
 
@@ -51,7 +51,7 @@ async def decided_reaction(
     async def earlier() -> Category | None:
         return closed_before(node, patient, dose)
 
-    return await decide_entry(node, patient, told, typed=secret_in_reaction, inherited=earlier)
+    return await decide_entry(node, patient, reported, typed=secret_in_reaction, inherited=earlier)
 
 
 def next_secret(
@@ -87,7 +87,7 @@ class Report(Redacted, kw_only=True):
     closed_as: Category | None
 
 
-def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Report, str] | None:
+def last_reported(node: Records, patient: bytes, dose: bytes) -> tuple[Report, str] | None:
     """The newest report about a dose that still counts, if it opens, and why any is serious."""
     about = dose_id(node, patient, dose)
     own = [(e, body) for _, e, body in standing(node, [patient]) if body.sealed.key_id == about]
@@ -138,9 +138,9 @@ def _opened(node: Records, patient: bytes, entry: Entry) -> Report | None:
         tried = [(Category.IMMUNIZATION, opening)]
     for category, key in tried:
         with suppress(DecodeError):
-            told, _ = open_reaction(body, key, network=node.network, author=entry.author)
+            reported, _ = open_reaction(body, key, network=node.network, author=entry.author)
             closed_as = category if category in SENSITIVE else None
-            return Report(entry=entry, body=body, told=told, key=key, closed_as=closed_as)
+            return Report(entry=entry, body=body, told=reported, key=key, closed_as=closed_as)
     return None
 
 

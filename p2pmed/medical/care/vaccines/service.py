@@ -56,7 +56,7 @@ from p2pmed.medical.care.vaccines.products import Product, line_for, named, prod
 from p2pmed.medical.care.vaccines.reactions import (
     decided_reaction,
     dose_id,
-    last_told,
+    last_reported,
     next_secret,
     standing,
 )
@@ -452,11 +452,13 @@ class Vaccines:
         The event is added to the patient's record. If it is serious, the county is notified at
         once, and the lot is put on hold here until it has been investigated.
         """
-        patient, told, said = await self._to_report(dose, symptoms, began, diluent)
-        decided = await decided_reaction(self._node, patient, told, said["dose"])
+        patient, reported, said = await self._to_report(dose, symptoms, began, diluent)
+        decided = await decided_reaction(self._node, patient, reported, said["dose"])
         said["secret"] = next_secret(self._node, patient, decided)
         receipt = await self._events.send(decided, serious=serious.value if serious else "", **said)
-        return Reported(receipt=receipt, held=told.lot if serious else "", county=self.overseer())
+        return Reported(
+            receipt=receipt, held=reported.lot if serious else "", county=self.overseer()
+        )
 
     async def given(self, patient: bytes) -> list[tuple[Dose, tuple[str, ...]]]:
         """A person's doses, each with the names that it goes by; its product's is the first."""
@@ -476,7 +478,7 @@ class Vaccines:
             number = await self.number_of(child.patient, dose, given.series) or given.number
         vaccine, day = self._vaccine_of(given), given.day or today(self._node)
         opened = next((row for _, row in self._vials.numbered(given.vial)), None)
-        told = Reaction(
+        reported = Reaction(
             vaccine=self._name_of(given),
             lot=given.lot,
             diluent=diluent.strip(),
@@ -497,7 +499,7 @@ class Vaccines:
         under = free_name(self._node, key, child.patient, names) if key else b""
         return (
             child.patient,
-            told,
+            reported,
             {
                 "vaccine": vaccine.code,
                 "day": (day - EPOCH).days,
@@ -516,8 +518,8 @@ class Vaccines:
             if each.day is not None
         ]
         day = (today(self._node) - EPOCH).days
-        told, records = vaccination_card(doses, day), [e.record for e in given_in(child.doses)]
-        return await self._node.certificates.issue(patient, day, told, of=records)
+        reported, records = vaccination_card(doses, day), [e.record for e in given_in(child.doses)]
+        return await self._node.certificates.issue(patient, day, reported, of=records)
 
     # --- how --------------------------------------------------------------------------------
 
@@ -640,8 +642,8 @@ class Vaccines:
         receipt = await self._stock.give(made)
         if doubts and (happened or (gate.grave and not second)):
             await self._node.medicines.report(patient, gate, because)
-        told = self._told(receipt, made, product, child, doubts=doubts, left=left)
-        return replace(told, unchecked=gate.whole.unchecked)
+        reported = self._judged_record(receipt, made, product, child, doubts=doubts, left=left)
+        return replace(reported, unchecked=gate.whole.unchecked)
 
     async def had_today(self, patient: bytes, vaccine: str, on: date | None = None) -> bool:
         """Whether a dose of today, or ``on`` a day, counts towards the series of ``vaccine``."""
@@ -683,7 +685,7 @@ class Vaccines:
             place=place,
             source=source.strip() or "card seen",
         )
-        return self._told(await self._node.patients.add(made), made, found, child)
+        return self._judged_record(await self._node.patients.add(made), made, found, child)
 
     @act(CARE, example="3f2a penta ill", reads_to="decide")
     async def skip(
@@ -749,31 +751,33 @@ class Vaccines:
         receipt = await self._node.patients.amend(record, made, reason="dose-corrected")
         after = dose_of(made.to_fhir(), record=receipt.id, by_device=before.by_device, told=0)
         await self._restock(before, after)
-        told = self._told(receipt, made, found, others)
+        reported = self._judged_record(receipt, made, found, others)
         is_other = vaccine or made.lot != before.lot
         if not_given:
             await self._events.retract_later(dose_id(self._node, child.patient, record))
         moves = not not_so and (is_other or day != before.day)
         if moves and (doubts := await self._report_again(child.patient, receipt.id)) is not None:
-            return replace(told, doubts=(*told.doubts, *doubts))
+            return replace(reported, doubts=(*reported.doubts, *doubts))
         if is_other or not_given:
-            return replace(told, doubts=(*told.doubts, *self._outdated(child.patient, before)))
-        return told
+            return replace(
+                reported, doubts=(*reported.doubts, *self._outdated(child.patient, before))
+            )
+        return reported
 
     async def _report_again(self, patient: bytes, dose: bytes) -> list[str] | None:
         """Let a reported reaction follow its corrected dose; ``None`` if none is known.
 
         The new report waits: beside the correction, it would tell every member whose it is.
         """
-        if (found := last_told(self._node, patient, dose)) is None:
+        if (found := last_reported(self._node, patient, dose)) is None:
             return None
         (last, serious), waiting = found, self._desk.held_back
         was = last.told
-        _, told, said = await self._to_report(dose, was.symptoms, was.began, was.diluent)
+        _, reported, said = await self._to_report(dose, was.symptoms, was.began, was.diluent)
         # With the same subject and key it is erased, closed and opened with the first one.
         said["under"] = last.entry.envelope.subject or said["under"]
         said["secret"] = last.key, last.body.name
-        same = DecidedEntry(contents=told, category=last.closed_as, key=None, is_typed=False)
+        same = DecidedEntry(contents=reported, category=last.closed_as, key=None, is_typed=False)
         older = [
             each
             for each in waiting.entries()
@@ -851,8 +855,8 @@ class Vaccines:
         usable = [each for each in fitting if each.left and not each.over] or fitting
         mine = [each for each in usable if each.mine] or usable
         if len({each.lot for each in mine}) > 1:
-            told = ", ".join(f"{each.vial} (lot {each.lot})" for each in mine)
-            raise Invalid.of("vial", "which one? The open vials are {0}", told)
+            reported = ", ".join(f"{each.vial} (lot {each.lot})" for each in mine)
+            raise Invalid.of("vial", "which one? The open vials are {0}", reported)
         return mine[0] if mine else None
 
     def _made(
@@ -877,7 +881,7 @@ class Vaccines:
             note=note,
         )
 
-    def _told(
+    def _judged_record(
         self,
         receipt: Receipt,
         made: Immunization,

@@ -55,7 +55,7 @@ def card_of(vaccines: Sequence[Vaccine], child: Child, today: date) -> VaccineCa
     """All that the record says, line by line."""
     found = _standings(vaccines, child, today)
     lines = tuple(line_of(each, child, today) for each in found)
-    told = {dose.record for line in lines for dose in line.doses}
+    reported = {dose.record for line in lines for dose in line.doses}
     missing = ""
     if not vaccines:
         missing = say("no authority has published a vaccination schedule")
@@ -66,7 +66,9 @@ def card_of(vaccines: Sequence[Vaccine], child: Child, today: date) -> VaccineCa
         name=child.name,
         birth_date=child.birth_date,
         lines=lines,
-        others=tuple(_told(each) for each in _by_day(child.doses) if each.record not in told),
+        others=tuple(
+            _given_dose(each) for each in _by_day(child.doses) if each.record not in reported
+        ),
         missing=missing,
     )
 
@@ -100,7 +102,7 @@ def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:
         due=following.due.isoformat() if following else "",
         late=following.late.isoformat() if following else "",
         doses=tuple(
-            _told(
+            _given_dose(
                 each,
                 verdicts[each.record].verdict if each.record in verdicts else None,
                 verdicts[each.record].dose if each.record in verdicts else each.number,
@@ -223,7 +225,7 @@ def _by_day(doses: Iterable[Dose]) -> list[Dose]:
     return sorted(doses, key=lambda each: (each.day or date.min, each.told))
 
 
-def _told(dose: Dose, verdict: Verdict | None = None, number: int | None = None) -> GivenDose:
+def _given_dose(dose: Dose, verdict: Verdict | None = None, number: int | None = None) -> GivenDose:
     return GivenDose(
         record=dose.record,
         day=dose.day.isoformat() if dose.day else "",

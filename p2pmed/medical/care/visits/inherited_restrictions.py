@@ -19,7 +19,7 @@ from p2pmed.medical.patient.chart.complaints import (
     complaint_entry,
     not_among,
     open_illnesses,
-    telling_reasons,
+    revealing_reasons,
     without_reasons,
 )
 from p2pmed.medical.patient.chart.service import OpenedChart
@@ -72,8 +72,8 @@ async def _split(
     diagnoses = [
         parse_json(e, "record") for e in made if read_resource(e).category not in SENSITIVE
     ]
-    telling = await _take_complaints(written, about, opened, raw, diagnoses)
-    return replace(draft, telling=telling, appointment=without(draft.appointment, telling))
+    revealing = await _take_complaints(written, about, opened, raw, diagnoses)
+    return replace(draft, telling=revealing, appointment=without(draft.appointment, revealing))
 
 
 async def restricted_at_door(
@@ -90,9 +90,9 @@ async def restricted_at_door(
         return raw
     with reads_to("select"):
         opened = await node.charts._open(about.patient)
-    telling = await _take_complaints(written, about, opened, raw)
+    revealing = await _take_complaints(written, about, opened, raw)
     written.offer_apart(about.visit)
-    return without(raw, telling)
+    return without(raw, revealing)
 
 
 async def _take_complaints(
@@ -113,10 +113,10 @@ async def _take_complaints(
     known = await in_thread_if_many(
         len(public), open_illnesses, about.catalogue, public, about.visit
     )
-    telling = telling_reasons(about.catalogue, members, known)
+    revealing = revealing_reasons(about.catalogue, members, known)
     saved = (each for _, each in opened.records if event_in(each) == about.visit)
-    written.apart += not_among([complaint_entry(members, each) for each in telling], saved)
-    return tuple(telling)
+    written.apart += not_among([complaint_entry(members, each) for each in revealing], saved)
+    return tuple(revealing)
 
 
 def without(raw: bytes, reasons: Sequence[Mapping[str, Any]]) -> bytes:

@@ -160,7 +160,7 @@ def _illness_codes(concept: Any) -> Iterator[str]:
 
 def _problem(members: Mapping[str, Any]) -> str:
     """An illness, with what a reader must know of it: that it is suspected, for one."""
-    told = resource_description(members)
-    name = say_as("complaint", concept_text(members.get("code")) or told.what or told.value)
-    marks = join_parts(", ", (say_as("name", each) for each in told.marks))
+    reported = resource_description(members)
+    name = say_as("complaint", concept_text(members.get("code")) or reported.what or reported.value)
+    marks = join_parts(", ", (say_as("name", each) for each in reported.marks))
     return say("{0} ({1})", name, marks) if marks else str(name)

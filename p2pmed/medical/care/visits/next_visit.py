@@ -83,7 +83,7 @@ async def proposed_days(
     ``checked`` may spare reading the record again after the visit was saved.
     """
     now, codes = draft.now, sure_codes(draft)
-    is_pregnant = _tells_pregnancy(draft, codes)
+    is_pregnant = _mentions_pregnancy(draft, codes)
     if not (is_pregnant or needs_of(codes)):
         return 0
     facts, goal = _with_typed(node, draft), pressure_goal(node, now)
@@ -116,14 +116,14 @@ async def _record_adds_nothing(
 
     What has ended counts too: the entry that ends it may have been withheld from the record.
     """
-    if checked is None or now.coming or not _tells_of_today(node, now):
+    if checked is None or now.coming or not _mentions_of_today(node, now):
         return False
     chart = await checked()
     known = problem_codes(chart, (*chart.problems.items, *chart.problems.past))
     return not chart.pregnancy.alarms and plans_of([*codes, *known]) == plans_of(codes)
 
 
-def _tells_of_today(node: VisitsContext, now: Standing) -> bool:
+def _mentions_of_today(node: VisitsContext, now: Standing) -> bool:
     """Whether the chart of a visit's day has any pregnancy that today's has."""
     day, person = today(node), now.person
     is_today = (day - EPOCH).days == now.day
@@ -134,7 +134,7 @@ def _within_supplies(days: int, now: Standing, given: Sequence[CheckedMedicine])
     return min([days, *(end - now.day for end in supplies_end(now, given).values())])
 
 
-def _tells_pregnancy(draft: VisitDraft, codes: Sequence[str]) -> bool:
+def _mentions_pregnancy(draft: VisitDraft, codes: Sequence[str]) -> bool:
     return any(each.startswith(PREGNANCY) for each in codes) or bool(draft.said.period)
 
 

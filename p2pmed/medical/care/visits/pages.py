@@ -253,7 +253,7 @@ def onward(site: Site, handle: str, typed: Typed, visit: ClinicVisit, saved: Rec
     """Remember a just-saved visit, and return the URL to redirect the browser to."""
     waits = saved.held_because or saved.packs or saved.allergies or saved.withheld
     danger = saved.danger.level or saved.danger.again
-    tells = bool(saved.questions or danger or waits or saved.short or _must_be_told(saved))
+    tells = bool(saved.questions or danger or waits or saved.short or _must_be_reported(saved))
     tells |= _asks_about_pregnancy(site, typed, visit)
     saved = _only_news(saved, typed, site.shared(Saved).visit(site.handles.patient(handle)))
     is_unsigned = any(each.at_pharmacy for each in visit.orders)
@@ -289,7 +289,7 @@ def _asks_about_pregnancy(site: Site, typed: Typed, visit: ClinicVisit) -> bool:
     return is_tested and not (visit.pregnancy_status or visit.last_period)
 
 
-def _must_be_told(visit: Recorded) -> bool:
+def _must_be_reported(visit: Recorded) -> bool:
     """Whether it is news who reads a text: the form says it of its tests, and of a pregnancy."""
     closed = [
         each for each in visit.closed if each.partition(":")[0] not in usual_clinic_values().tests

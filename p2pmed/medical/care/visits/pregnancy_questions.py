@@ -27,8 +27,10 @@ def is_only_tested(opened: OpenedChart, chart: Chart, day: str) -> bool:
     """Whether a pregnancy test of that day was positive, and no open entry says so."""
     if chart.pregnancy.state is not FactState.KNOWN or _is_open(opened, chart):
         return False
-    told = (e for at, e in opened.records if at in chart.pregnancy.records)
-    tests = (e for e in told if e.get("resourceType") == "Observation" and occurred_day(e) == day)
+    reported = (e for at, e in opened.records if at in chart.pregnancy.records)
+    tests = (
+        e for e in reported if e.get("resourceType") == "Observation" and occurred_day(e) == day
+    )
     return any(_is_positive(result_in(chart.catalogue, each)) for each in tests)
 
 

@@ -321,7 +321,7 @@ class Visits:
         leave_open: OneOrMore[str] = (),
     ) -> Receipt:
         """Record a patient's question; it stays under Today until it is answered."""
-        return await self._tell(patient, words)
+        return await self._write_note(patient, words)
 
     @act(CARE, example="77c0 'Yes, with a glass of water.'",
          within=by_hand, partly=True, reads_to="decide")  # fmt: skip
@@ -337,7 +337,7 @@ class Visits:
         entry = self._node.find(question)
         if entry is None:
             raise NotFound("no such record is here")
-        return await self._tell(entry.envelope.subject, words, answers=question)
+        return await self._write_note(entry.envelope.subject, words, answers=question)
 
     @act(DESK, example="3f2a comes --until 2027-03-31", partly=True, reads_to="decide")
     async def call(
@@ -414,7 +414,7 @@ class Visits:
             )
         return (await node.submit_drafts(notes))[-1]
 
-    async def _tell(self, patient: bytes, words: str, *, answers: bytes = b"") -> Receipt:
+    async def _write_note(self, patient: bytes, words: str, *, answers: bytes = b"") -> Receipt:
         if not words.strip():
             raise Invalid.of("words", "nothing is written", hint="in your own words")
         now, written = (
@@ -903,9 +903,9 @@ class Visits:
         now = replace(now, about=replace(now.about, visit=visit))
         found = [each for each in resources if each["resourceType"] == "Observation"]
         readings = [reading for each in found for reading in fhir.readings_of(each)]
-        told = tuple(e["valueString"] for e in found if SIGN in own_codes(e))
+        reported = tuple(e["valueString"] for e in found if SIGN in own_codes(e))
         pregnancy = await pregnancy_of(self._node, now, moved)
-        danger = danger_of(replace(now, told=(*now.told, *told)), pregnancy, (), readings)
+        danger = danger_of(replace(now, told=(*now.told, *reported)), pregnancy, (), readings)
         marked = " ".join(e["code"]["text"] for e in resources if e["resourceType"] == "Flag")
         if not all(words in marked for words in danger.words):
             mark(written, now, danger)

@@ -54,8 +54,8 @@ def with_known_diagnoses(
         return sheet
     if sheet.diagnoses:  # its reasons may be illnesses that were ticked on the form
         ills = tuple(each for each in sheet.diagnoses if not _is_errand(chart, each))
-        told = replace(sheet, diagnoses=ills, has_diagnosis=True)
-        return told if ills and _are_known_illnesses(opened, chart, told) else sheet
+        reported = replace(sheet, diagnoses=ills, has_diagnosis=True)
+        return reported if ills and _are_known_illnesses(opened, chart, reported) else sheet
     found = dict.fromkeys(_diagnoses_of_courses(node, opened, sheet))
     return replace(sheet, diagnoses=tuple(found), has_diagnosis=bool(found))
 

@@ -303,7 +303,7 @@ def _number_of(test: LabResult) -> Quantity | int | Decimal | None:
 
 
 def _signs(
-    catalogue: Catalogue, visit: ClinicVisit, told: Sequence[Members], flags: Sequence[Members]
+    catalogue: Catalogue, visit: ClinicVisit, reported: Sequence[Members], flags: Sequence[Members]
 ) -> Iterator[str]:
     """The danger signs that somebody entered, without those that follow from other fields."""
     reasons = [typed_diagnosis(catalogue, each) for each in visit.complaints]
@@ -313,7 +313,7 @@ def _signs(
     derived |= {e.row.name() for e in reasons if e.row and e.row.name() == CHEST_PAIN}
     derived |= {PREGNANT, THIN, GRAVE_RESULT, IN_THE_RECORD}
     flagged = (each for flag in flags for each in terms_of(flag_words(flag), "danger"))
-    for sign in (*flagged, *(text_or_empty(each.get("valueString")) for each in told)):
+    for sign in (*flagged, *(text_or_empty(each.get("valueString")) for each in reported)):
         if sign not in derived and not first_term(sign, "measured"):
             yield str(sign)
 

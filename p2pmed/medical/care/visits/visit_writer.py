@@ -200,7 +200,7 @@ async def stops_in(
     # An earlier day's visit is a fact, and a colleague may have stopped a medicine meanwhile.
     may_refuse = draft.now.day >= node.desk.days.this_day()
     over = {each.name for each in chart.medicines.past}
-    taken, names, told = {each.name for each in stoppable(chart)}, set[str](), []
+    taken, names, reported = {each.name for each in stoppable(chart)}, set[str](), []
     for words in draft.visit.stopped:
         try:
             is_whole = words in taken
@@ -214,8 +214,8 @@ async def stops_in(
                 why = say("{0} matches several medicines on the chart, so none was stopped.", words)
             if may_refuse and words in typed and words not in over:
                 raise type(error)(why, hint=error.hint, code=error.code, field="stopped") from None
-            told.append(why)
-    return stops_of(node, about, chart, names), told
+            reported.append(why)
+    return stops_of(node, about, chart, names), reported
 
 
 async def prescribe(

@@ -157,7 +157,7 @@ class Couriers:
         due = await self._due_files(to, known, part, is_abroad=is_abroad)
         annex = await self._annex(to, part, 0 if is_abroad else size_max)
         packer = await in_thread(Packer, node, readers, label)
-        told = await export_bundle(
+        reported = await export_bundle(
             node,
             path,
             known=known,
@@ -168,20 +168,20 @@ class Couriers:
             seal=packer.seal,
             tail=partial(packer.annex, annex),
         )
-        told["entries"] += part.listed_count if part else 0
-        if size is not None and told["bytes"] > size:
+        reported["entries"] += part.listed_count if part else 0
+        if size is not None and reported["bytes"] > size:
             await in_thread(path.unlink)
             raise Invalid("the file is too large", hint="use `p2pmed courier pack`")
         route = replace(route_to(node.desk.disk, to), sent=label.logs if is_abroad else ())
-        out = (*route.out, Packed(label.id, label.made_ms, told["entries"], own))
+        out = (*route.out, Packed(label.id, label.made_ms, reported["entries"], own))
         await self._keep(to, replace(route, out=out[-PARCELS_MAX:], is_answered=True))
         return PackedParcel(
             file=str(path),
             number=_number(label.id),
             to=to,
-            entries=told["entries"],
-            size=told["bytes"],
-            left_behind=len(due) - told["attachments"],
+            entries=reported["entries"],
+            size=reported["bytes"],
+            left_behind=len(due) - reported["attachments"],
         )
 
     async def _own_part(self, to: str, theirs: Label | None, size: int) -> OwnPartParcel | None:
@@ -417,13 +417,13 @@ class Couriers:
             raise Invalid(say("{0} cannot be read: {1}", path, error.strerror)) from None
         unfit: list[bytes] = []
         annex = await read_annex(node, tail, device)
-        label, told = await self._import(path, label, annex, unfit)
-        told["complete"] &= (tail is None) == (annex is None)
+        label, reported = await self._import(path, label, annex, unfit)
+        reported["complete"] &= (tail is None) == (annex is None)
         await note_county_blocks(node, _left_out(node, label, sender))
-        label = await self._take_listed(path, label, annex, told, unfit)
+        label = await self._take_listed(path, label, annex, reported, unfit)
         await read_ahead(node.desk.disk, sender.place)
         lacking = self._lacking(label)
-        whole = told["complete"] and not told["refusals"] and not lacking
+        whole = reported["complete"] and not reported["refusals"] and not lacking
         route = route_to(node.desk.disk, sender.place)
         arrived = [at for at, each in enumerate(route.out, 1) if each.id in label.took]
         is_new = label.id not in route.took and not self._is_late(label, device, route)
@@ -440,9 +440,9 @@ class Couriers:
             number=_number(label.id),
             sender=sender.place,
             whole=whole,
-            entries_new=told["entries_new"],
+            entries_new=reported["entries_new"],
             lacking=lacking,
-            details=tuple(imported(told)[1:]),
+            details=tuple(imported(reported)[1:]),
             no_room=len(unfit),
         )
 
@@ -461,17 +461,17 @@ class Couriers:
         path: Path,
         label: Label,
         annex: Annex | None,
-        told: dict[str, Any],
+        result: dict[str, Any],
         unfit: list[bytes],
     ) -> Label:
-        """Add to ``told`` what the annex brings; the label, without ``LISTINGS`` if all came."""
-        if annex is None or LISTINGS not in label.logs or not told["complete"]:
+        """Add to ``result`` what the annex brings; the label, without ``LISTINGS`` if all came."""
+        if annex is None or LISTINGS not in label.logs or not result["complete"]:
             return label
         node, copies = self._node, self._node.desk.logs.copies.log_key
         before = copies.next_seq
         if await take_own_part(node, label, annex):
             label = replace(label, logs=label.logs[:-1], carried=label.carried[:-1])
-        told["entries_new"] += copies.next_seq - before
+        result["entries_new"] += copies.next_seq - before
         await node.catch_up()  # only the listed entries say which files are wanted
         unfit.clear()
         files = await import_bundle(
@@ -481,7 +481,7 @@ class Couriers:
             unfit=unfit,
             only=lambda e: isinstance(e, FileFrame),
         )
-        told["attachments_new"] += files["attachments_new"]
+        result["attachments_new"] += files["attachments_new"]
         return label
 
     def _is_late(self, label: Label, device: bytes, route: Route) -> bool:
@@ -540,10 +540,10 @@ class Couriers:
                 awaits_answer=not route.is_answered,
                 no_room_here=len(self._missing(route.unfit)),
                 no_room_there=route.last.no_room if route.last else 0,
-                untold=self._untold(place, route),
+                untold=self._undelivered_endings(place, route),
             )
 
-    def _untold(self, place: str, route: Route) -> int:
+    def _undelivered_endings(self, place: str, route: Route) -> int:
         """Across a border only a parcel ends what a referral opened: a province names nobody."""
         if not route.sent:
             return 0

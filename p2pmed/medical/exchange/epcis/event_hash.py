@@ -126,7 +126,7 @@ class _Speller:
 
     def _spelled(self, name: str, value: Any, within: str) -> Iterator[str]:
         namespace, local = expanded(name, self._known)
-        told = f"{{{namespace}}}{local}" if namespace else name
+        reported = f"{{{namespace}}}{local}" if namespace else name
         if isinstance(value, list) and name in ITEMS:
             inner = "".join(sorted(self.ahead.get(id(value)) or self.items(name, value)))
             if inner:
@@ -139,9 +139,9 @@ class _Speller:
             inner = self.members(parts, PARTS.get(name, ()), name or within)
             text = self._value(name, value.get(TEXT), within)
             if text or inner:
-                yield f"{told}{f'={text}' if text else ''}{inner}"
+                yield f"{reported}{f'={text}' if text else ''}{inner}"
         elif text := self._value(name, value, within):
-            yield f"{told}={text}"
+            yield f"{reported}={text}"
 
     def _value(self, name: str, value: Any, within: str) -> str:
         if value is None:

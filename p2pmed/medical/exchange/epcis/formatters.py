@@ -67,8 +67,8 @@ def found(answer: Mapping[str, Any]) -> list[str]:
     lines = []
     for each in answer["events"]:
         about, more = each["about"][:NAMED_MAX], len(each["about"]) - NAMED_MAX
-        told = join_sentences(", ", about) + (say(" and {0} more", more) if more > 0 else "")
-        lines.append(say("{0}  {1}  {2}", each["time"], each["step"], told))
+        result = join_sentences(", ", about) + (say(" and {0} more", more) if more > 0 else "")
+        lines.append(say("{0}  {1}  {2}", each["time"], each["step"], result))
     if not lines:
         return [say("no event is like that")]
     return [*lines, *([say("and {0} more", answer["more"])] if answer["more"] else [])]

@@ -245,8 +245,8 @@ def _vocabulary(element: ElementTree.Element) -> dict[str, Any]:
     elements = []
     for each in element.iter("VocabularyElement"):
         attributes = [
-            {"id": told.get("id", ""), "attribute": (told.text or "").strip()}
-            for told in each.iter("attribute")
+            {"id": reported.get("id", ""), "attribute": (reported.text or "").strip()}
+            for reported in each.iter("attribute")
         ]
         children = [(child.text or "").strip() for child in each.iterfind("children/id")]
         found: dict[str, Any] = {"id": each.get("id", ""), "attributes": attributes}

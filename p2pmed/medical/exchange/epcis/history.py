@@ -155,7 +155,7 @@ def _destroyed(body: DestroyPacks, state: Readable, entry: Entry) -> dict[str, A
     return {**_seen(body.units, "destroying", "destroyed"), "action": "DELETE"}
 
 
-_TOLD: Final[Mapping[type, Callable[[Any, Readable, Entry], dict[str, Any] | None]]] = {
+_EVENT_BUILDERS: Final[Mapping[type, Callable[[Any, Readable, Entry], dict[str, Any] | None]]] = {
     Commission: _commissioned,
     Ship: _shipped,
     Transfer: _shipped,
@@ -183,8 +183,8 @@ HISTORY: Final = frozenset(
 def event_of(desk: Desk, entry: Entry) -> dict[str, Any] | None:
     """The event that a transaction about packs is; ``None`` if it is none."""
     body, state = desk.body(entry), desk.state()
-    tell = _TOLD.get(type(body))
-    said = tell(body, state, entry) if tell else None
+    notify = _EVENT_BUILDERS.get(type(body))
+    said = notify(body, state, entry) if notify else None
     if said is None:
         return None
     return {

@@ -95,9 +95,11 @@ def one_of(words: Collection[str], ours: re.Pattern[str] | None = None) -> Rule:
             return
         if ours is not None and is_uri(value) and (not ours.match(value) or word(value) in words):
             return
-        told = ", ".join(sorted(words)[:WORDS_TOLD]) + (", ..." if len(words) > WORDS_TOLD else "")
+        reported = ", ".join(sorted(words)[:WORDS_TOLD]) + (
+            ", ..." if len(words) > WORDS_TOLD else ""
+        )
         extra = "; a word of your own has a prefix" if ours else ""
-        raise Fault(say("{0}: none of GS1's words", at), hint=say("one of {0}{1}", told, extra))
+        raise Fault(say("{0}: none of GS1's words", at), hint=say("one of {0}{1}", reported, extra))
 
     return check
 

@@ -89,32 +89,32 @@ def read_query(asked: Mapping[str, Any], spaces: Mapping[str, str] | None = None
     by prefix, beside those of an ``@context`` within. Raises ``QueryFault``.
     """
     known = {**prefixes(asked.get(CONTEXT)), **(spaces or {})}
-    conditions, told = [], {}
+    conditions, reported = [], {}
     for name, value in asked.items():
         if name in ("orderBy", "orderDirection", "eventCountLimit", "maxEventCount"):
-            told[name] = value
+            reported[name] = value
         elif name != CONTEXT:
             conditions.append(_condition(name, value, known))
-    if "eventCountLimit" in told and "maxEventCount" in told:
+    if "eventCountLimit" in reported and "maxEventCount" in reported:
         raise QueryFault.of("maxEventCount", "not together with eventCountLimit")
-    direction = str(told.get("orderDirection", "DESC"))
+    direction = str(reported.get("orderDirection", "DESC"))
     if direction not in ("ASC", "DESC"):
         raise QueryFault.of("orderDirection", "neither ASC nor DESC")
-    order = str(told.get("orderBy", ""))
+    order = str(reported.get("orderBy", ""))
     return Query(
         conditions=tuple(conditions),
         order_by=order if order in ("", "eventTime", "recordTime") else _whole(order, known),
         ascending=direction == "ASC",
-        first=_count("eventCountLimit", told),
-        at_most=_count("maxEventCount", told),
+        first=_count("eventCountLimit", reported),
+        at_most=_count("maxEventCount", reported),
     )
 
 
-def _count(name: str, told: Mapping[str, Any]) -> int | None:
-    if name not in told:
+def _count(name: str, result: Mapping[str, Any]) -> int | None:
+    if name not in result:
         return None
     try:
-        return max(0, int(str(told[name])))
+        return max(0, int(str(result[name])))
     except ValueError:
         raise QueryFault(say("{0}: not a whole number", name)) from None
 

@@ -62,8 +62,8 @@ if TYPE_CHECKING:
 __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
 
 FILE_BYTES_MAX: Final = 16 * 1024 * 1024
-TOLD_MAX: Final = 50
-CODES_TOLD_MAX: Final = 50_000
+REPORTED_MAX: Final = 50
+CODES_REPORTED_MAX: Final = 50_000
 """``events`` lists no further event once it has listed so many codes."""
 A_SLICE: Final = 32
 STEPS_AT_ONCE_MAX: Final = 4_096
@@ -149,7 +149,10 @@ class Epcis:
             if event is not None:
                 found.append(formatters.seen(event))
             codes = sum(len(each.about) for each in found)
-            if len(found) >= min(TOLD_MAX, query.first or TOLD_MAX) or codes >= CODES_TOLD_MAX:
+            if (
+                len(found) >= min(REPORTED_MAX, query.first or REPORTED_MAX)
+                or codes >= CODES_REPORTED_MAX
+            ):
                 break
         return FoundEvents(events=tuple(found), more=more)
 

@@ -61,8 +61,14 @@ class Tally:
         said += [
             say(
                 "{0}: the stock has lot {1} until {2}, but the file says lot {3} until {4}",
-                *(say_count(n, "pack"), own[0], day_text(own[1]), told[0], day_text(told[1])),
+                *(
+                    say_count(n, "pack"),
+                    own[0],
+                    day_text(own[1]),
+                    reported[0],
+                    day_text(reported[1]),
+                ),
             )
-            for (own, told), n in self.other_lots.items()
+            for (own, reported), n in self.other_lots.items()
         ]
         return [say_check("CAREFUL: {0}", each) for each in said]

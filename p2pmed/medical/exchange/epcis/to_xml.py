@@ -71,7 +71,7 @@ def xml_document(document: Mapping[str, Any]) -> bytes:
     """A query document in XML. Raises ``InvalidTransaction`` for what XML cannot say."""
     results = document["epcisBody"]["queryResults"]
     events = results["resultsBody"]["eventList"]
-    told = "".join(_event(each, document[CONTEXT]) for each in events)
+    reported = "".join(_event(each, document[CONTEXT]) for each in events)
     subscription = results.get("subscriptionID", "")
     name = f"<subscriptionID>{escape(subscription)}</subscriptionID>" if subscription else ""
     return (
@@ -79,7 +79,7 @@ def xml_document(document: Mapping[str, Any]) -> bytes:
         '<epcisq:EPCISQueryDocument xmlns:epcisq="urn:epcglobal:epcis-query:xsd:2"'
         f' schemaVersion="2.0" creationDate={quoteattr(document["creationDate"])}><EPCISBody>'
         f"<epcisq:QueryResults><queryName>{escape(results['queryName'])}</queryName>"
-        f"{name}<resultsBody><EventList>{told}</EventList>"
+        f"{name}<resultsBody><EventList>{reported}</EventList>"
         "</resultsBody></epcisq:QueryResults></EPCISBody></epcisq:EPCISQueryDocument>"
     ).encode()
 

@@ -145,8 +145,8 @@ def json_answer(
 
 def collection(members: Sequence[str], headers: Mapping[str, str] | None = None) -> web.Response:
     """Names of resources."""
-    told = {"@context": GS1_CONTEXT, "type": "Collection", "member": members}
-    return json_answer(told, headers=headers)
+    result = {"@context": GS1_CONTEXT, "type": "Collection", "member": members}
+    return json_answer(result, headers=headers)
 
 
 def discovery(methods: Sequence[str], path: tuple[str, ...]) -> web.Response:
@@ -183,22 +183,25 @@ def problem_of(error: P2pmedError) -> dict[str, Any]:
             status, kind = 400, TYPES[400]
         case _:
             status, kind = 500, "ImplementationException"
-    told = {"type": f"epcisException:{kind}", "title": str(error), "status": status}
-    return {**told, **({"detail": str(error.hint)} if error.hint else {})}
+    result = {"type": f"epcisException:{kind}", "title": str(error), "status": status}
+    return {**result, **({"detail": str(error.hint)} if error.hint else {})}
 
 
 def problem(error: P2pmedError) -> web.Response:
     """An error as an answer."""
-    told = problem_of(error)
-    status = told["status"]
+    result = problem_of(error)
+    status = result["status"]
     if status == 409:
-        del told["status"]  # GS1's own file has 406 there
+        del result["status"]  # GS1's own file has 406 there
     headers = {**VERSIONS}
     if status == 413:
         limits = (str(EVENTS_MAX), str(FILE_BYTES_MAX))
         headers["GS1-EPCIS-Capture-Limit"], headers["GS1-EPCIS-Capture-File-Size-Limit"] = limits
     return web.Response(
-        body=as_json(told), status=status, content_type="application/problem+json", headers=headers
+        body=as_json(result),
+        status=status,
+        content_type="application/problem+json",
+        headers=headers,
     )
 
 

@@ -86,7 +86,7 @@ class Asking:
             page = self._pages.first(asked, self.find(query))
         page = self._pages.cut(asked, page, len(await self._node.epcis.index.fitting(page.items)))
         document = await self.document(page.items, name, links=asked.links)
-        return await asyncio.to_thread(_told, asked, document, page.headers)
+        return await asyncio.to_thread(_encoded_events, asked, document, page.headers)
 
     def find(self, query: Query) -> Sequence[int]:
         """Numbers of events. Raises ``EpcisError`` if there are more than the query allows."""
@@ -117,7 +117,7 @@ class Asking:
         document = await self.document(found, SIMPLE, links=asked.links)
         if not events_of(document):
             raise EpcisError(404, "no such event is here")
-        return await asyncio.to_thread(_told, asked, document, {})
+        return await asyncio.to_thread(_encoded_events, asked, document, {})
 
     # --- what events are about ----------------------------------------------------------------
 
@@ -210,7 +210,9 @@ class Asking:
         return web.Response(status=204, headers=VERSIONS)
 
 
-def _told(asked: Asked, document: dict[str, Any], headers: Mapping[str, str]) -> web.Response:
+def _encoded_events(
+    asked: Asked, document: dict[str, Any], headers: Mapping[str, str]
+) -> web.Response:
     """Events in the language that the client reads."""
     if not asked.wants_xml:
         return json_answer(document, headers=headers)

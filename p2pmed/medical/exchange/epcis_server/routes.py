@@ -250,7 +250,7 @@ class Capturing:
         tally = Tally()
         errors += await self._node.epcis.keep(document, proceed=behaviour == "proceed", tally=tally)
         name = self._node.desk.entropy.token(16).hex()
-        told = {
+        result = {
             "captureID": name,
             "createdAt": began,
             "finishedAt": self._now(),
@@ -261,7 +261,7 @@ class Capturing:
             "errorFile": None,  # GS1's file wants one of the two to be no valid value
             "p2pmed:moved": msgspec.to_builtins(tally.result(), enc_hook=str),
         }
-        self._jobs[name] = _Job(asked.reader, told)
+        self._jobs[name] = _Job(asked.reader, result)
         if len(self._jobs) > JOBS_MAX:
             self._jobs.popitem(last=False)
         headers = {**VERSIONS, "Location": address(asked.base, "capture", name)}

@@ -183,7 +183,7 @@ class Subscriptions:
         await self._kept.keep(name, subscription.kept())
         await self._start(name)
         where = {"Location": address(asked.base, "queries", query, "subscriptions", name)}
-        return json_answer(_told(name, subscription), status=201, headers=where)
+        return json_answer(_public_form(name, subscription), status=201, headers=where)
 
     async def _start(self, name: str, *, again: bool = False) -> None:
         subscription = self._known[name]
@@ -191,7 +191,7 @@ class Subscriptions:
         if (since_ms := subscription.wanted.since_ms) is not None:
             since = Condition("SELECT n FROM event WHERE record_ms >= ?", (since_ms,))
             query = replace(query, conditions=(*query.conditions, since))
-        work = self._tell(name, subscription, query, again=again)
+        work = self._notify(name, subscription, query, again=again)
         subscription.work = asyncio.create_task(work)
 
     def _of(self, asked: Asked, query: str, name: str) -> Subscription:
@@ -204,7 +204,7 @@ class Subscriptions:
         """Those of one program to a query."""
         await self._asking.named(query)
         own = [
-            _told(name, each)
+            _public_form(name, each)
             for name, each in self._known.items()
             if (each.reader, each.query) == (asked.reader, query)
         ]
@@ -213,7 +213,7 @@ class Subscriptions:
 
     def one(self, asked: Asked, query: str, name: str) -> web.Response:
         """What was asked for, and when it was last told."""
-        return json_answer(_told(name, self._of(asked, query, name)))
+        return json_answer(_public_form(name, self._of(asked, query, name)))
 
     async def delete(self, asked: Asked, query: str, name: str) -> web.Response:
         """End a subscription."""
@@ -221,7 +221,7 @@ class Subscriptions:
         await self._end([name])
         return web.Response(status=204)
 
-    async def _tell(
+    async def _notify(
         self, name: str, subscription: Subscription, query: Query, *, again: bool
     ) -> None:
         wanted, index = subscription.wanted, self._node.epcis.index
@@ -368,16 +368,16 @@ async def _call(client: aiohttp.ClientSession, wanted: Wanted, document: bytes) 
         return False
 
 
-def _told(name: str, subscription: Subscription) -> dict[str, Any]:
+def _public_form(name: str, subscription: Subscription) -> dict[str, Any]:
     """As it is given out; its secret is not."""
     wanted = subscription.wanted
-    told: dict[str, Any] = {
+    result: dict[str, Any] = {
         "subscriptionID": name,
         "dest": wanted.dest,
         "createdAt": subscription.created,
     }
     if subscription.last:
-        told["lastNotifiedAt"] = subscription.last
+        result["lastNotifiedAt"] = subscription.last
     if wanted.schedule is None:
-        return {**told, "stream": True}
-    return {**told, "schedule": wanted.told, "reportIfEmpty": wanted.if_empty}
+        return {**result, "stream": True}
+    return {**result, "schedule": wanted.told, "reportIfEmpty": wanted.if_empty}

@@ -24,7 +24,7 @@ from p2pmed.medical.exchange.fhir_files.file_import import Importer, Refused
 from p2pmed.medical.exchange.fhir_files.sources import find_files
 from p2pmed.medical.exchange.health_cards.foreign_cards import TakenCard, check_card, keep_card
 from p2pmed.medical.patient.importing.persons import Answers
-from p2pmed.node.status.progress import Report, silent, tell
+from p2pmed.node.status.progress import Report, report_figures, silent
 from p2pmed.storage.named_files import local_path
 from p2pmed.values import asdict
 
@@ -172,7 +172,7 @@ class Imports:
             raise Invalid.of("paths", "at least one file or folder is needed")
         found = await in_thread(lambda: find_files(list(paths)))
         answers = Answers(patient=patient or b"", new=new, server=server, own=own)
-        importer = Importer(self._node, lambda told: tell(report, told), answers)
+        importer = Importer(self._node, lambda reported: report_figures(report, reported), answers)
         importer.on_question = partial(self._node.intake.hold, answers)
         await importer.run(found.files)
         if patient or new:  # that may have answered what waits
@@ -245,7 +245,9 @@ class Exports:
         report: Report = silent,
     ) -> Exported:
         """Export all that this device can read to a new folder, unencrypted and unchanged."""
-        exporter = Exporter(self._node, folder, lambda told: tell(report, told), patient)
+        exporter = Exporter(
+            self._node, folder, lambda reported: report_figures(report, reported), patient
+        )
         await exporter.run()
         return Exported(
             folder=str(folder),

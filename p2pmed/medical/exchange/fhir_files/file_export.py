@@ -174,14 +174,14 @@ class Exporter:
             async with self._node.reader.reading_each(chain(*filter(None, some.values()))):
                 for subject, entries in some.items():
                     await self._export(subject, entries)
-                    self._tell(done, len(subjects))
+                    self._report_progress(done, len(subjects))
                     done += 1
             if len(audited) > AUDITED_KEPT:
                 audited.clear()
         # Only now is it known what is in no document, also not in one of several patients.
         for subject, records in self._loose.items():
             await self._collect(subject, [record for record in records if record not in self._lent])
-        self._tell(len(subjects), len(subjects), last=True)
+        self._report_progress(len(subjects), len(subjects), last=True)
 
     async def _only(self) -> list[bytes]:
         """The one patient's registrations. The staff and places that she may refer to are read."""
@@ -196,7 +196,7 @@ class Exporter:
             self._shared_skeletons = life.skeletons
         return list(linked_pseudonyms(self._node.state(), self._patient))
 
-    def _tell(self, done: int, of: int, *, last: bool = False) -> None:
+    def _report_progress(self, done: int, of: int, *, last: bool = False) -> None:
         if not last and self.seconds - self._reported < REPORT_S:
             return
         self._reported = self.seconds

@@ -32,7 +32,7 @@ from p2pmed.functions.partly_saved import note_saved_so_far
 from p2pmed.medical.exchange.fhir_files.import_writer import Counts, Writer
 from p2pmed.medical.exchange.fhir_files.read_apart import Documents
 from p2pmed.medical.exchange.fhir_files.sources import FoundFile, Reader
-from p2pmed.medical.fhir.bundle_slices import told
+from p2pmed.medical.fhir.bundle_slices import refusal_with_hint
 from p2pmed.medical.fhir.resources import read_skeleton
 from p2pmed.medical.patient.importing.documents import Document
 from p2pmed.medical.patient.importing.file_record import read_file_record
@@ -202,7 +202,7 @@ class Importer:
             self._planner.all_are_in = True
             for each in await self._pass([each.file for each in waiting]):
                 self.refused.append(Refused(each.file.name, each.why))
-        self._tell(last=True)
+        self._report_progress(last=True)
 
     async def _learn(self, folders: set[str]) -> None:
         """Find out who is who in files that were in already: others of their export may speak of
@@ -234,16 +234,16 @@ class Importer:
                         ahead = self._start(left.popleft())
                     await self._take(read)
                 except UnknownPatient as error:
-                    waiting.append(_Waiting(file, _told(error)))
+                    waiting.append(_Waiting(file, _reference_notes(error)))
                     continue
                 except StorageError:
                     raise
                 except P2pmedError as error:
-                    self.refused.append(Refused(file.name, told(error)))
+                    self.refused.append(Refused(file.name, refusal_with_hint(error)))
                     if isinstance(error, Question) and error.candidates:
                         await self.on_question(file.name, read.raw, error)
                 self._done += 1
-                self._tell()
+                self._report_progress()
         finally:
             if ahead:
                 ahead[1].cancel()
@@ -253,7 +253,7 @@ class Importer:
     def _start(self, file: FoundFile) -> tuple[FoundFile, asyncio.Task[_ReadAhead]]:
         return file, asyncio.create_task(self._read(file))
 
-    def _tell(self, *, last: bool = False) -> None:
+    def _report_progress(self, *, last: bool = False) -> None:
         if not last and self.seconds - self._reported < REPORT_S:
             return
         self._reported = self.seconds
@@ -354,9 +354,9 @@ async def _pass_over(name: str, raw: bytes, question: Question) -> None:
     """The file is only listed as refused."""
 
 
-def _some(file: FoundFile, told: Sequence[str]) -> list[Refused]:
-    more = [f"and {len(told) - NAMED_MAX} more"] if len(told) > NAMED_MAX else []
-    return [Refused(file.name, why) for why in (*told[:NAMED_MAX], *more)]
+def _some(file: FoundFile, reported: Sequence[str]) -> list[Refused]:
+    more = [f"and {len(reported) - NAMED_MAX} more"] if len(reported) > NAMED_MAX else []
+    return [Refused(file.name, why) for why in (*reported[:NAMED_MAX], *more)]
 
 
 def _import_rank(file: FoundFile) -> int:
@@ -364,7 +364,7 @@ def _import_rank(file: FoundFile) -> int:
     return 0 if file.has_people else 1 if file.type in THINGS else 2
 
 
-def _told(error: UnknownPatient) -> str:
+def _reference_notes(error: UnknownPatient) -> str:
     """Which references lead nowhere: for the person who has the file."""
     more = f"; and {len(error.told) - NAMED_MAX} more" if len(error.told) > NAMED_MAX else ""
     return "; ".join(error.told[:NAMED_MAX]) + f"{more}; {error.hint}"
@@ -377,8 +377,8 @@ async def was_erased(node: Records, file_record: bytes) -> bool:
         return False
     if entry.is_blank:
         return True
-    told = await node.patients._opened(entry, purpose=Purpose.UPKEEP)
-    skeleton = node.find(read_file_record(told[1]).skeleton) if told else None
+    reported = await node.patients._opened(entry, purpose=Purpose.UPKEEP)
+    skeleton = node.find(read_file_record(reported[1]).skeleton) if reported else None
     if skeleton is None or skeleton.is_blank:
         return skeleton is not None
     named = await node.patients._opened(skeleton, purpose=Purpose.UPKEEP)

@@ -147,7 +147,7 @@ class Writer:
         self._counts.known += len(plan.resources) - len(left)
         with following_up(self._node.desk, await self._followed(plan), is_file=True):
             await self._retract(plan)
-            await self._tell_deaths(plan)
+            await self._announce_deaths(plan)
             await self._write_resources(plan, notes)
             await self._close_pregnancies(plan, left)
             await self._review_medicines(plan, left)
@@ -279,13 +279,13 @@ class Writer:
             self.count(await self._node.submit_drafts(drafts[at : at + BATCH_MAX], local=local))
         self._counts.withdrawn += len(drafts)
 
-    async def _tell_deaths(self, plan: Plan) -> None:
+    async def _announce_deaths(self, plan: Plan) -> None:
         """Tell the village of deaths that stand only in Patients which change nobody's details."""
         async for index in self._node.desk.paced(plan.people, 16):
             if index in plan.new or plan.steps[index].supersedes:
                 continue
             raw = plan.resources[index].raw
-            if receipt := await self.planner.way_back.tell_death(plan.subjects[index], raw):
+            if receipt := await self.planner.way_back.announce_death(plan.subjects[index], raw):
                 self.count([receipt])
                 self._counts.resources += 1
 

@@ -66,13 +66,13 @@ class Definitions:
 def _given(work: Work) -> Given:
     name = digest("p2pmed library", f"{work.type} {work.url}".encode()).hex()
     version = digest("p2pmed version", work.body.encode()).hex()
-    told = Version(type=work.type, id=name, version=version, updated_ms=work.loaded)
+    result = Version(type=work.type, id=name, version=version, updated_ms=work.loaded)
     return Given(
         type=work.type,
         id=name,
         version=version,
         updated_ms=work.loaded,
-        raw=given(work.body.encode(), told),
+        raw=given(work.body.encode(), result),
     )
 
 

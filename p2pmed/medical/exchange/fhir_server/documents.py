@@ -66,8 +66,8 @@ async def take_document(node: Node, asked: Asked) -> Answer:
         hint = "put the Patient into the Bundle, or refer to one of this server"
         raise RestError(422, f"Bundle: {error}", hint=hint) from None
     text = f"written: {counts.resources}; withdrawn: {counts.withdrawn}"
-    told = outcome(text, severity="information", code="informational")
-    return json_answer(msgspec.json.encode(told), status=201 if counts.resources else 200)
+    result = outcome(text, severity="information", code="informational")
+    return json_answer(msgspec.json.encode(result), status=201 if counts.resources else 200)
 
 
 async def waits(node: Node, raw: bytes, question: Question, status: int = 202) -> Answer:
@@ -78,5 +78,5 @@ async def waits(node: Node, raw: bytes, question: Question, status: int = 202) -
         raise RestError(503, "too many messages wait for a person", code="throttled")
     severity = "warning" if status == 202 else "error"
     text, hint = f"{question}; it waits for a person", "see `p2pmed import waiting`"
-    told = outcome(text, severity=severity, code="duplicate", hint=hint)
-    return json_answer(msgspec.json.encode(told), status=status)
+    result = outcome(text, severity=severity, code="duplicate", hint=hint)
+    return json_answer(msgspec.json.encode(result), status=status)

@@ -129,7 +129,7 @@ class Exports:
             job.deletions = deletions
 
     def _manifest(self, job: Job, where: str) -> Answer:
-        told = {
+        result = {
             "transactionTime": instant(job.began_ms),
             "request": job.asked,
             "requiresAccessToken": True,
@@ -140,7 +140,9 @@ class Exports:
             ],
             "error": [],
         }
-        return json_answer(msgspec.json.encode(told), headers={"Content-Type": "application/json"})
+        return json_answer(
+            msgspec.json.encode(result), headers={"Content-Type": "application/json"}
+        )
 
     async def _lines(self, found: array[int], asked: Asked) -> AsyncIterator[bytes]:
         """Resources, each on a line; as they are now."""

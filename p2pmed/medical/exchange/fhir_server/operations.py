@@ -128,15 +128,15 @@ class Operations:
         raw = called.resource
         if called.id and not raw:
             raw = (await self._store.read(called.type, called.id)).raw
-        told: dict[str, Any]
+        result: dict[str, Any]
         try:
             await self._writing.checked(called.type, raw, called.base)
-            told = outcome("valid", severity="information", code="informational")
+            result = outcome("valid", severity="information", code="informational")
             if called.resource and called.type == "Patient":
-                told = await moved_outcome(raw) or told
+                result = await moved_outcome(raw) or result
         except P2pmedError as error:
-            told = outcome_of(error, called.type)
-        return msgspec.json.encode(told)
+            result = outcome_of(error, called.type)
+        return msgspec.json.encode(result)
 
 
 # --- calls of operations, read: by an address, a Parameters resource, or a resource alone -----
@@ -179,8 +179,8 @@ class _Parameter(Redacted, kw_only=True):
     @property
     def value(self) -> str | None:
         """The simple value, as an address spells it; a concept as JSON."""
-        told = (self.valueString, self.valueDate, self.valueInstant, self.valueCode)
-        for value in (*told, self.valueUri, self.valueUrl):
+        result = (self.valueString, self.valueDate, self.valueInstant, self.valueCode)
+        for value in (*result, self.valueUri, self.valueUrl):
             if value is not None:
                 return value
         if concept := bytes(self.valueCodeableConcept):
@@ -202,13 +202,13 @@ def read_parameters(raw: bytes) -> tuple[dict[str, str], bytes]:
     """
     if not raw.strip():
         return {}, b""
-    told = decode_json_as(raw, _Parameters, "")
-    if told.resourceType != "Parameters":
+    result = decode_json_as(raw, _Parameters, "")
+    if result.resourceType != "Parameters":
         return {}, raw
-    values = {each.name: each.value for each in told.parameter if each.value is not None}
-    for each in told.parameter:  # a Coding says what ``system``, ``code`` and ``display`` do
+    values = {each.name: each.value for each in result.parameter if each.value is not None}
+    for each in result.parameter:  # a Coding says what ``system``, ``code`` and ``display`` do
         values |= {name: str(value) for name, value in (each.valueCoding or {}).items()}
-    sent = next((bytes(each.resource) for each in told.parameter if bytes(each.resource)), b"")
+    sent = next((bytes(each.resource) for each in result.parameter if bytes(each.resource)), b"")
     return values, sent
 
 
@@ -234,8 +234,8 @@ class CodeOperations:
             _part("designation", language=each.language, value=each.value) for each in found.names
         ]
         facts = [_part("property", code=each.name, value=each.value) for each in found.facts]
-        told = {"name": found.source, "version": found.version, "display": found.display}
-        return _parameters(told, *names, *facts)
+        result = {"name": found.source, "version": found.version, "display": found.display}
+        return _parameters(result, *names, *facts)
 
     async def expand(self, called: Called) -> bytes:
         """The codes of a value set; with ``filter``, those that its words find."""
@@ -263,8 +263,13 @@ class CodeOperations:
         }
         if not codes:
             del expansion["contains"]
-        told = {"resourceType": "ValueSet", "url": url, "status": "active", "expansion": expansion}
-        return msgspec.json.encode(told)
+        result = {
+            "resourceType": "ValueSet",
+            "url": url,
+            "status": "active",
+            "expansion": expansion,
+        }
+        return msgspec.json.encode(result)
 
     async def validate(self, called: Called) -> bytes:
         """Whether a code is one of its system, or belongs to a value set; of a concept, any."""
@@ -337,8 +342,8 @@ def _number(called: Called, name: str) -> int | None:
 
 
 def _coding(code: Code) -> dict[str, str]:
-    told = {"system": code.system, "code": code.code, "display": code.display}
-    return {name: value for name, value in told.items() if value}
+    result = {"system": code.system, "code": code.code, "display": code.display}
+    return {name: value for name, value in result.items() if value}
 
 
 def _contained(code: Code) -> dict[str, Any]:
@@ -357,9 +362,9 @@ def _part(name: str, **values: str) -> dict[str, Any]:
 
 
 def _parameters(values: Mapping[str, str | bool], *more: dict[str, Any]) -> bytes:
-    told: list[dict[str, Any]] = [
+    result: list[dict[str, Any]] = [
         {"name": name, "valueBoolean" if isinstance(value, bool) else "valueString": value}
         for name, value in values.items()
         if value != ""
     ]
-    return msgspec.json.encode({"resourceType": "Parameters", "parameter": [*told, *more]})
+    return msgspec.json.encode({"resourceType": "Parameters", "parameter": [*result, *more]})

@@ -118,7 +118,7 @@ class Writing:
         kind, receipt = resource.type, None
         if row := await self.known(resource, is_change=is_change or once):
             if kind == PATIENT:
-                await self.way_back.tell_death(row.patient, resource.raw)
+                await self.way_back.announce_death(row.patient, resource.raw)
             elif not once and await self.is_newer(row, resource):
                 receipt = await self._went_back(row.patient, await self.named(resource), row)
             return await self._now(kind, row.id, receipt, resource), False
@@ -214,8 +214,8 @@ class Writing:
         if self.way_back.is_gone(patient, earlier.first):
             raise RestError(410, f"{kind}: this was deleted")
         version, updated_ms = entry.id.hex(), entry.envelope.hlc >> 16
-        told = Version(type=kind, id=name, version=version, updated_ms=updated_ms)
-        raw = given(encode_json({"resourceType": kind, "meta": _WITHHELD, **masked(kind)}), told)
+        result = Version(type=kind, id=name, version=version, updated_ms=updated_ms)
+        raw = given(encode_json({"resourceType": kind, "meta": _WITHHELD, **masked(kind)}), result)
         return Given(type=kind, id=name, version=version, updated_ms=updated_ms, raw=raw)
 
     async def only(self, kind: str, asked: str, base: str, *, withdrawn: bool = True) -> Row | None:

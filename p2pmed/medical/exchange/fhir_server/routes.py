@@ -176,8 +176,8 @@ class Server:
             if request.method in READS and path_of(request) == ("metadata",):
                 return self._metadata(base_of(request))
             if request.method in READS and path_of(request) == WELL_KNOWN:
-                told = configuration(f"{request.scheme}://{request.host}")
-                return json_answer(msgspec.json.encode(told))
+                result = configuration(f"{request.scheme}://{request.host}")
+                return json_answer(msgspec.json.encode(result))
             token = self._node.tokens.of(bearer(request))
             if token is None:
                 raise RestError(401, "this needs a token that holds", hint="`p2pmed token create`")
@@ -198,18 +198,18 @@ class Server:
                 once = self._once.answer(request, token.id, asked.body, serve, changes=changes)
                 return in_pieces(await once)
         except P2pmedError as error:
-            told, status = (
+            result, status = (
                 outcome_of(error, within(request.method, path_of(request))),
                 status_of(error),
             )
             again = {"Retry-After": AGAIN_S} if status == 503 else {}
             again |= {"WWW-Authenticate": CHALLENGE} if status == 401 else {}
-            return json_answer(msgspec.json.encode(told), status=status, headers=again)
+            return json_answer(msgspec.json.encode(result), status=status, headers=again)
         except Exception as error:
             log.error("a request failed: %s", type(error).__name__)  # its words may be a patient's
             log.debug("where it failed", exc_info=error)
-            told = outcome("the node failed to answer", severity="fatal", code="exception")
-            return json_answer(msgspec.json.encode(told), status=500)
+            result = outcome("the node failed to answer", severity="fatal", code="exception")
+            return json_answer(msgspec.json.encode(result), status=500)
 
     async def _by_own_ids(self, asked: Asked) -> Asked:
         """A request in whose address no id stands that a client chose."""
@@ -388,7 +388,7 @@ class Server:
             raise RestError(404, f"{kind}: no such operation", hint=" ".join(there))
         values, resource = await in_thread_if_large(len(asked.body), read_parameters, asked.body)
         pairs = [*(each for each in asked.pairs if each[0] not in LOOKS), *values.items()]
-        told = Called(
+        result = Called(
             type=kind,
             id=name[0] if name else "",
             values=dict(pairs),
@@ -399,7 +399,7 @@ class Server:
             reader=asked.reader,
             now=instant(self._node.inner.world.clock.wall_ms()),
         )
-        return json_answer(await self._operations.by_name[found.name](told))
+        return json_answer(await self._operations.by_name[found.name](result))
 
     # --- writing ------------------------------------------------------------------------------
 
@@ -470,15 +470,15 @@ class Server:
                         written = await self._transactions.carry_out(changes, asked.base)
             except Question as question:
                 return await waits(self._node, asked.body, question)
-            responses = {number: {"response": told} for number, told in written.items()}
+            responses = {number: {"response": result} for number, result in written.items()}
         room = ANSWER_MIB_MAX * 2**20
         for change in changes:
             if change.number not in responses:
                 await yield_to_loop()  # a long batch must not hold the loop
                 responses[change.number] = await self._entry(asked, change, is_full=room <= 0)
                 room -= len(responses[change.number].get("resource", b""))
-        told = [responses[change.number] for change in changes]
-        return json_answer(sets.written(f"{kind}-response", told))
+        result = [responses[change.number] for change in changes]
+        return json_answer(sets.written(f"{kind}-response", result))
 
     async def _entry(self, asked: Asked, change: Change, *, is_full: bool) -> dict[str, Any]:
         """An entry carried out by itself, as a request of its own would be.
@@ -503,8 +503,8 @@ class Server:
                 raise RestError(413, text, hint="ask for the rest in another one")
             answer = await self._answer(await self._by_own_ids(alone))
         except P2pmedError as error:
-            told = outcome_of(error, within(alone.method, alone.path))
-            return {"response": {"status": str(status_of(error)), "outcome": told}}
+            result = outcome_of(error, within(alone.method, alone.path))
+            return {"response": {"status": str(status_of(error)), "outcome": result}}
         assert isinstance(answer, web.Response)  # nothing within a Bundle is a stream
         response: dict[str, Any] = {"status": str(answer.status)}
         if "Warning" in answer.headers:

@@ -312,16 +312,16 @@ class Searching:
                 f"a page includes at most {INCLUDED_MAX} resources and {PAGE_MIB_MAX} MiB beside "
                 "its matches, so some are left out: ask with a smaller _count, or search for them"
             )
-            told = outcome(text, severity="warning", code="incomplete")
-            entries.append(sets.entry(msgspec.json.encode(told), mode="outcome"))
+            result = outcome(text, severity="warning", code="incomplete")
+            entries.append(sets.entry(msgspec.json.encode(result), mode="outcome"))
         if not at and search.ignored:
             names = ", ".join(name[:64] for name in search.ignored)
             text = f"{names}: not known here, so these narrow nothing"
-            told = outcome(text, severity="warning", code="not-supported")
-            entries.append(sets.entry(msgspec.json.encode(told), mode="outcome"))
+            result = outcome(text, severity="warning", code="not-supported")
+            entries.append(sets.entry(msgspec.json.encode(result), mode="outcome"))
         if not at and found.warning:
-            told = outcome(found.warning, severity="warning", code="incomplete")
-            entries.append(sets.entry(msgspec.json.encode(told), mode="outcome"))
+            result = outcome(found.warning, severity="warning", code="incomplete")
+            entries.append(sets.entry(msgspec.json.encode(result), mode="outcome"))
         if not at and found.redacted and found.patients is not None and not is_count:
             entries.append(sets.entry(sets.withheld(), mode="outcome"))
         links = [("self", found.address or _link(f"{base}{search.type}", search.used))]

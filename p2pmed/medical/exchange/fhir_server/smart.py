@@ -138,6 +138,6 @@ class Smart:
         }
 
 
-def _back(launch: Launch, **told: str) -> str:
+def _back(launch: Launch, **result: str) -> str:
     joint = "&" if urlsplit(launch.redirect).query else "?"
-    return launch.redirect + joint + urlencode({**told, "state": launch.state})
+    return launch.redirect + joint + urlencode({**result, "state": launch.state})

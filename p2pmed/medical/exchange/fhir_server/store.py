@@ -284,20 +284,20 @@ class Store:
             records += [e.id for e in self._node.desk.about(row.patient) if e.kind == SENT_BACK]
         items = await self._node.timelines.of(row.patient, only=records)
         versions = chains(self._node, items).get(bytes.fromhex(name), [])
-        told = [
+        result = [
             (item.id.hex(), item.recorded_ms, item.resource or b"", marks_of(item))
             for item in versions
         ]
-        if row.version not in [version for version, *_ in told]:  # it was taken back
+        if row.version not in [version for version, *_ in result]:  # it was taken back
             last: bytes | None = None
             if row.how is How.WITHDRAWN:
                 last = await self._node.desk.by_size(
-                    len(told[-1][2]), as_withdrawn, told[-1][2], kind
+                    len(result[-1][2]), as_withdrawn, result[-1][2], kind
                 )
-            told.append((row.version, row.updated_ms, last or b"", ()))
+            result.append((row.version, row.updated_ms, last or b"", ()))
         led, found = self.index.table.led(kind, name), []
         category = self._category(row)
-        for record, written, raw, marks in sorted(told, key=lambda each: each[1], reverse=True):
+        for record, written, raw, marks in sorted(result, key=lambda each: each[1], reverse=True):
             updated, marks = (
                 (row.stored_ms, row.marks) if record == row.version else (written, marks)
             )
@@ -340,7 +340,7 @@ class Store:
                     version = each.id.hex()
                     if version == row.version:
                         raw, updated = with_numbers(self._node, row.patient, raw), row.updated_ms
-                    told = Version(type=PATIENT, id=name, version=version, updated_ms=updated)
+                    result = Version(type=PATIENT, id=name, version=version, updated_ms=updated)
                     found.append(
                         Given(
                             type=PATIENT,
@@ -348,7 +348,7 @@ class Store:
                             version=version,
                             updated_ms=updated,
                             raw=await self._node.desk.by_size(
-                                len(raw), given, raw, told, self.index.table.led(PATIENT, name)
+                                len(raw), given, raw, result, self.index.table.led(PATIENT, name)
                             ),
                         )
                     )

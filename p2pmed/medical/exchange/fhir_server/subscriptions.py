@@ -179,11 +179,11 @@ class Subscriptions:
                 return await self._create(asked)
             case "GET", ():
                 own = [name for name, each in self._known.items() if each.reader == asked.reader]
-                entries = [sets.entry(self._told(name), mode="match") for name in own]
+                entries = [sets.entry(self._public_form(name), mode="match") for name in own]
                 return json_answer(sets.written("searchset", entries, total=len(own)))
             case "GET", (name,):
                 self._of(asked, name)
-                return json_answer(self._told(name))
+                return json_answer(self._public_form(name))
             case "GET", (name, "$events"):
                 subscription = self._of(asked, name)
                 if "text/event-stream" in asked.headers.get("Accept", ""):
@@ -202,7 +202,7 @@ class Subscriptions:
             raise RestError(404, f"{SUBSCRIPTION}: there is none of this id")
         return found
 
-    def _told(self, name: str) -> bytes:
+    def _public_form(self, name: str) -> bytes:
         known = self._known[name]
         status = "error" if known.error else "active"
         return as_resource(name, known.wanted, status, known.error)
@@ -394,8 +394,8 @@ class Subscriptions:
                     except P2pmedError:  # it waits, such as until its person unlocks
                         break
                     heard, name = names[0]
-                    told = ("notification", {"reference": name}) if is_readable else ()
-                    await response.write(_event(heard, *told))
+                    result = ("notification", {"reference": name}) if is_readable else ()
+                    await response.write(_event(heard, *result))
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(subscription.news.wait(), BEAT_S)
                     continue
@@ -407,11 +407,11 @@ def _mark(row: Row) -> str:
     return f"{row.id[:16]}{row.id[-2:]} {row.version[:16]} {row.updated_ms}"
 
 
-def _event(number: int, kind: str = "", told: Any = None) -> bytes:
+def _event(number: int, kind: str = "", result: Any = None) -> bytes:
     """A server-sent event; without a kind it only says what number to go on from."""
     if not kind:
         return b"id: %d\n\n" % number
-    return b"id: %d\nevent: %s\ndata: %s\n\n" % (number, kind.encode(), msgspec.json.encode(told))
+    return b"id: %d\nevent: %s\ndata: %s\n\n" % (number, kind.encode(), msgspec.json.encode(result))
 
 
 def _lost(count: int) -> dict[str, Any]:

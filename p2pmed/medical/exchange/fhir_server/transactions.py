@@ -124,17 +124,17 @@ class Transactions:
         tagged = (e for e in steps.values() if e.resource and CHOSEN.encode() in e.resource.raw)
         if patients := {step.subject for step in tagged}:  # the answer finds their ids there
             await self._node.resources.whole(patients)
-        told = {}
+        result = {}
         for at, (number, step) in enumerate(steps.items(), 1):
             if at % STEPS_A_SLICE == 0:
                 await yield_to_loop()
-            told[number] = self._told(step, plan, receipts)
+            result[number] = self._entry_response(step, plan, receipts)
             person = step.resource if step.change.type == PATIENT else None
             if person and (warning := await moved_outcome(person.raw)):
-                told[number]["outcome"] = warning
+                result[number]["outcome"] = warning
             elif step.resource and step.resource.raw in warned:
-                told[number]["outcome"] = still_pregnant_outcome()
-        return told
+                result[number]["outcome"] = still_pregnant_outcome()
+        return result
 
     async def _planned(self, written: Iterable[Change], base: str) -> tuple[Plan, dict[int, Step]]:
         """The submission, and the steps as they were sent."""
@@ -172,7 +172,7 @@ class Transactions:
         for number, step in sent.items():
             now = plan.steps[number]
             if step.resource and step.change.type == PATIENT and not now.resource:
-                await self._writing.way_back.tell_death(now.subject, step.resource.raw)
+                await self._writing.way_back.announce_death(now.subject, step.resource.raw)
         return receipts
 
     async def _review(self, steps: Iterable[Step], records: set[bytes]) -> set[bytes]:
@@ -360,11 +360,12 @@ class Transactions:
 
     async def _answer_tasks(self, plan: Plan, receipts: Sequence[Receipt]) -> None:
         """Change referrals' Tasks, whose outputs may name what was just written."""
-        told = (
-            (step.change.name, self._told(step, plan, receipts)) for step in plan.steps.values()
+        result = (
+            (step.change.name, self._entry_response(step, plan, receipts))
+            for step in plan.steps.values()
         )
         tasks = {number: step for number, step in plan.steps.items() if step.task}
-        led = {n: e.get("location", "").partition("/_history")[0] for n, e in told if tasks and n}
+        led = {n: e.get("location", "").partition("/_history")[0] for n, e in result if tasks and n}
         for number, step in tasks.items():
             assert step.task and step.row  # noqa: PT018
             await self._writing.task_changed(
@@ -611,7 +612,9 @@ class Transactions:
 
         return Draft(body=body, subject=subject, refs=self._node.patients._refs(subject))
 
-    def _told(self, step: Step, plan: Plan, receipts: Sequence[Receipt]) -> dict[str, Any]:
+    def _entry_response(
+        self, step: Step, plan: Plan, receipts: Sequence[Receipt]
+    ) -> dict[str, Any]:
         """The response to an entry."""
         kind, row = step.change.type, step.row
         end = plan.ends.get(step.change.number)

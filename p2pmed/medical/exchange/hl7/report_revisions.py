@@ -34,7 +34,7 @@ NEAR_DAYS: Final = 1
 MAY_REPLACE: Final = "Unclear: this may replace an earlier result. Ask the laboratory."
 MAY_BE_REPLACED: Final = "Unclear: a later message may change or cancel this. Ask the laboratory."
 _FINAL: Final = ("final", "corrected")
-_TELLING: Final = ("preliminary", "corrected", "final", "registered")
+_REPORTING_STATUSES: Final = ("preliminary", "corrected", "final", "registered")
 """Statuses by precedence: a report that names none takes the first that one of its lines has."""
 _CHANGING: Final = ("corrected", *ENDED)
 _SAMPLE_MARKS: Final = ("specimen", "bodySite")
@@ -193,7 +193,7 @@ def _status(report: SentReport, order: SentOrder, lines: Sequence[ReportEntry]) 
         return str(order.status if order.status in ENDED else min(states))
     states -= {*ENDED}
     status = "" if order.status in ENDED and states else order.status
-    status = status or next((each for each in _TELLING if each in states), "unknown")
+    status = status or next((each for each in _REPORTING_STATUSES if each in states), "unknown")
     was_final = report.head.members.get("status") in ("final", "corrected", "appended")
     return "appended" if was_final and status in (*UNFINISHED, "unknown") else status
 

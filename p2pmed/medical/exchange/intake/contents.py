@@ -9,7 +9,7 @@ from typing import Any, Final
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.care.inbox.answers import Gravity
 from p2pmed.medical.care.inbox.gravity import ranked
-from p2pmed.medical.care.inbox.resources import told_first
+from p2pmed.medical.care.inbox.resources import reported_first
 from p2pmed.medical.catalogue import Catalogue
 from p2pmed.medical.exchange.intake.message_import import part_in
 from p2pmed.medical.exchange.intake.store import Message, Source
@@ -79,5 +79,5 @@ def _entries(raw: bytes) -> Iterator[tuple[dict[str, Any], Category]]:
 def _line(members: dict[str, Any], category: Category) -> str:
     with suppress(P2pmedError):
         if category not in SENSITIVE:
-            return str(told_first(members, resource_description(members).line()))
+            return str(reported_first(members, resource_description(members).line()))
     return HIDDEN

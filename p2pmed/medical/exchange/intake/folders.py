@@ -24,7 +24,7 @@ from p2pmed.medical.exchange.intake.files import (
     ends_too_soon,
     is_being_written,
 )
-from p2pmed.medical.exchange.intake.held_messages import told
+from p2pmed.medical.exchange.intake.held_messages import refusal_with_advice
 from p2pmed.medical.exchange.intake.receiver import NoRoom, NotKept, Receiver
 from p2pmed.medical.exchange.intake.sealed_files import SEALED, RefusedFile
 from p2pmed.medical.exchange.intake.store import Source
@@ -77,7 +77,7 @@ class Folders:
             try:
                 found, fault = await in_thread(partial(_listed, source)), ""
             except OSError as error:
-                found, fault = {}, told(error)
+                found, fault = {}, refusal_with_advice(error)
             for path in sorted(found, key=lambda each: (found[each][0], each)):
                 if path not in before or before[path].state != found[path]:
                     now[path] = _Watched(found[path], time.monotonic())
@@ -89,9 +89,9 @@ class Folders:
                 except FileNotFoundError:
                     continue
                 except NoRoom as error:
-                    fault = told(error)
+                    fault = refusal_with_advice(error)
                 except OSError as error:
-                    fault = _READ_ONLY if error.errno == errno.EROFS else told(error)
+                    fault = _READ_ONLY if error.errno == errno.EROFS else refusal_with_advice(error)
             self._receiver.faults[source.name, "folder"] = fault
         self._files = now
 
@@ -147,7 +147,9 @@ class Folders:
     ) -> list[InvalidTransaction]:
         """Queue messages. If a broken one is not kept, refuse the file: it has the only copy."""
         errors = await self._receiver.queue(raws, source, refusal=refusal)
-        file.refusal = next((told(e) for e in errors if isinstance(e, NotKept)), file.refusal)
+        file.refusal = next(
+            (refusal_with_advice(e) for e in errors if isinstance(e, NotKept)), file.refusal
+        )
         return errors
 
 

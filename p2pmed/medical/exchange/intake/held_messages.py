@@ -31,7 +31,7 @@ CANDIDATES_MAX: Final = 8
 TOO_MANY: Final = say("too many messages wait")
 
 
-def told(error: InvalidTransaction | OSError) -> str:
+def refusal_with_advice(error: InvalidTransaction | OSError) -> str:
     """Why something was refused, with what to do; it holds nothing of a patient."""
     if isinstance(error, OSError):
         return error.strerror or type(error).__name__
@@ -142,7 +142,7 @@ class MessageHolder:
             is_refused=True,
             is_split=True,
         )
-        await self._put(replace(message, why=told(error), lines=lines), header)
+        await self._put(replace(message, why=refusal_with_advice(error), lines=lines), header)
         return True
 
     async def split_former(self) -> None:

@@ -29,7 +29,11 @@ from p2pmed.medical.exchange.hl7.message import (
     is_acknowledgement,
     messages_in,
 )
-from p2pmed.medical.exchange.intake.held_messages import TOO_MANY, MessageHolder, told
+from p2pmed.medical.exchange.intake.held_messages import (
+    TOO_MANY,
+    MessageHolder,
+    refusal_with_advice,
+)
 from p2pmed.medical.exchange.intake.message_import import check_message
 from p2pmed.medical.exchange.intake.mllp import listening
 from p2pmed.medical.exchange.intake.sealed_files import RefusedFile, delete_files, restore_files
@@ -140,7 +144,7 @@ class Receiver:
         """Log and count a refused message, and remember the reason for its source."""
         log.warning("a message of the source %s was refused", source.name)
         self.refused[source.name] += 1
-        self.last_refusal[source.name] = told(error)
+        self.last_refusal[source.name] = refusal_with_advice(error)
 
     # --- ports --------------------------------------------------------------------------------
 
@@ -156,7 +160,7 @@ class Receiver:
                 self._open[each] = stack
                 self.faults.pop((each.name, "port"), None)
             except OSError as error:
-                self.faults[each.name, "port"] = told(error)
+                self.faults[each.name, "port"] = refusal_with_advice(error)
 
     async def _answer(self, source: Source, frame: bytes) -> list[bytes]:
         raws = await self._node.desk.by_size(len(frame), _in_frame, frame)
@@ -171,7 +175,10 @@ class Receiver:
             self.note(source, error)
             errors = [error]
         code = "A" if not errors else "R" if isinstance(errors[0], Unwanted) else "E"
-        now, why = local_time(self._node.desk.now_ms()), told(errors[0]) if errors else ""
+        now, why = (
+            local_time(self._node.desk.now_ms()),
+            refusal_with_advice(errors[0]) if errors else "",
+        )
         moment = datetime.fromisoformat(now)
         return acknowledgements(raws[0], charset, code, why, moment, both=source.both_acks)
 

@@ -67,11 +67,13 @@ class OwnPatients:
         former = (
             self.importer(is_own=e).name_of(encode_json(person)) for e in (True, False)
         )  # 0.5.0's
-        return [each for name in (_told(person), *former) for each in self.journal.referred(name)]
+        return [
+            each for name in (_person_text(person), *former) for each in self.journal.referred(name)
+        ]
 
     def confirm(self, person: Members, patient: bytes) -> None:
         """Record a user's confirmation that an incoming FHIR Patient matches a local patient."""
-        rows = self.journal.added(self.journal.leads([_told(person)], patient))
+        rows = self.journal.added(self.journal.leads([_person_text(person)], patient))
         put_rows(self._node.desk.disk, rows.items())
 
     def ruled_out(self, numbers: Iterable[str]) -> set[bytes]:
@@ -141,6 +143,6 @@ class OwnPatients:
         put_rows(node.desk.disk, [(row, stamp)])
 
 
-def _told(person: Members) -> str:
+def _person_text(person: Members) -> str:
     said = [person.get(each) for each in ("identifier", "name", "birthDate", "gender")]
     return f"told {encode_json(said).decode()}"

@@ -65,9 +65,9 @@ class ReportStore:
             missing.clear()
             if all(each == ReportRow() for each in loaded.values()):
                 break
-        told = {"person": person, "filed_ms": self._node.desk.now_ms()} if person else {}
+        reported = {"person": person, "filed_ms": self._node.desk.now_ms()} if person else {}
         for key, row in known.changed.items():
-            reports = (e if e in rows[key].reports else replace(e, **told) for e in row.reports)
+            reports = (e if e in rows[key].reports else replace(e, **reported) for e in row.reports)
             self._put(patient, source, key, replace(row, reports=tuple(reports)))
         return found
 

@@ -56,7 +56,11 @@ from p2pmed.medical.exchange.intake.answers import (
 )
 from p2pmed.medical.exchange.intake.files import BROKEN_MAX, batches_in
 from p2pmed.medical.exchange.intake.folders import LOOK_S, Folders, name_for_service
-from p2pmed.medical.exchange.intake.held_messages import CANDIDATES_MAX, MessageHolder, told
+from p2pmed.medical.exchange.intake.held_messages import (
+    CANDIDATES_MAX,
+    MessageHolder,
+    refusal_with_advice,
+)
 from p2pmed.medical.exchange.intake.message_import import Filing, zone_of
 from p2pmed.medical.exchange.intake.receiver import Receiver, no_room
 from p2pmed.medical.exchange.intake.sealed_files import refused_file
@@ -277,7 +281,10 @@ class Intake:
                         raise InvalidTransaction(why)
         except (InvalidTransaction, OSError) as error:
             errors.append((0, error))
-        return [Refused(path.name + f" ({n})" * (n > 0 and number > 1), told(e)) for n, e in errors]
+        return [
+            Refused(path.name + f" ({n})" * (n > 0 and number > 1), refusal_with_advice(e))
+            for n, e in errors
+        ]
 
     async def _import_one(self, raw: bytes, source: Source, filing: Filing) -> bool:
         message = await self._receiver.checked(raw, source)

@@ -45,8 +45,8 @@ from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
-_TOLD: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
-_READ: Final = (*_TOLD, *spends.KINDS, ANCHOR, RESUME)
+_FORWARDED_TYPES: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
+_READ: Final = (*_FORWARDED_TYPES, *spends.KINDS, ANCHOR, RESUME)
 
 
 def county_ledger(node: OperatorPort) -> bytes:
@@ -68,9 +68,9 @@ def last_answer(node: OperatorPort) -> Answer:
 def unreported(node: OperatorPort) -> dict[bytes, int]:
     """How many blocks the province lacks, by ledger: first those that a restore has ended."""
     chains, ledger = node.desk.chains, node.ledger or b""
-    told = {each.ledger: each.height for each in last_answer(node).heads}
+    reported = {each.ledger: each.height for each in last_answer(node).heads}
     ended = chains.restarted_from(ledger).items()
-    owed = {each: end - told.get(each, 0) for each, end in ended if end > told.get(each, 0)}
+    owed = {each: end - reported.get(each, 0) for each, end in ended if end > reported.get(each, 0)}
     return owed | {ledger: chains.height(ledger) - reported_height(node, ledger)}
 
 
@@ -117,14 +117,14 @@ class _News:
             if control := _control(node, self._ledger, entry):
                 self.controls.append(control)
                 self.size += len(codec.encode(control))
-        elif entry.kind in _TOLD:
+        elif entry.kind in _FORWARDED_TYPES:
             if _is_applied(node, self._ledger, entry):
-                self._tell(entry)
+                self._forward(entry)
         elif mark := spends.mark_for(node.desk, node.final_state(), entry):
             self.size += len(codec.encode(mark)) * (mark.thing not in self.marks)
             self.marks[mark.thing] = mark
 
-    def _tell(self, entry: Entry) -> None:
+    def _forward(self, entry: Entry) -> None:
         body = self._node.body(entry)
         if isinstance(body, CardRevoke):
             self.cards.append(body.card)

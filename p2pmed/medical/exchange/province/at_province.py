@@ -313,22 +313,22 @@ class ProvinceBooks:
         (one, first), (other, second) = twice.first, twice.second
         for county, across in ((one, other), (other, one)):
             conflict = Conflict(first, second, twice.reason, across)
-            told = dict(self._found.under(conflict.id))
-            if county not in told:
-                ruling = next((each.ruling for each in told.values() if each.ruling), None)
+            reported = dict(self._found.under(conflict.id))
+            if county not in reported:
+                ruling = next((each.ruling for each in reported.values() if each.ruling), None)
                 self._found.put(conflict, conflict.id + county)
                 self.open.put(replace(conflict, ruling=ruling), county + conflict.id)
 
     def _settle(self, county: bytes, report: Report, *, is_late: bool) -> None:
         """The county that decides first decides for both; two decisions that differ are told."""
         for name, ruling in report.decided:
-            told = dict(self._found.under(name))
-            own = told.pop(county, None)
+            reported = dict(self._found.under(name))
+            own = reported.pop(county, None)
             if own is None or (own.ruling and is_late):
                 continue
             self.open.put(None, county + name)
             self._found.put(replace(own, ruling=ruling), name + county)
-            for at, other in told.items():
+            for at, other in reported.items():
                 if other.ruling is None:
                     self.open.put(replace(other, ruling=ruling), at + name)
                     continue

@@ -27,7 +27,7 @@ DELETED: Final = "deleted"
 """The reason of a retraction that a client asked for by DELETE."""
 AND_DELETED: Final = "-del"
 """Stands behind another reason for it, in what is left of 32 characters."""
-TOLD: Final = (
+SHOWN_MARKS: Final = (
     TimelineMark.AHEAD,
     TimelineMark.DISPUTED,
     TimelineMark.CONFLICT,
@@ -133,7 +133,7 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
 def marks_of(item: TimelineItem, *, conflict: bool = False) -> tuple[str, ...]:
     """What a reader must know of a version; ``conflict``: others stand beside it."""
     found = {*item.marks, *([TimelineMark.CONFLICT] if conflict else [])}
-    return tuple(mark.value for mark in TOLD if mark in found)
+    return tuple(mark.value for mark in SHOWN_MARKS if mark in found)
 
 
 def person(node: Records, patient: bytes, raw: bytes) -> Held:

@@ -225,14 +225,14 @@ async def _shown(site: Site, request: web.Request, work: _Work) -> web.StreamRes
     is_busy = bool(work.task and (await asyncio.wait([work.task], timeout=WAIT_S))[1])
     kind, done = KINDS.get(action.operation), None if is_busy else work.done
     listed = table.says.sheet.loaded_by if table.says.sheet else kind
-    told: dict[str, Any] = {"lines": done.told if done else (), "warnings": ()}
+    result: dict[str, Any] = {"lines": done.told if done else (), "warnings": ()}
     page = await site.show_long(
         request,
         "table.html",
         act=action,
         work=work,
         busy=is_busy,
-        told=await outcome(site, action, done.answer) if done and done.answer else told,
+        told=await outcome(site, action, done.answer) if done and done.answer else result,
         person=await site.person(request, strip=True) if patient else None,
         fields=[
             e for e in action.parameters if not (e.says.form or (kind and e.name in AS_CHOICES))

@@ -162,12 +162,12 @@ class Tables:
         read = await _decoded(file, how.get("encoding"))
         run = self._run(kind, read.text, how, writes=True)
         answer = await self._call(run, read.text, how)
-        told = self._kind(kind)[0].lines(answer) if answer else []
+        reported = self._kind(kind)[0].lines(answer) if answer else []
         # A call sends a file's bytes; a command decodes them itself.
         option = "encoding=" if isinstance(file, bytes) else "--encoding"
         said = "" if how.get("on_page") else loaded_as(read, option)
-        told = [*filter(None, [said]), *told]
-        return _shown(self._find(run.id), told=(*told,), answer=answer, encoding=read.encoding)
+        reported = [*filter(None, [said]), *reported]
+        return _shown(self._find(run.id), told=(*reported,), answer=answer, encoding=read.encoding)
 
     @act(ANYBODY, name="list", words=answers.listed)
     def loads(self, *, patient: Patient | None = None) -> TableLoads:
@@ -196,17 +196,17 @@ class Tables:
         if is_answered(self._node.state(), written):
             raise Conflict("this is signed or answered already", hint=hint)
         if found.kind in REVERSED:
-            told = await self._node.service(service).take_back(found)
+            reported = await self._node.service(service).take_back(found)
             await self._node.desk.submit_all([*_answers_withdrawn(written)])
         elif bodies := [body for each in written.items() for body in withdrawals(*each)]:
             for each in await self._node.desk.submit_all(bodies):
                 if not each.verdict.applied:
                     raise Conflict(each.meaning)
-            told = [say("taken back: {0}", found.summary.lines)]
+            reported = [say("taken back: {0}", found.summary.lines)]
         else:  # it was interrupted before its first row
-            told = [say("taken back: {0}", 0)]
+            reported = [say("taken back: {0}", 0)]
         await found.store(self._node.desk, "taken-back")
-        return _shown(self._find(load), told=tuple(told))
+        return _shown(self._find(load), told=tuple(reported))
 
     @act(ADMINISTRATOR, example='statement bank.csv "Farmers Bank"')
     async def publish(

@@ -104,8 +104,11 @@ def _finding(members: Members) -> str:
         value = say("{0} typed, not taken as a value", typed) if typed else ""
         value = value or say("no value: {0}", reason)
     ranges = json_objects(members.get("referenceRange"))
-    told = (coded_words(members.get("interpretation")), *map(_range, ranges[: len(ranges) == 1]))
-    return _with(value, join_parts(", ", told)) or join_parts(", ", told)
+    reported = (
+        coded_words(members.get("interpretation")),
+        *map(_range, ranges[: len(ranges) == 1]),
+    )
+    return _with(value, join_parts(", ", reported)) or join_parts(", ", reported)
 
 
 def typed_text(members: Members) -> str:
@@ -254,8 +257,8 @@ def _vaccine(members: Members) -> Iterator[str]:
     yield from _reasons(members)
     for each in json_objects(members.get("reaction")):
         detail = each.get("detail")
-        told = text_or_empty(detail.get("display")) if isinstance(detail, dict) else ""
-        yield say("reaction: {0}", told) if told else ""
+        reported = text_or_empty(detail.get("display")) if isinstance(detail, dict) else ""
+        yield say("reaction: {0}", reported) if reported else ""
 
 
 def _procedure(members: Members) -> Iterator[str]:
@@ -337,8 +340,8 @@ def _answers(members: Members) -> Iterator[str]:
             text_or_empty(each.get("valueString")) for each in json_objects(form.get("extension"))
         )
         yield from (say_as("name", each) for each in titles)
-    for asked, told in answered(members):
-        yield say("{0} {1}" if asked.endswith("?") else "{0}: {1}", say_as("name", asked), told)
+    for asked, reported in answered(members):
+        yield say("{0} {1}" if asked.endswith("?") else "{0}: {1}", say_as("name", asked), reported)
 
 
 def answered(members: Members) -> Iterator[tuple[str, str]]:
@@ -347,18 +350,18 @@ def answered(members: Members) -> Iterator[tuple[str, str]]:
     while waiting:
         item = waiting.pop()
         answers = json_objects(item.get("answer"))
-        each_told = (
+        each_reported = (
             concept_sentence(each.get("valueCoding"), "name") or choice_text(each, "value")
             for each in answers
         )
-        if told := join_parts(", ", each_told):
+        if reported := join_parts(", ", each_reported):
             for unit in (
                 e for e in json_objects(item.get("extension")) if e.get("url") == ANSWER_UNIT
             ):
-                told = join_parts(
-                    " ", (told, say_as("name", text_or_empty(unit.get("valueString"))))
+                reported = join_parts(
+                    " ", (reported, say_as("name", text_or_empty(unit.get("valueString"))))
                 )
-            yield text_or_empty(item.get("text")) or text_or_empty(item.get("linkId")), told
+            yield text_or_empty(item.get("text")) or text_or_empty(item.get("linkId")), reported
         inner = [each for answer in answers for each in json_objects(answer.get("item"))]
         waiting += (inner + json_objects(item.get("item")))[::-1]
 

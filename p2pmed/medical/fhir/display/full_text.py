@@ -49,11 +49,11 @@ ROUTINE: Final = frozenset(
 def other_texts(members: Members, shown: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
     """The texts and quantities of a resource that are not in ``shown``, each with its name."""
     known = " ".join(" ".join(map(" ".join, shown)).split())[:SEARCHED_MAX].casefold()
-    told = set[tuple[str, str]]()
+    reported = set[tuple[str, str]]()
     for path, text in _texts(members):
         name = ", ".join(dict.fromkeys(map(element_words, path)))
-        if " ".join(text.split()).casefold() not in known and (name, text) not in told:
-            told.add((name, text))
+        if " ".join(text.split()).casefold() not in known and (name, text) not in reported:
+            reported.add((name, text))
             yield name, text
 
 

@@ -52,9 +52,9 @@ WORDS_CHARS_MIN: Final = 16
 Led = Callable[[str], Mapping[str, Any] | None]
 """Leads from a reference, as written, to the members of a resource."""
 
-TOLD_FIRST: Final = ("code", "vaccineCode", "medicationCodeableConcept")
+REPORTED_FIRST: Final = ("code", "vaccineCode", "medicationCodeableConcept")
 POINTERS: Final = ("medicationReference", "device", "codeReference", "itemReference")
-TOLD_ELSE: Final = (
+REPORTED_ELSE: Final = (
     *("event", "title", "type", "itemCodeableConcept", "serviceType", "category", "description"),
     "procedureCode",
     *("reasonCode", "scope", "class", "name"),
@@ -153,8 +153,8 @@ def resource_description(
     what = one_line(about)
     value = join_parts("; ", (part for part in dict.fromkeys(findings(members)) if part != what))
     if not what and not value:
-        told = {name: each for name, each in members.items() if name not in SAID_BESIDE}
-        pairs = ((say_as("name", name), text) for name, text in details(told, led))
+        reported = {name: each for name, each in members.items() if name not in SAID_BESIDE}
+        pairs = ((say_as("name", name), text) for name, text in details(reported, led))
         value = join_parts("; ", (join_parts(": ", each) for each in pairs))
     return ResourceDescription(
         what=what,
@@ -244,7 +244,7 @@ def _written(name: str, value: Any, members: Mapping[str, Any]) -> str:
         return join_parts("; ", components(value))
     if name in ("description", "detail", "valueString"):
         return next((each for each in findings(members) if each == value), worded(members, name))
-    if name in (*TOLD_FIRST, "event", "reasonCode", "reportOrigin", "serviceType", "type"):
+    if name in (*REPORTED_FIRST, "event", "reasonCode", "reportOrigin", "serviceType", "type"):
         return _words(value, name, members) if concept_text(value) == data_text(value) else ""
     if isinstance(said := worded(members, name), Sentence):
         return said
@@ -282,7 +282,7 @@ def _focus(members: Mapping[str, Any], led: Led) -> str:
 
 def _tellings(members: Mapping[str, Any], led: Led) -> Iterator[str]:
     """What says what a resource is about, the surest first."""
-    yield from (_words(_first(members.get(name)), name, members) for name in TOLD_FIRST)
+    yield from (_words(_first(members.get(name)), name, members) for name in REPORTED_FIRST)
     yield from (_pointed(members.get(name), members, led) for name in POINTERS)
     yield _device_name(members)
     yield _ingredients(members)
@@ -292,11 +292,11 @@ def _tellings(members: Mapping[str, Any], led: Led) -> Iterator[str]:
     yield ", ".join(dict.fromkeys(filter(None, reacted_to)))
     goal = members.get("description")  # in words elsewhere, and then part of the value
     yield concept_text(goal) if isinstance(goal, dict) else ""
-    for name in TOLD_ELSE:  # somebody comes for all reasons that are written
-        told = members.get(name)
-        if isinstance(told, str) and isinstance(said := worded(members, name), Sentence):
+    for name in REPORTED_ELSE:  # somebody comes for all reasons that are written
+        reported = members.get(name)
+        if isinstance(reported, str) and isinstance(said := worded(members, name), Sentence):
             yield said
-        yield _words(told if name == "reasonCode" else _first(told), name, members)
+        yield _words(reported if name == "reasonCode" else _first(reported), name, members)
     for name in POINTERS:
         pointer = members.get(name)
         if isinstance(pointer, dict) and (number := data_text(pointer)):

@@ -252,13 +252,13 @@ def _says_rate(sentence: str, dosage: Mapping[str, Any]) -> bool:
     return is_said or repeat.keys().isdisjoint(RATE)
 
 
-def _dates(dosage: Mapping[str, Any], told: str) -> Iterator[str]:
-    """From when and until when it is taken, unless ``told`` says so: a text seldom does."""
+def _dates(dosage: Mapping[str, Any], reported: str) -> Iterator[str]:
+    """From when and until when it is taken, unless ``reported`` says so: a text seldom does."""
     # Our own sentence has the first day, and its record the days.
     is_own = isinstance(worded(dosage, "text"), Sentence)
     for timing in () if is_own else json_objects([dosage.get("timing")]):
         for repeat in json_objects([timing.get("repeat")]):
-            if "boundsPeriod" in repeat and (dates := _bounds(repeat)) not in told:
+            if "boundsPeriod" in repeat and (dates := _bounds(repeat)) not in reported:
                 yield dates
 
 

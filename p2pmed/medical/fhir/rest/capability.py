@@ -60,8 +60,8 @@ def capability(base: str, version: str, made: str) -> dict[str, Any]:
                 ],
                 "interaction": [{"code": e} for e in ("transaction", "batch", "history-system")],
                 "searchParam": [
-                    {"name": name, "type": "special", "documentation": told}
-                    for name, told in RESULT.items()
+                    {"name": name, "type": "special", "documentation": reported}
+                    for name, reported in RESULT.items()
                 ],
             }
         ],
@@ -93,7 +93,7 @@ def _referring() -> Mapping[str, Sequence[str]]:
 
 def _resource(name: str, referring: Mapping[str, Sequence[str]]) -> dict[str, Any]:
     known = parameters(name).values()
-    told: dict[str, Any] = {
+    result: dict[str, Any] = {
         "type": name,
         "interaction": _codes(set(INTERACTIONS) - NOT_FOR.get(name, frozenset())),
         "versioning": "versioned-update",
@@ -107,8 +107,8 @@ def _resource(name: str, referring: Mapping[str, Sequence[str]]) -> dict[str, An
         "searchRevInclude": list(referring[name]),
         "searchParam": [{"name": each.name, "type": each.kind} for each in known],
     }
-    told["operation"] = _operations(name)
-    return {key: value for key, value in told.items() if value != []}
+    result["operation"] = _operations(name)
+    return {key: value for key, value in result.items() if value != []}
 
 
 def _definition(name: str, known: Mapping[str, str]) -> dict[str, Any]:

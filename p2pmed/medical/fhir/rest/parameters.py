@@ -71,8 +71,8 @@ def _table() -> dict[str, dict[str, Parameter]]:
                 for at, (name, kind, path) in enumerate(_COMMON, 1)
             }
             continue
-        name, told, *paths = line.split()
-        kind, _, targets = told.partition(">")
+        name, reported, *paths = line.split()
+        kind, _, targets = reported.partition(">")
         own[name] = Parameter(
             name=name,
             kind=kind,

@@ -15,12 +15,12 @@ REDACTED: Final = {
 
 def entry(raw: bytes, url: str = "", mode: str = "", **more: Any) -> dict[str, Any]:
     """An entry of a Bundle; ``mode`` says why it is in a search's answer."""
-    told: dict[str, Any] = {"fullUrl": url} if url else {}
+    result: dict[str, Any] = {"fullUrl": url} if url else {}
     if raw:
-        told["resource"] = msgspec.Raw(raw)
+        result["resource"] = msgspec.Raw(raw)
     if mode:
-        told["search"] = {"mode": mode}
-    return {**told, **more}
+        result["search"] = {"mode": mode}
+    return {**result, **more}
 
 
 def withheld() -> bytes:

@@ -60,15 +60,15 @@ def read_subscription(raw: bytes, hosts: frozenset[str]) -> Wanted:
     """What a Subscription asks for; ``hosts`` are those of other machines that may be told, each as
     ``host:port``. Raises ``InvalidTransaction`` that names the element.
     """
-    told = decode_json_as(raw, _Subscription, "")
-    if told.resourceType != "Subscription":
+    reported = decode_json_as(raw, _Subscription, "")
+    if reported.resourceType != "Subscription":
         raise InvalidTransaction.of("resourceType", "not a Subscription")
     check_resource(raw, "Subscription")
-    kind, _, query = told.criteria.partition("?")
+    kind, _, query = reported.criteria.partition("?")
     if kind not in resource_types():
         raise InvalidTransaction.of("criteria", "it begins with no type that is kept here")
     search = read_search_asked(kind, parse_qsl(query))
-    channel = told.channel
+    channel = reported.channel
     if channel.type != HOOK:
         raise InvalidTransaction.of(
             "channel.type",
@@ -83,12 +83,12 @@ def read_subscription(raw: bytes, hosts: frozenset[str]) -> Wanted:
         check_endpoint(channel.endpoint, hosts, "channel.endpoint")
     headers = dict(_header(line) for line in channel.header)
     return Wanted(
-        criteria=told.criteria,
+        criteria=reported.criteria,
         search=search,
         endpoint=channel.endpoint,
         headers=headers,
-        end=told.end,
-        end_ms=occurred_ms(told.end, "end") if told.end else None,
+        end=reported.end,
+        end_ms=occurred_ms(reported.end, "end") if reported.end else None,
     )
 
 
@@ -118,7 +118,7 @@ def _header(line: str) -> tuple[str, str]:
 def as_resource(name: str, wanted: Wanted, status: str, error: str = "") -> bytes:
     """The Subscription as it is given out; its headers may be secrets, and are not."""
     channel = {"type": HOOK, **({"endpoint": wanted.endpoint} if wanted.endpoint else {})}
-    told = {
+    reported = {
         "resourceType": "Subscription",
         "id": name,
         "status": status,
@@ -127,4 +127,4 @@ def as_resource(name: str, wanted: Wanted, status: str, error: str = "") -> byte
         "channel": channel,
         **({"end": wanted.end} if wanted.end else {}),
     }
-    return msgspec.json.encode({**told, "error": error} if error else told)
+    return msgspec.json.encode({**reported, "error": error} if error else reported)

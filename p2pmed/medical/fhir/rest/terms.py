@@ -89,8 +89,8 @@ def add_terms(
         for value in values_at(members, path):
             yield
             if kind == "token":
-                told = _died(value) if parameter.name == "deceased" else _tokens(value)
-                found.tokens.extend((number, *each) for each in told)
+                reported = _died(value) if parameter.name == "deceased" else _tokens(value)
+                found.tokens.extend((number, *each) for each in reported)
                 if isinstance(value, str) and (system := _system(resource, path, value)):
                     found.tokens.append((number, system, value))
             elif kind == "string":

@@ -31,7 +31,7 @@ from p2pmed.medical.offices import stands_for
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 from p2pmed.medical.record.decided_entries import sealed_category
 from p2pmed.medical.record.keys.category_keys import Category, CategoryKey
-from p2pmed.medical.record.named_things import key_of_one, told_key
+from p2pmed.medical.record.named_things import key_of_one, unwrapped_key
 from p2pmed.medical.record.sealed_body import open_body
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.postponed_steps import all_postponed
@@ -129,15 +129,19 @@ class DisputeFile:
         entry = self._node.find(name)
         return self._node.body(entry) if entry else None
 
-    def _told(self, *names: bytes) -> bytes | None:
-        told = [each for name in names for each in getattr(self._body(name), "told", ())]
+    def _shared_key(self, *names: bytes) -> bytes | None:
+        reported = [each for name in names for each in getattr(self._body(name), "told", ())]
         network, subject = self._node.network, self.row.subject
-        return told_key(told, self._secrets, domain=PURPOSE, network=network, name=subject)
+        return unwrapped_key(reported, self._secrets, domain=PURPOSE, network=network, name=subject)
 
     @cached_property
     def key(self) -> bytes | None:
         """The dispute's key, if the reader has a part in it."""
-        return self._told(self.id, *(each.id for each in self.panels[-1:])) if self.role else None
+        return (
+            self._shared_key(self.id, *(each.id for each in self.panels[-1:]))
+            if self.role
+            else None
+        )
 
     def is_private(self, step: StepRow) -> bool:
         """Whether a statement is for the arbiters alone."""
@@ -166,7 +170,7 @@ class DisputeFile:
 
     def statement(self, step: StepRow) -> Statement | None:
         """``None`` if it does not open here."""
-        key = self._told(step.id) if self.is_private(step) else self.key
+        key = self._shared_key(step.id) if self.is_private(step) else self.key
         return self._text(step.id, key, Statement)
 
     def opinions(self, panel: StepRow) -> dict[StepRow, Opinion]:

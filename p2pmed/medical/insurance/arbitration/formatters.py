@@ -8,7 +8,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.functions.columns import TableLine, day, device_text, line_for_each, money
 from p2pmed.sentences import join_sentences, say, say_check, say_code
 
-Told: TypeAlias = Mapping[str, Any]
+ResultJson: TypeAlias = Mapping[str, Any]
 STAGES: Final = {
     "panel": say("The office has to seat the arbiters."),
     "answer": say("The other party has 14 days from the complaint to answer."),
@@ -31,7 +31,7 @@ STEPS: Final = {
 }
 
 
-def title(dispute: Told) -> str:
+def title(dispute: ResultJson) -> str:
     """Who disputes what with whom."""
     sides = SIDES[dispute["claimant"]], SIDES[dispute["respondent"]], dispute["provider"]
     if dispute["about"] == "claim":
@@ -39,7 +39,7 @@ def title(dispute: Told) -> str:
     return say("{0} against {1}: an operation at {2}", *sides)
 
 
-def payment(dispute: Told, amount: int) -> str:
+def payment(dispute: ResultJson, amount: int) -> str:
     """What an amount means in this dispute."""
     sums = money(amount, dispute["currency"]), money(dispute["before"], dispute["currency"])
     if "insurer" in (dispute["claimant"], dispute["respondent"]):
@@ -49,21 +49,21 @@ def payment(dispute: Told, amount: int) -> str:
     )
 
 
-def ruling(dispute: Told, said: Told) -> str:
+def ruling(dispute: ResultJson, said: ResultJson) -> str:
     """A vote or the decision."""
     if not said["upheld"]:
         return say("The complaint is rejected.")
     return join_sentences(" ", (say("The complaint is upheld."), payment(dispute, said["amount"])))
 
 
-def vote(dispute: Told, seat: Told) -> str:
+def vote(dispute: ResultJson, seat: ResultJson) -> str:
     """How far one arbiter has come."""
     if seat["upheld"] is not None:
         return ruling(dispute, seat)
     return say("has voted") if seat["voted"] else say("has not voted")
 
 
-def proof(copy: Told) -> str:
+def proof(copy: ResultJson) -> str:
     """Whether a copied entry is what the ledger has."""
     if copy["genuine"] is None:
         return say("not checked: that entry is not on this device")
@@ -77,7 +77,7 @@ def proof(copy: Told) -> str:
 
 
 @line_for_each("disputes", empty=say("nothing"))
-def listed(each: Told) -> TableLine:
+def listed(each: ResultJson) -> TableLine:
     """One line each."""
     return (
         each["dispute"][:12],
@@ -89,7 +89,7 @@ def listed(each: Told) -> TableLine:
 
 
 @line_for_each("arbiters", empty=say("nothing"))
-def arbiters(e: Told) -> TableLine:
+def arbiters(e: ResultJson) -> TableLine:
     """One line each."""
     return (
         e["person"],
@@ -100,7 +100,7 @@ def arbiters(e: Told) -> TableLine:
     )
 
 
-def _evidence(dispute: Told, each: Told) -> Iterator[str]:
+def _evidence(dispute: ResultJson, each: ResultJson) -> Iterator[str]:
     yield join_sentences(
         "  ", (each["id"][:12], day(each["at"]), SIDES[each["by"]], STEPS[each["step"]])
     )
@@ -111,7 +111,7 @@ def _evidence(dispute: Told, each: Told) -> Iterator[str]:
     yield from (say("      {0}", line) for line in said)
 
 
-def shown(answer: Told) -> list[str]:
+def shown(answer: ResultJson) -> list[str]:
     """All of one dispute."""
     lines = [title(answer), STAGES[answer["stage"]]]
     if answer["sought"] is not None:

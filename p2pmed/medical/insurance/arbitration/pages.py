@@ -62,14 +62,14 @@ class _Pages:
         return hand
 
     def page(
-        self, request: web.Request, template: str, told: ButtonResult, **more: Any
+        self, request: web.Request, template: str, result: ButtonResult, **more: Any
     ) -> web.Response:
         return self.site.show(
             request,
             template,
-            400 if told.fault else 200,
-            told=told,
-            typed=told.found or {},
+            400 if result.fault else 200,
+            told=result,
+            typed=result.found or {},
             base=OWN if self.card(request) else STAFF,
             handle=lambda name: self.site.handles.handle(bytes.fromhex(name)),
             words=formatters,
@@ -80,7 +80,7 @@ class _Pages:
     async def listed(
         self,
         request: web.Request,
-        told: ButtonResult = ButtonResult(),  # noqa: B008
+        result: ButtonResult = ButtonResult(),  # noqa: B008
     ) -> web.StreamResponse:
         node, card = self.node, self.card(request)
         disputes = (await self.service.overview(card=card)).disputes
@@ -96,7 +96,7 @@ class _Pages:
         return self.page(
             request,
             "arbitration.html",
-            told,
+            result,
             disputes=plain(disputes[:LISTED_MAX]),
             more=max(0, len(disputes) - LISTED_MAX),
             claims=claims,
@@ -112,7 +112,7 @@ class _Pages:
     async def new(
         self,
         request: web.Request,
-        told: ButtonResult = ButtonResult(),  # noqa: B008
+        result: ButtonResult = ButtonResult(),  # noqa: B008
     ) -> web.StreamResponse:
         node, card, claim = self.node, self.card(request), None
         if "claim" in request.query:
@@ -126,13 +126,13 @@ class _Pages:
         facts = list(matters.claim_facts(claim, node.desk.days.this_day())) if is_shown else []
         offices = self.service.offices()
         return self.page(
-            request, "arbitration-new.html", told, claim=claim, facts=facts, offices=offices
+            request, "arbitration-new.html", result, claim=claim, facts=facts, offices=offices
         )
 
     async def one(
         self,
         request: web.Request,
-        told: ButtonResult = ButtonResult(),  # noqa: B008
+        result: ButtonResult = ButtonResult(),  # noqa: B008
     ) -> web.StreamResponse:
         name, card = self.named(request.match_info["dispute"]), self.card(request)
         if "file" in request.query:
@@ -144,7 +144,7 @@ class _Pages:
         return self.page(
             request,
             "arbitration-one.html",
-            told,
+            result,
             it=plain(found),
             found=found,
             arbiters=self.service.arbiters(name).arbiters if "seat" in found.may else (),

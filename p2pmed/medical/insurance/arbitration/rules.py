@@ -27,7 +27,7 @@ from p2pmed.kinds.roles import CARE_ROLES, OVERSEERS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme import Order, claim_head, note_dispute, order
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import is_at
@@ -116,7 +116,7 @@ class DisputeOpen(Wire, kw_only=True):
     """``arbitration.open``: a complaint. The subject is a name that the patient's keys give."""
 
     matter: Matter
-    told: Told
+    told: PlaceKeys
     """The dispute's key, for the parties and the office."""
     sealed: SealedContent
 
@@ -128,7 +128,7 @@ class Submission(Wire, kw_only=True):
     step: Step
     panel: OptionalEntryId
     """Whose decision is appealed or accepted."""
-    told: Told
+    told: PlaceKeys
     """Empty, or a key of its own if only the arbiters may read it."""
     sealed: SealedContent
     word: Countersignature | None
@@ -141,7 +141,7 @@ class PanelSeat(Wire, kw_only=True):
     dispute: EntryId
     arbiters: People
     appeal: bool
-    told: Told
+    told: PlaceKeys
 
     @property
     def fault(self) -> str:

@@ -60,7 +60,7 @@ from p2pmed.medical.record.access.patient_keys import UnlockedKeys, at_hand
 from p2pmed.medical.record.access.record_category import decide_entry
 from p2pmed.medical.record.decided_entries import DecidedEntry, contents_of, sealed_type
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.named_things import tell_key
+from p2pmed.medical.record.named_things import wrap_for_readers
 from p2pmed.medical.record.sealed_body import SealedContent, seal_body
 from p2pmed.mesh.colleagues import is_at, present_place
 from p2pmed.mesh.membership import MEMBERS
@@ -213,10 +213,10 @@ class Arbitration:
                 key = self._desk.entropy.token(32)
                 boxes = [self._box(office), *self._boxes(matter, matter.respondent)]
                 boxes += [speaker.box_public] if speaker else self._boxes(matter, matter.claimant)
-                told = self._tell(key, boxes, name)
+                reported = self._wrap_key(key, boxes, name)
                 shared = [matters.shared(node, claim, patient, self._box(office))] if claim else []
                 return await self._write(
-                    lambda sealed: rules.DisputeOpen(matter=matter, told=told, sealed=sealed),
+                    lambda sealed: rules.DisputeOpen(matter=matter, told=reported, sealed=sealed),
                     await self._decided(asked, patient), key, name, then=shared,
                 )  # fmt: skip
 
@@ -380,12 +380,12 @@ class Arbitration:
         async with self._desk.turns.turn():
             await self._node.catch_up()
             file = self._open(dispute, card)
-            key, told = self._must(what, file), tuple[WrappedKeys, ...]()
+            key, reported = self._must(what, file), tuple[WrappedKeys, ...]()
             panel = file.panels[-1].id if step in (Step.APPEAL, Step.ACCEPT) else b""
             if is_private:
                 key = self._desk.entropy.token(32)
                 own = file.speaker.box_public if file.speaker else self._node.consent.own_key()
-                told = self._tell(
+                reported = self._wrap_key(
                     key, [own, *self._persons(file.panels[-1].people)], file.row.subject
                 )
 
@@ -394,7 +394,7 @@ class Arbitration:
                 signer = file.speaker
                 word = signer.countersign(self._desk.network, PURPOSE, said) if signer else None
                 return rules.Submission(
-                    dispute=dispute, step=step, panel=panel, told=told, sealed=sealed, word=word
+                    dispute=dispute, step=step, panel=panel, told=reported, sealed=sealed, word=word
                 )
 
             decided = await self._decided(statement, matters.patient_in(self._node, file))
@@ -422,9 +422,9 @@ class Arbitration:
         for person, offer in zip(arbiters, offers, strict=True):
             if unfit := self._unfit(file, person):
                 raise Invalid(say("{0}: {1}", offer.name if offer else "?", unfit))
-        told = self._tell(key, self._persons(arbiters), file.row.subject)
+        reported = self._wrap_key(key, self._persons(arbiters), file.row.subject)
         body = rules.PanelSeat(
-            dispute=dispute, arbiters=arbiters, appeal=file.is_on_appeal, told=told
+            dispute=dispute, arbiters=arbiters, appeal=file.is_on_appeal, told=reported
         )
         if claim := file.matter.claim:
             boxes = [self._box(each.device) for each in offers if each]
@@ -595,8 +595,8 @@ class Arbitration:
         offers = (rules.ARBITERS.get(self._desk.state(), each) for each in arbiters)
         return (each.box for each in offers if each)
 
-    def _tell(self, key: bytes, boxes: Iterable[bytes], name: bytes) -> tuple[WrappedKeys, ...]:
-        return tell_key(key, boxes, domain=PURPOSE, network=self._desk.network, name=name)
+    def _wrap_key(self, key: bytes, boxes: Iterable[bytes], name: bytes) -> tuple[WrappedKeys, ...]:
+        return wrap_for_readers(key, boxes, domain=PURPOSE, network=self._desk.network, name=name)
 
     async def _decided(self, text: TextT, patient: bytes) -> DecidedEntry[TextT]:
         """Decide a text's restriction. The patient's restricted words count only for staff who

@@ -123,19 +123,21 @@ class Bills:
     def of(self, patient: bytes, opened: OpenedChart, visit: ChargedVisit) -> VisitBill:
         """Build a visit's bill. Raises ``Denied`` if this device cannot decrypt a receipt."""
         is_withdrawn = all(record != visit.record for record, _ in opened.records)
-        told = self._drafts.claim_of(patient, visit)
+        reported = self._drafts.claim_of(patient, visit)
         secret = text_or_empty(opened.said.members[visit.record].get("id")).encode()
         operations = self._operation_names(patient, opened, visit)
         if visit.at_counter:
             secret = (
-                b"".join((b"alone", *told.names[:1]))
-                if told.names or not operations
+                b"".join((b"alone", *reported.names[:1]))
+                if reported.names or not operations
                 else operations[0]
             )
-        first = told.names or (secret,)  # a sale takes the first name, or after a claim the last
-        told = replace(told, names=(*first, *operations))
-        former = None if is_withdrawn else self._former(opened, visit, _secrets(secret, told))
-        bill = self._bill(patient, visit, told, secret, former, _taken_back(opened, visit))
+        first = reported.names or (
+            secret,
+        )  # a sale takes the first name, or after a claim the last
+        reported = replace(reported, names=(*first, *operations))
+        former = None if is_withdrawn else self._former(opened, visit, _secrets(secret, reported))
+        bill = self._bill(patient, visit, reported, secret, former, _taken_back(opened, visit))
         return replace(bill, patient_name=describe_person(opened.registration)["name"])
 
     def named(self, patient: bytes, opened: OpenedChart, record: bytes) -> VisitBill | None:
@@ -187,15 +189,21 @@ class Bills:
         )
         charges = [*charges_in(visit.parts, self._node.codes.catalogue())]
         undone = {each.id for each in fills if each.is_undone}
-        told = VisitClaim(
+        reported = VisitClaim(
             charges=tuple(
                 ListedCharge(charge=e, name=e.name) for e in charges if e.record not in undone
             ),
             names=tuple(each.bill.hex().encode() for each in fills),
         )
-        former = {item for e in charges for name in told.names for item in receipt_items(e, name)}
+        former = {
+            item for e in charges for name in reported.names for item in receipt_items(e, name)
+        }
         bill = self._bill(
-            fills[0].subject, visit, told, told.names[0], former if told.charges else None
+            fills[0].subject,
+            visit,
+            reported,
+            reported.names[0],
+            former if reported.charges else None,
         )
         return replace(bill, patient_name=fill.patient_name)
 
@@ -203,14 +211,14 @@ class Bills:
         self,
         patient: bytes,
         visit: ChargedVisit,
-        told: VisitClaim,
+        reported: VisitClaim,
         secret: bytes,
         former: set[str] | None,
         taken_back: Sequence[BilledHandOver] = (),
     ) -> VisitBill:
         """``secret`` names the visit for receipts; ``former`` is ``None`` if it was withdrawn."""
         is_withdrawn = former is None
-        names, firsts = _visit_names((*told.names, secret), self._receipts.places())
+        names, firsts = _visit_names((*reported.names, secret), self._receipts.places())
         rows = self._receipts.of_visit(names)
         receipts = self._receipts.all_of(rows)
         handed, by_id = _hand_overs_in(visit), dict(zip(dict(rows), receipts, strict=True))
@@ -219,24 +227,24 @@ class Bills:
         sales = [(row, paid) for row, paid in receipts if not row.body.claim]
         claims = [(row.body.claim, paid) for row, paid in receipts if row.body.claim]
         shares = sum(total_of(paid) for _, paid in claims)
-        found = tuple(each for each in told.charges if each.charge.is_done and not is_withdrawn)
+        found = tuple(each for each in reported.charges if each.charge.is_done and not is_withdrawn)
         known = (
             *(paid.currency for _, paid in receipts),
-            told.currency,
+            reported.currency,
             *paid_for.elsewhere.values(),
         )
         waives_fee = _waives_fee(sales, firsts)
         currency, charges = self._prices.of(
             visit,
-            replace(told, charges=found),
-            _secrets(secret, told),
+            replace(reported, charges=found),
+            _secrets(secret, reported),
             next(filter(None, known), ""),
             is_fee_fixed=waives_fee and not _has_instalments(sales),
         )
         sold = paid_for.sold(charges)
         lines = bill_lines(
             charges,
-            told.claim,
+            reported.claim,
             sold,
             shares,
             was_charged=partial(_was_charged, former, paid_for),
@@ -254,15 +262,15 @@ class Bills:
             lines=tuple(self._as_shown(each, named, handed) for each in lines),
             receipts=shown,
             names=names,
-            claim=told.claim.claim if told.claim else None,
-            certain=not told.claim or told.claim.status is not Status.UNCERTAIN,
-            void_claim=claims[-1][0] if shares and not told.claim else None,
-            void_paid=0 if told.claim else shares,
-            is_insured=told.is_covered,
+            claim=reported.claim.claim if reported.claim else None,
+            certain=not reported.claim or reported.claim.status is not Status.UNCERTAIN,
+            void_claim=claims[-1][0] if shares and not reported.claim else None,
+            void_paid=0 if reported.claim else shares,
+            is_insured=reported.is_covered,
             is_withdrawn=is_withdrawn,
-            is_hand_over=is_hand_over(visit, told.claim),
+            is_hand_over=is_hand_over(visit, reported.claim),
             paid_elsewhere=tuple(paid_for.elsewhere),
-            claim_differs=bool(told.claim) and (is_withdrawn or told.differs),
+            claim_differs=bool(reported.claim) and (is_withdrawn or reported.differs),
         )
         self.changed_prices |= (changed := changed_prices(charges, lines, currency))
         to_do = (
@@ -373,9 +381,9 @@ def _has_instalments(sales: Sequence[tuple[ReceiptRow, ReceiptContent]]) -> bool
     return any(not each.quantity and each.item not in BALANCES for each in lines)
 
 
-def _secrets(secret: bytes, told: VisitClaim) -> list[bytes]:
+def _secrets(secret: bytes, reported: VisitClaim) -> list[bytes]:
     """A restricted item may have been paid on a bill of its own, before this one took it over."""
-    return [secret, *told.names, *(b"alone" + each for each in told.names)]
+    return [secret, *reported.names, *(b"alone" + each for each in reported.names)]
 
 
 def _is_undone(members: Mapping[str, Any]) -> bool:

@@ -66,7 +66,7 @@ class ChargePrices:
     def of(
         self,
         visit: ChargedVisit,
-        told: VisitClaim,
+        reported: VisitClaim,
         secrets: Sequence[bytes],
         currency: str,
         *,
@@ -77,18 +77,22 @@ class ChargePrices:
         With ``is_fee_fixed`` a receipt has paid or waived the fee, so no sales are read for it.
         """
         parts, charges = dict(visit.parts), []
-        members = [parts.get(each.charge.record, {}) for each in told.charges]
-        listed = [self._listing(*e, visit, told) for e in zip(told.charges, members, strict=True)]
+        members = [parts.get(each.charge.record, {}) for each in reported.charges]
+        listed = [
+            self._listing(*e, visit, reported) for e in zip(reported.charges, members, strict=True)
+        ]
         known = (currency, *(n for e in listed for n in e.prices), country_of(self._desk).currency)
         currency = next(filter(None, known), "") or self._sales.currency()
         currency = currency or list_currency(self._desk.state(), own_place(self._desk))
-        for found, record, listing in zip(told.charges, members, listed, strict=True):
+        for found, record, listing in zip(reported.charges, members, listed, strict=True):
             is_fixed = is_fee_fixed and found.charge.kind is ChargeKind.FEE
             priced = self._priced(found, listing, secrets, currency, is_fixed=is_fixed)
             priced = _less_donated(priced, donated_in(record))
             day = day_at(self._desk.days, listing.at_ms)
             if priced.listed is not None and self._has_price_from(day):
-                last = self._listing_at(found, record, told, self._desk.days.begins_ms(day + 1) - 1)
+                last = self._listing_at(
+                    found, record, reported, self._desk.days.begins_ms(day + 1) - 1
+                )
                 later = _less_donated(
                     self._priced(found, last, secrets, currency), donated_in(record)
                 )
@@ -102,15 +106,15 @@ class ChargePrices:
         return first_list_prices(self._desk, self._insurers, self._item(name, code=code), at_ms)
 
     def _listing(
-        self, found: ListedCharge, members: Members, visit: ChargedVisit, told: VisitClaim
+        self, found: ListedCharge, members: Members, visit: ChargedVisit, reported: VisitClaim
     ) -> _Listing:
         charge, record, day = found.charge, visit.record, visit.first_day
         if charge.kind is not ChargeKind.TEST:  # a result may come long after it was ordered
             record, day = first_record(charge.record, members), day_of_care(members) or day
-        return self._listing_at(found, members, told, charged_ms(self._desk, record, day))
+        return self._listing_at(found, members, reported, charged_ms(self._desk, record, day))
 
     def _listing_at(
-        self, found: ListedCharge, members: Members, told: VisitClaim, at_ms: int
+        self, found: ListedCharge, members: Members, reported: VisitClaim, at_ms: int
     ) -> _Listing:
         charge = found.charge
         if charge.quantity is None:
@@ -118,11 +122,11 @@ class ChargePrices:
         since, prices = (self._of_pack if charge.is_whole_pack else self._of_one)(
             charge, members, at_ms
         )
-        asked = told.prices.get(found.item)
+        asked = reported.prices.get(found.item)
         if (prices and since == at_ms) or asked is None or not found.units:
             return _Listing(at_ms, since, prices)
         bought = max(1, charge.quantity - donated_in(members))
-        return _Listing(at_ms, at_ms, {told.currency: Fraction(asked * found.units, bought)})
+        return _Listing(at_ms, at_ms, {reported.currency: Fraction(asked * found.units, bought)})
 
     def _of_pack(self, charge: Charge, members: Members, at_ms: int) -> tuple[int, UnitPrices]:
         """A pack without a price costs what its contents do; a visit asks for a published one's."""

@@ -285,8 +285,8 @@ def _is_debt(bill: VisitBill) -> bool:
 
 
 def _standing(claim: JudgedClaim | None) -> bytes:
-    told = claim and (claim.claim, claim.status.value, claim.patient_pays, is_taken_back(claim))
-    return repr(told).encode()
+    reported = claim and (claim.claim, claim.status.value, claim.patient_pays, is_taken_back(claim))
+    return repr(reported).encode()
 
 
 def _papers(bills: Iterable[VisitBill]) -> Iterator[bytes]:

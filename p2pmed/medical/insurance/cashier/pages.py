@@ -304,10 +304,10 @@ async def _paid_before(site: Site, typed: StoreroomForm) -> ButtonResult:
 
 
 async def _pay_visit(page: FormPage) -> None:
-    if (told := await _take(page.site, page.typed)).lines:
-        if told.done:
+    if (result := await _take(page.site, page.typed)).lines:
+        if result.done:
             page.done()
-        page.results["sold_goods"] = told.lines
+        page.results["sold_goods"] = result.lines
         return
     query = f"?{page.request.query_string}" if page.request.query_string else ""
     raise web.HTTPSeeOther(f"/p/{page.request.match_info['handle']}/visit/slip{query}")
@@ -395,9 +395,11 @@ async def _correct(site: Site, typed: StoreroomForm) -> ButtonResult:
 
 async def _cancel(site: Site, typed: StoreroomForm) -> ButtonResult:
     answer = await site.node.cashier.cancel(site.handles.patient(typed["receipt"]), "typing-error")
-    told = button_result(answer)
+    result = button_result(answer)
     return (
-        ButtonResult(done=True, lines=answer.goods, found=answer.reversals) if told.done else told
+        ButtonResult(done=True, lines=answer.goods, found=answer.reversals)
+        if result.done
+        else result
     )
 
 

@@ -80,8 +80,8 @@ def with_prices(bill: VisitBill, prices: Sequence[str]) -> VisitBill:
 
 def _no_price(line: BillLine) -> Invalid:
     if line.name or not line.item.startswith(UNNAMED):
-        told = say("{0} has no price yet", line.name or line.item)
-        return Invalid(told, hint="enter a price; 0 if it is free")
+        reported = say("{0} has no price yet", line.name or line.item)
+        return Invalid(reported, hint="enter a price; 0 if it is free")
     # Its name is restricted or hidden from this reader, so only its code can name it.
     hint = say("enter a price (--price '{0}:AMOUNT'); 0 if it is free", line.item)
     return Invalid("a confidential item on this bill has no price yet", hint=hint)
@@ -92,5 +92,5 @@ def must_be_new(bill: VisitBill, sold: Iterable[PaidLine]) -> None:
     charged = {name for e in bill.lines if e.record or e.is_claimed for name in (e.item, e.name)}
     for each in sold:
         if each.name and not charged.isdisjoint((each.item, each.name)):
-            told = say("{0} is on this bill already", each.name)
-            raise Conflict(told, hint="correct its amount in the visit")
+            reported = say("{0} is on this bill already", each.name)
+            raise Conflict(reported, hint="correct its amount in the visit")

@@ -8,7 +8,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.functions.columns import columns, day, device_text, money
 from p2pmed.sentences import join_sentences, say, say_check
 
-Told: TypeAlias = Mapping[str, Any]
+ResultJson: TypeAlias = Mapping[str, Any]
 RULES: Final = {
     "after-death": say("Care after death"),
     "two-places": say("In two hospitals at once"),
@@ -44,26 +44,26 @@ def name(rule: str) -> str:
     return RULES.get(rule, rule)
 
 
-def head(summary: Told) -> str:
+def head(summary: ResultJson) -> str:
     """What was searched."""
     days = day(summary["since"]), day(summary["until"])
     return say("Claims from {0} to {1}: {2}", *days, summary["claims"])
 
 
-def unchecked(summary: Told) -> Iterator[str]:
+def unchecked(summary: ResultJson) -> Iterator[str]:
     """What each rule could not check, and why."""
     for rule, count in summary["unchecked"].items():
         why = LACKS.get(rule, say("the product does not say what kind an item is"))
         yield say("{0}: claims not checked: {1} ({2})", name(rule), count, why)
 
 
-def counts(total: Told) -> str:
+def counts(total: ResultJson) -> str:
     """One place's signs of one rule."""
     numbers = (total[each] for each in ("open", "explained", "confirmed", "cleared"))
     return say("open: {0}; explained: {1}; confirmed: {2}; cleared: {3}", *numbers)
 
 
-def _summary(summary: Told) -> list[str]:
+def _summary(summary: ResultJson) -> list[str]:
     rows = [
         (each["place"], name(each["rule"]), money(each["amount"], each["currency"]), counts(each))
         for each in summary["totals"]
@@ -71,7 +71,7 @@ def _summary(summary: Told) -> list[str]:
     return [head(summary), *columns(rows, empty=say("no signs")), *unchecked(summary)]
 
 
-def found(answer: Told) -> list[str]:
+def found(answer: ResultJson) -> list[str]:
     """The totals, then each sign."""
     lines = _summary(answer)
     for each in answer["signs"]:
@@ -89,7 +89,7 @@ def found(answer: Told) -> list[str]:
     return [*lines, *[say("and {0} more", answer["more"])] * bool(answer["more"]), "", ADVICE]
 
 
-def reported(answer: Told) -> list[str]:
+def reported(answer: ResultJson) -> list[str]:
     """Each insurer's totals."""
     lines = [
         line for each in answer["reports"] for line in (device_text(each["by"]), *_summary(each))

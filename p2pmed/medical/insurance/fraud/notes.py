@@ -14,7 +14,7 @@ from p2pmed.medical.insurance.fraud.rules import NOTES, FraudNote, Note, Review
 from p2pmed.medical.offices import holder_of, stands_for
 from p2pmed.medical.record.access.case_texts import sealed_drafts
 from p2pmed.medical.record.keys.category_keys import Category
-from p2pmed.medical.record.named_things import key_of_one, tell_key, told_key
+from p2pmed.medical.record.named_things import key_of_one, unwrapped_key, wrap_for_readers
 from p2pmed.medical.record.sealed_body import open_body, seal_body
 from p2pmed.mesh.successors import acts_as, with_predecessors
 from p2pmed.wire import codec
@@ -34,7 +34,9 @@ async def write(node: Records, to: bytes, note: Note, load: str = "") -> Receipt
     if reader is None:
         raise NotFound("no such device is known here")
     key, name = entropy.token(32), bytes.fromhex(load) or entropy.token(16)
-    told = tell_key(key, [reader.box_key], domain=DOMAIN, network=node.network, name=name)
+    reported = wrap_for_readers(
+        key, [reader.box_key], domain=DOMAIN, network=node.network, name=name
+    )
     sealed = seal_body(
         await node.desk.by_size(100 * len(note.facts), codec.encode, note),
         kind="p2pmed/fraud",
@@ -42,7 +44,9 @@ async def write(node: Records, to: bytes, note: Note, load: str = "") -> Receipt
         place=node.opener.place(name),
         entropy=entropy,
     )
-    drafts = sealed_drafts(sealed, lambda body: FraudNote(to, told, body), patient=name, refs=())
+    drafts = sealed_drafts(
+        sealed, lambda body: FraudNote(to, reported, body), patient=name, refs=()
+    )
     return (await node.submit_drafts(drafts))[-1]
 
 
@@ -78,7 +82,7 @@ def _opened(node: Records, *, short_by: bytes = b"") -> Iterator[tuple[Entry, by
         assert isinstance(body, FraudNote)  # its row says so
         if short_by and (body.sealed.parts or not acts_as(state, short_by, entry.author)):
             continue
-        key = told_key(
+        key = unwrapped_key(
             body.told, node.desk.secrets(), domain=DOMAIN, network=node.network, name=name
         )
         with suppress(*REQUEST_ERRORS, DecodeError):

@@ -14,7 +14,7 @@ from p2pmed.kinds.roles import CARE_ROLES, Role, roles
 from p2pmed.kinds.tables import Newest, Table
 from p2pmed.ledger.state import View
 from p2pmed.medical.insurance.fraud.facts import Fact, Sort
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, Wire
@@ -26,7 +26,7 @@ class FraudNote(Wire):
     """``fraud.note``. Its subject is random."""
 
     to: Bytes32
-    told: Told
+    told: PlaceKeys
     sealed: SealedContent
 
 

@@ -248,13 +248,13 @@ class Fraud:
             receipts = [each for each in self._node.cashier.receipts(claim) if not each.cancelled]
         return receipts[-1].before + receipts[-1].total if receipts else None
 
-    def _facts(self, told: Sequence[tuple[Entry, Note]]) -> Iterator[Fact]:
+    def _facts(self, reported: Sequence[tuple[Entry, Note]]) -> Iterator[Fact]:
         """Those that were loaded or told, and the changes of class that the products show."""
         products = [
             e for e in self._node.scheme.book.products() if stands_for(self._desk, e.insurer)
         ]
         places = {path for each in products for path in each.places}
-        yield from notes.facts_in(self._node, told, places)
+        yield from notes.facts_in(self._node, reported, places)
         for old, new in pairwise(products):
             for path, place in new.places.items() if old.code == new.code else ():
                 before = old.places.get(path, place)

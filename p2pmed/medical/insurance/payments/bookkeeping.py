@@ -210,8 +210,8 @@ class Bookkeeper:
         """Refuse a file that was loaded under another account's name. One line may be chance."""
         lines = statement.lines
         for other, balance in self.books.banks.items():
-            is_telling = len(lines) > 1 or (lines and statement.closing == balance)
-            if is_telling and all(tag in self.books.sources for tag in tags(other, lines)):
+            is_distinctive = len(lines) > 1 or (lines and statement.closing == balance)
+            if is_distinctive and all(tag in self.books.sources for tag in tags(other, lines)):
                 raise Conflict.of("bank", "these lines are loaded already, as {0}", other)
 
     def must_end_alike(self, bank: str, statement: Statement) -> None:

@@ -36,7 +36,7 @@ _SIGNS: Final = {"CRDT": 1, "DBIT": -1}
 _UNBOOKED: Final = ("PDNG", "INFO", "FUTR")
 _FEES: Final = frozenset({"CHRG", "FEES", "COMM"})
 """Sub-families of ISO's bank transaction codes."""
-_TOLD: Final = frozenset(
+_REFERENCE_TAGS: Final = frozenset(
     {"EndToEndId", "InstrId", "PmtInfId", "TxId", "MsgId", "Ref", "Ustrd", "Nm"}
     | {"AddtlRmtInf", "AddtlTxInf", "AddtlNtryInf"}
 )
@@ -179,15 +179,17 @@ def _lines(entry: _Element, currency: str) -> list[Line]:
         day=_day(entry),
         amount=_signed(entry, currency),
         id=entry.text("AcctSvcrRef").replace("NOTPROVIDED", "").replace("NONREF", ""),
-        text=_told(entry),
+        text=_element_text(entry),
         is_fee=entry.text("BkTxCd/Domn/Fmly/SubFmlyCd") in _FEES,
     )
     amounts = [_share(each, currency, 1 if whole.amount > 0 else -1) for each in details]
     if len(details) < 2 or None in amounts or sum(filter(None, amounts)) != whole.amount:
         return [whole]
-    shared = _told(entry, "TxDtls")
+    shared = _element_text(entry, "TxDtls")
     return [
-        replace(whole, number=each.line, amount=amount, text=f"{_told(each)} {shared}".strip())
+        replace(
+            whole, number=each.line, amount=amount, text=f"{_element_text(each)} {shared}".strip()
+        )
         for each, amount in zip(details, amounts, strict=True)
     ]
 
@@ -201,8 +203,8 @@ def _share(detail: _Element, currency: str, sign: int) -> int | None:
     return None
 
 
-def _told(element: _Element, without: str = "RltdAgts") -> str:
-    texts = [each for each in element.walk(without) if each.name in _TOLD]
+def _element_text(element: _Element, without: str = "RltdAgts") -> str:
+    texts = [each for each in element.walk(without) if each.name in _REFERENCE_TAGS]
     texts.sort(key=lambda each: each.name == "Nm")
     said = dict.fromkeys(each.text() for each in texts)
     return " ".join(each for each in said if each and each != "NOTPROVIDED")[:TEXT_CHARS_MAX]

@@ -116,8 +116,8 @@ def booked(answer: Answer) -> list[str]:
 
 def ordered(answer: Answer) -> list[str]:
     """Payments for the bank."""
-    told = say("give each reference to the bank or operator with its payment")
-    return [*_orders(answer["payments"]), told, *verdict_lines(answer)]
+    result = say("give each reference to the bank or operator with its payment")
+    return [*_orders(answer["payments"]), result, *verdict_lines(answer)]
 
 
 def loaded(answer: Answer) -> list[str]:

@@ -447,8 +447,8 @@ class Payments:
                 "banks": book_answers.balances_shown(banks),
                 "checked": all(file.closing is not None for file in files),
             }
-            told = (*summary.told, *formatters.loaded(plain(found)))
-            run.summary = replace(summary, told=told, into=banks[-1].name)
+            reported = (*summary.told, *formatters.loaded(plain(found)))
+            run.summary = replace(summary, told=reported, into=banks[-1].name)
             async with run.writing():
                 self.texts = {each.line: each.text for each in left}
                 return answers.Reconciled(receipt=await self._write(funds), open=(*left,), **found)

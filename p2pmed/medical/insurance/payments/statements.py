@@ -71,7 +71,7 @@ def tag_of(account: str, day: int, amount: int, name: str, count: int = 1) -> by
 
 def summary_of(files: Sequence[Statement]) -> Summary:
     """The sums of a file, for its preview."""
-    lines, told, sums = (
+    lines, reported, sums = (
         [(e, file.currency) for file in files for e in file.lines],
         list[str](),
         Counter[str](),
@@ -80,11 +80,11 @@ def summary_of(files: Sequence[Statement]) -> Summary:
         came, went = (sum(max(0, way * e.amount) for e in file.lines) for way in (1, -1))
         sums.update({"in": came, "out": went})
         amounts = (money(each, file.currency) for each in (came, went, came - went))
-        told.append(say("money in: {0}; money out: {1}; together: {2}", *amounts))
+        reported.append(say("money in: {0}; money out: {1}; together: {2}", *amounts))
     days = sorted(day_text(each.day) for each, _ in lines) or [""]
     rows = ((str(e.number), day_text(e.day), money(e.amount, c), e.text) for e, c in lines[:SHOWN])
     return Summary(
-        lines=len(lines), first=days[0], last=days[-1], sums=sums, told=(*told,), rows=(*rows,)
+        lines=len(lines), first=days[0], last=days[-1], sums=sums, told=(*reported,), rows=(*rows,)
     )
 
 

@@ -178,8 +178,10 @@ class Book:
         """A key of this family or of one of its claims, for one reader."""
         return Envelope(DOMAIN, (self._desk.network, family)).wrap_for([box], secret)[0]
 
-    def _unwrap(self, told: Iterable[WrappedKeys | Kept], family: bytes) -> Iterator[bytes]:
-        return Envelope(DOMAIN, (self._desk.network, family)).all_for(told, self._desk.secrets())
+    def _unwrap(self, reader_keys: Iterable[WrappedKeys | Kept], family: bytes) -> Iterator[bytes]:
+        return Envelope(DOMAIN, (self._desk.network, family)).all_for(
+            reader_keys, self._desk.secrets()
+        )
 
     def _entries(self, family: bytes) -> list[Insured]:
         state = self._desk.state()
@@ -254,8 +256,10 @@ class Book:
                 opened = opened or self._family(family, row.body.insurer, claimed.family_key)
                 name = claimed.bill.member
                 if stands_for(self._desk, row.body.insurer) and name not in tag_keys:
-                    told = (each.told for each in self._entries(family) if each.name == name)
-                    own = (k for k in self._unwrap(told, family) if k[:KEY] == claimed.family_key)
+                    reported = (each.told for each in self._entries(family) if each.name == name)
+                    own = (
+                        k for k in self._unwrap(reported, family) if k[:KEY] == claimed.family_key
+                    )
                     tag_keys[name] = next(own, b"")[KEY:]
                 tag_key = tag_keys.get(name) or claimed.tag_key
                 found.append(Opened(id=claim, row=row, key=key, claimed=claimed, tag_key=tag_key))
@@ -326,8 +330,8 @@ class Book:
         head, key = rules.claim_head(self._desk.state(), claim), self.key(claim)
         if head is None or key is None:
             raise Invalid("this computer has no access to this claim")
-        told = tuple(self.wrap(box, key, head.family) for box in dict.fromkeys(boxes))
-        return SchemeShow(claim=claim, told=told)
+        reported = tuple(self.wrap(box, key, head.family) for box in dict.fromkeys(boxes))
+        return SchemeShow(claim=claim, told=reported)
 
     def lock_award(self, claim: bytes, amount: int) -> bytes:
         """An award's amount for ``rules.order``, in 104 bytes. Raises ``Invalid``."""

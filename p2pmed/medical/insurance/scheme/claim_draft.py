@@ -50,7 +50,7 @@ from p2pmed.medical.insurance.scheme.claim_prices import (
     asks_sex,
 )
 from p2pmed.medical.insurance.scheme.context import SchemeContext
-from p2pmed.medical.insurance.scheme.family import Family, told_lines
+from p2pmed.medical.insurance.scheme.family import Family, reported_lines
 from p2pmed.medical.insurance.scheme.family_claims import promise
 from p2pmed.medical.insurance.scheme.policies import EPOCH, Policy, cover_of, policy_on
 from p2pmed.medical.insurance.scheme.policy_lookup import Insuring, is_child
@@ -491,7 +491,7 @@ class Claiming:
             product=terms.id,
             day=day_text(seen.first_day),
             currency=terms.currency,
-            lines=told_lines(case, verdict.lines),
+            lines=reported_lines(case, verdict.lines),
             insurer_pays=verdict.use.total,
             patient_pays=sum(each.patient for each in verdict.lines),
             certain=is_sure and not is_open,
@@ -644,8 +644,10 @@ class Claiming:
             is_typed = any(code in typed for code in (each.item, *each.alike))
             is_part = each.charge.concept is not None  # a product may have no fee
             if (why := _left_out(each)) and is_part and not is_typed and not is_hidden:
-                told = Unclaimed(name=each.name, item=each.item, why=why, amount=each.charge.amount)
-                unclaimed.append(replace(told, product=each.charge.name))
+                reported = Unclaimed(
+                    name=each.name, item=each.item, why=why, amount=each.charge.amount
+                )
+                unclaimed.append(replace(reported, product=each.charge.name))
         place = product.places[own_place(self._desk)]
         lines = [
             Line(
@@ -724,8 +726,8 @@ class Claiming:
 
 def _must_have_lived(patient: bytes, died: str, day: int) -> None:
     if (days := days_of(died)) and (days[1] - EPOCH).days < day:
-        told = say("patient {0} has died", patient.hex()[:8])
-        raise Invalid(told, hint="correct the day of the visit, or of the death")
+        reported = say("patient {0} has died", patient.hex()[:8])
+        raise Invalid(reported, hint="correct the day of the visit, or of the death")
 
 
 def item_code(product: CoverTerms, name: str) -> str:

@@ -345,7 +345,7 @@ class Family:
         ]
         if not signed:
             decision, status = self._expected(waiting)
-            return self._told(opened, waiting, decision, status)
+            return self._judged_claim(opened, waiting, decision, status)
         movements, owed, reserve = [], 0, 0
         for _, key, because, each in signed:
             change = {"amount": each.owed - owed, "reserve": each.reserve - reserve}
@@ -355,7 +355,9 @@ class Family:
         shown = next((each for *_, each in reversed(signed) if each.lines), None)
         shown = replace(shown or self._expected(waiting)[0], owed=owed, reserve=reserve)
         return replace(
-            self._told(opened, waiting, shown, Status.SETTLED if last.lines else Status.REVERSED),
+            self._judged_claim(
+                opened, waiting, shown, Status.SETTLED if last.lines else Status.REVERSED
+            ),
             movements=tuple(movements),
             object_until=last.day + waiting.case.product.object_days,
             checked=not self._overrules(opened.id, at) and self._is_right(waiting, last, at),
@@ -399,7 +401,7 @@ class Family:
         )
         return (replace(right, why=signed.why), use) == (signed, self.turns[at][2])
 
-    def _told(
+    def _judged_claim(
         self, opened: Opened, waiting: Waiting, decision: Decision, status: Status
     ) -> JudgedClaim:
         case, bill, product = waiting.case, waiting.case.bill, waiting.case.product
@@ -428,7 +430,7 @@ class Family:
             inpatient=bill.last_day > bill.first_day,
             visit_kind=bill.visit_kind,
             level=place.level if place else "",
-            lines=told_lines(case, decision.lines, decision.cuts),
+            lines=reported_lines(case, decision.lines, decision.cuts),
             status=status,
             insurer_pays=decision.owed,
             patient_pays=patient,
@@ -442,7 +444,7 @@ class Family:
         )
 
 
-def told_lines(
+def reported_lines(
     case: Case, lines: Sequence[Priced], cuts: Sequence[Cut] = ()
 ) -> tuple[JudgedLine, ...]:
     """A bill's lines with their results and reasons."""

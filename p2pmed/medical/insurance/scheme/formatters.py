@@ -23,10 +23,10 @@ NOT_COME: Final = say("The county has not yet sent all the details of this perso
 
 def offered(answer: Answer) -> list[str]:
     """A published product."""
-    told = say(
+    result = say(
         "Published with {0} items. Each facility listed in it must now sign it.", answer["items"]
     )
-    return [*verdict_lines(answer), told, *left_out_lines(answer)]
+    return [*verdict_lines(answer), result, *left_out_lines(answer)]
 
 
 def offers(answer: Answer) -> list[str]:
@@ -103,12 +103,14 @@ def left_text(left: Answer, currency: str) -> str:
         for name in ("whole", "left")
     )
     about = [_limit_word(each) for each in (left["what"], left["per"], *left["about"].split())]
-    told = say("{0}: {1} of {2} left", join_sentences(", ", about), rest, whole)
+    result = say("{0}: {1} of {2} left", join_sentences(", ", about), rest, whole)
     if left["per"] == "treatment":
         return say("{0}: {1}", join_sentences(", ", about), whole)
     if left["certain"] is not None and left["certain"] < left["left"]:
-        return say("{0}; guaranteed at this facility: {1}", told, money(left["certain"], currency))
-    return told
+        return say(
+            "{0}; guaranteed at this facility: {1}", result, money(left["certain"], currency)
+        )
+    return result
 
 
 def covered(answer: Answer) -> list[str]:
@@ -117,9 +119,9 @@ def covered(answer: Answer) -> list[str]:
     lines = lines if answer["is_whole"] else [NOT_COME]
     for each in answer["policies"]:
         lines.append(f"{each['name']}, {each['insurer']}: {each['start']} – {each['end']}")
-        told = [each["why"] or say("Covered today."), _premium(each)]
+        result = [each["why"] or say("Covered today."), _premium(each)]
         lines += [
-            "  " + e for e in (*told, *(left_text(e, each["currency"]) for e in each["left"]))
+            "  " + e for e in (*result, *(left_text(e, each["currency"]) for e in each["left"]))
         ]
     return lines + (listed(answer) if answer["claims"] else [])
 
@@ -134,11 +136,11 @@ def _lines(answer: Answer) -> list[str]:
     currency, lines = answer["currency"], []
     for number, each in enumerate(answer["lines"], 1):
         sums = [money(each[name], currency) for name in ("insurer", "patient")]
-        told = say("{0} × {1}: insurer {2}, patient {3}", each["units"], each["name"], *sums)
+        result = say("{0} × {1}: insurer {2}, patient {3}", each["units"], each["name"], *sums)
         if answer.get("status") in ("reversed", "withdrawn"):  # nobody pays what was calculated
             lines.append(f"{number}. {each['units']} × {each['name']}")
         else:
-            lines += [f"{number}. " + told, *("   " + why for why in each["why"])]
+            lines += [f"{number}. " + result, *("   " + why for why in each["why"])]
     if _is_void(answer):
         return [*lines, say("The insurer pays nothing for this claim.")]
     sums = [money(answer[name], currency) for name in ("insurer_pays", "patient_pays")]
@@ -217,8 +219,8 @@ def listed(answer: Answer) -> list[str]:
     ]
     head = (say("claim"), say("day"), say("place"), say("insurer"), say("patient"), say("status"))
     marked = [
-        say("{0}: {1}", each[:8], told)
-        for name, told in _TO_DO.items()
+        say("{0}: {1}", each[:8], result)
+        for name, result in _TO_DO.items()
         for each in answer.get(name) or ()
     ]
     return [*columns([head, *rows], empty=say("No claims are waiting.")), *marked]
@@ -280,7 +282,7 @@ def shown(answer: Answer) -> list[str]:
     """One claim, or a list."""
     if "claims" in answer:
         return listed(answer)
-    to_do = (told for name, told in _TO_DO.items() if answer.get(f"is_{name}"))
+    to_do = (result for name, result in _TO_DO.items() if answer.get(f"is_{name}"))
     return [*listed({"claims": [answer]}), *_lines(answer), *remarks(answer), *to_do]
 
 
@@ -360,13 +362,15 @@ def settings(terms: Terms) -> list[tuple[str, str]]:
     for each in terms.limits:
         codes = filter(None, (each.what, each.per, each.care, each.kind, each.level))
         about = join_sentences(", ", map(_limit_word, codes))
-        told = str(each.amount) if each.what == "cap" else money(each.amount, terms.currency)
-        told += f" (> {each.members}: + {money(each.extra, terms.currency)})" if each.extra else ""
-        found.append(
-            (about, told + (f" ≤ {money(each.most, terms.currency)}" if each.most else ""))
+        result = str(each.amount) if each.what == "cap" else money(each.amount, terms.currency)
+        result += (
+            f" (> {each.members}: + {money(each.extra, terms.currency)})" if each.extra else ""
         )
-    told_as = [(name, ", ".join(e) if isinstance(e, tuple) else str(e)) for name, e in found]
-    return [(_SETTINGS.get(name, name), value) for name, value in told_as]
+        found.append(
+            (about, result + (f" ≤ {money(each.most, terms.currency)}" if each.most else ""))
+        )
+    reported_as = [(name, ", ".join(e) if isinstance(e, tuple) else str(e)) for name, e in found]
+    return [(_SETTINGS.get(name, name), value) for name, value in reported_as]
 
 
 def loaded(answer: Answer) -> list[str]:

@@ -382,10 +382,10 @@ class Export:
         refusals = (each.reason for each in priced.notes if 0 < each.reason < _REFUSES_BELOW)
         code, theirs = int(next(refusals, 0)), row.count("RejectionReason")
         paid = row.amount("RemuneratedAmount") if row.has("RemuneratedAmount") else None
-        paid, told = 0 if paid is None and theirs else paid, list(notes)
+        paid, reported = 0 if paid is None and theirs else paid, list(notes)
         is_judged = claim.count("ClaimStatus") != _ENTERED
         if paid is None:
-            told.append(say("openIMIS has not valued this line."))
+            reported.append(say("openIMIS has not valued this line."))
         # openIMIS stores 7 where it reports 21, and marks an examiner's refusal with -1
         same_code = code == max(theirs, 0) or {code, theirs} == {7, 21} or (code, theirs) == (16, 0)
         return Compared(
@@ -396,7 +396,7 @@ class Export:
             their_reason=theirs if is_judged else None,
             their_amount=paid,
             same=same_code and paid in (None, priced.insurer) if is_judged else None,
-            why=(*(sentence(each, self._currency, "openIMIS") for each in priced.notes), *told),
+            why=(*(sentence(each, self._currency, "openIMIS") for each in priced.notes), *reported),
         )
 
 

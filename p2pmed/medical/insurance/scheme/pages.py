@@ -37,7 +37,7 @@ from p2pmed.medical.pages.find import by_card
 from p2pmed.medical.pages.form_page import Fields, FormPage, add_form
 from p2pmed.medical.pages.person import OpenedPatient
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result, tell
+from p2pmed.medical.pages.storeroom import ButtonResult, StoreroomForm, button_result, show_result
 from p2pmed.medical.record.access.parties import is_own_place
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit, unit_in
 from p2pmed.medical.supply.medicines.formulary import medicines_at
@@ -68,20 +68,20 @@ def add_insurance(site: Site) -> None:
 def _add(site: Site, path: str, template: str, shows: Shows, press: Press) -> None:
     async def show(page: FormPage) -> web.StreamResponse:
         known = await shows(site, page.request, page.typed)
-        told, fault = (
+        result, fault = (
             page.results.pop("told", ButtonResult(fault=page.fault)),
             known.pop("fault", None),
         )
-        if fault and not told.fault and not told.done:
-            told = ButtonResult(fault=fault)
-        if isinstance(told.found, Sent):
-            known["claimed"] = await _bill_of(site, told.found.receipt.id)
-        page.fault = told.fault if page.request.method == "POST" else None
-        return page.show(template, told=told, **helpers(site), **known)
+        if fault and not result.fault and not result.done:
+            result = ButtonResult(fault=fault)
+        if isinstance(result.found, Sent):
+            known["claimed"] = await _bill_of(site, result.found.receipt.id)
+        page.fault = result.fault if page.request.method == "POST" else None
+        return page.show(template, told=result, **helpers(site), **known)
 
     async def pressed(page: FormPage) -> None:
         if page.typed["act"]:
-            tell(page, await press(site, page.request, page.typed))
+            show_result(page, await press(site, page.request, page.typed))
 
     does = {button: f"scheme.{button}" for button in BUTTONS.split()}
     add_form(site, path, show, pressed, of="scheme", does=does, readers="scheme.show")

@@ -192,8 +192,8 @@ class Insuring:
             raise Conflict(say("patient {0} has died", number), code="patient-died")
         child = dues.per_adult != dues.per_child and is_child(chart.age, product.terms)
         if child is None:
-            told = say("the premium depends on the age of patient {0}", number)
-            raise Invalid(told, hint="record the birth date first")
+            reported = say("the premium depends on the age of patient {0}", number)
+            raise Invalid(reported, hint="record the birth date first")
         await self._desk.asking.fetch_all(*self._topics(patient))
         for family, keys in self.families(patient):
             if family.insurer == product.insurer:
@@ -235,9 +235,9 @@ class Insuring:
             if has_died:
                 gone |= known_as
                 if asks in person:
-                    told = say("patient {0} has died", asks.hex()[:8])
+                    reported = say("patient {0} has died", asks.hex()[:8])
                     raise Invalid(
-                        told, hint="choose a living member of the family to renew the policy"
+                        reported, hint="choose a living member of the family to renew the policy"
                     )
         return [each for each in members if each.name not in gone]
 

@@ -6,7 +6,7 @@ from p2pmed.functions.typed_lookups import day_text
 from p2pmed.medical.insurance.scheme.answers import Changed
 from p2pmed.medical.insurance.scheme.claim_answers import Reason, Status
 from p2pmed.medical.insurance.scheme.claim_prices import Use, judge
-from p2pmed.medical.insurance.scheme.family import Family, Opened, told_lines
+from p2pmed.medical.insurance.scheme.family import Family, Opened, reported_lines
 from p2pmed.medical.insurance.scheme.terms import CoverTerms
 from p2pmed.values import replace
 
@@ -37,13 +37,13 @@ def tried_on(
         case = replace(waiting.case, product=product, bill=replace(bill, lines=lines))
         verdict = judge(case, uses, family.cuts(each))
         uses.append(verdict.use)
-        told = told_lines(case, verdict.lines, family.cuts(each))
+        reported = reported_lines(case, verdict.lines, family.cuts(each))
         changed = Changed(
             claim=each.id,
             day=day_text(was.first_day),
             paid=was.insurer_pays,
             would_pay=verdict.use.total,
-            why=tuple(dict.fromkeys(why for line in told for why in line.why)),
+            why=tuple(dict.fromkeys(why for line in reported for why in line.why)),
         )
-        found.append((changed, any(Reason.UNKNOWN_WHO in line.reasons for line in told)))
+        found.append((changed, any(Reason.UNKNOWN_WHO in line.reasons for line in reported)))
     return found

@@ -42,7 +42,7 @@ READERS_MAX: Final = 24
 PLACES_MAX: Final = 64
 
 Sealed: TypeAlias = Annotated[bytes, msgspec.Meta(max_length=32 * 1024)]
-Told: TypeAlias = Annotated[
+ReaderKeys: TypeAlias = Annotated[
     tuple[WrappedKeys, ...], msgspec.Meta(min_length=1, max_length=READERS_MAX)
 ]
 
@@ -178,7 +178,7 @@ class SchemeClaim(Wire):
 
     family: Bytes16
     insurer: Bytes32
-    told: Told
+    told: ReaderKeys
     """The claim's key for the insurer, and the key of its ``Sums`` for the facility."""
     door: Annotated[bytes, msgspec.Meta(max_length=256)]
     """The same, locked under the member's key; random bytes if a line tells a secret."""
@@ -225,7 +225,7 @@ class SchemeShow(Wire):
     """``scheme.show``: further readers are given a claim's key."""
 
     claim: EntryId
-    told: Told
+    told: ReaderKeys
 
 
 # --- the rules --------------------------------------------------------------------------------

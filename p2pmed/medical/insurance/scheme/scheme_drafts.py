@@ -93,8 +93,8 @@ def claim(
     key, own = desk.entropy.token(KEY), [_box(desk, desk.key)]
     own += [] if closed else desk.readers_at(own_place(desk))
     readers = list(dict.fromkeys(own))[: READERS_MAX - 1]
-    told = [book.wrap(_box(desk, family.insurer), key + NOBODY, family.id)]
-    told += [book.wrap(box, sums_key(key), family.id) for box in readers]
+    reported = [book.wrap(_box(desk, family.insurer), key + NOBODY, family.id)]
+    reported += [book.wrap(box, sums_key(key), family.id) for box in readers]
     kept = [book.wrap(box, key + patient, family.id) for box in readers if patient != NOBODY]
     claimed = Claimed(
         product=case.product.id,
@@ -108,7 +108,7 @@ def claim(
     return SchemeClaim(
         family=family.id,
         insurer=family.insurer,
-        told=tuple(told),
+        told=tuple(reported),
         door=lock(door_key, Key(key), desk.entropy, SHORT_BYTES),
         claimed=lock(key, claimed, desk.entropy),
         taken=lock(family.key, Taken(verdict.use), desk.entropy),

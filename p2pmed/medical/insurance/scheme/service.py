@@ -143,8 +143,8 @@ class Scheme:
             if (each.insurer, each.code) != (insurer, terms.code):
                 continue
             if each.terms.version >= terms.version:
-                told = say("version {0} of {1} is published", each.terms.version, terms.code)
-                raise Invalid(told, hint="give the new product a higher version number")
+                reported = say("version {0} of {1} is published", each.terms.version, terms.code)
+                raise Invalid(reported, hint="give the new product a higher version number")
             if each.currency != terms.currency:
                 raise Conflict(
                     say("a product's currency cannot be changed from {0}", each.currency)

@@ -34,7 +34,13 @@ from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.medical.care.surgery import rules as surgery
 from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE, TeamRole
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose, lacking, signers_fault
-from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, Told, Written, assess, number_of
+from p2pmed.medical.care.surgery.theatre import (
+    SURGERY_BODIES,
+    OperationFindings,
+    Written,
+    assess,
+    number_of,
+)
 from p2pmed.medical.oversight.cases import rules as cases
 from p2pmed.medical.oversight.cases.file import (
     CASE_BYTES_MAX,
@@ -224,7 +230,7 @@ class CheckedCase(Redacted, kw_only=True):
     surgery: bytes
     lines: tuple[Line, ...]
     """Every entry, by hybrid clock."""
-    told: Told | None
+    told: OperationFindings | None
     """Of the operation; ``None`` if the case is about records only."""
     skipped: int
     """Entries of the operation's devices, in between, that are about something else."""
@@ -248,9 +254,11 @@ def check_case(
 
     Raises ``DecodeError`` or ``CredentialError`` with one sentence if any part does not hold.
     """
-    told_roots, content = unwrap(raw, limit=CASE_BYTES_MAX)
+    reported_roots, content = unwrap(raw, limit=CASE_BYTES_MAX)
     file = decode_case(content)
-    ground = Ground(file.manifest, network=network, told=told_roots, known=retired, verify=verify)
+    ground = Ground(
+        file.manifest, network=network, told=reported_roots, known=retired, verify=verify
+    )
     lines = _Desk(file, ground).lines()
     if file.case >= len(lines):
         raise CredentialError("the file names no opening of a case")
@@ -265,9 +273,9 @@ def check_case(
         replace(e, is_copy=not e.verdict and e.entry.envelope.ledger not in own) for e in lines
     ]
     judged = judge(lines, ground.network)
-    told = None
+    reported = None
     if case.body.surgery:
-        told = assess(
+        reported = assess(
             [
                 Written(
                     entry=line.entry, body=line.body, status=_status_by_file(line, ground.network)
@@ -285,7 +293,7 @@ def check_case(
         reviewers=case.body.reviewers,
         surgery=case.body.surgery,
         lines=tuple(judged),
-        told=told,
+        told=reported,
         skipped=skipped,
         retired=ground.roots.retired,
         limits=_limits(judged, ground, pinned=network is not None, has_all_logs=has_all_logs),
@@ -513,7 +521,7 @@ def _limits(
     lines: Sequence[Line], ground: Ground, *, pinned: bool, has_all_logs: bool
 ) -> tuple[str, ...]:
     """What is not proven, in sentences, the weightiest first."""
-    told = [
+    reported = [
         "that what was recorded is true: a signature says who wrote it, not that it happened",
         "that the named devices and people's keys were in their owners' hands",
         "what nobody recorded, or came after the numbers that the opening and the close state",
@@ -522,11 +530,15 @@ def _limits(
         ground.limit(),
     ]
     if any(line.status is VerdictStatus.ELSEWHERE for line in lines):
-        told.insert(0, "that the entries which another mesh decides count: ask for its case file")
+        reported.insert(
+            0, "that the entries which another mesh decides count: ask for its case file"
+        )
     if not has_all_logs:
-        told.insert(0, "what other devices wrote between their entries: ask for their case file")
+        reported.insert(
+            0, "what other devices wrote between their entries: ask for their case file"
+        )
     if not pinned:
-        told.insert(0, "that this is your network: compare its id with one you trust")
+        reported.insert(0, "that this is your network: compare its id with one you trust")
     if any(not line.verdict for line in lines):
-        told.append("when the entries without a block were written: their clocks alone say so")
-    return tuple(told)
+        reported.append("when the entries without a block were written: their clocks alone say so")
+    return tuple(reported)

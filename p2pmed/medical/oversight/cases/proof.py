@@ -150,9 +150,9 @@ def check_proof(
 
     Raises ``DecodeError`` or ``CredentialError`` with one sentence if any part does not hold.
     """
-    told, content = unwrap(raw, limit=PROOF_BYTES_MAX)
+    reported, content = unwrap(raw, limit=PROOF_BYTES_MAX)
     proof = decode_proof(content)
-    ground = Ground(proof.manifest, network=network, told=told, known=retired, verify=verify)
+    ground = Ground(proof.manifest, network=network, told=reported, known=retired, verify=verify)
     record = _stand(ground, proof.record)
     if isinstance(proof, CopyProof):
         record = _taken(ground, proof, record)
@@ -282,7 +282,7 @@ def _limits(
     proof: RecordProof, record: Standing, ground: Ground, *, pinned: bool
 ) -> tuple[str, ...]:
     """What is not proven, in sentences, the weightiest first."""
-    told = [
+    reported = [
         "that what was recorded is true: a signature says who wrote it, not that it happened",
         "that the named device was in its owner's hands",
         "that nothing later amended, retracted, revoked or contradicted it",
@@ -290,16 +290,16 @@ def _limits(
         ground.limit(),
     ]
     if not pinned:
-        told.insert(0, "that this is your network: compare its id with one you trust")
+        reported.insert(0, "that this is your network: compare its id with one you trust")
     if proof.anchored is None:
-        told.append("that a county has it: the proof holds no anchor")
+        reported.append("that a county has it: the proof holds no anchor")
     else:
-        told.append(
+        reported.append(
             "that the county applied it: an anchor names refusals only of what is spent once, "
             "such as a dispensing or a claim"
         )
     if proof.opened is None:
-        told.append("what it says in a sealed part, if it has one: that was not opened")
+        reported.append("what it says in a sealed part, if it has one: that was not opened")
     if record.entry.envelope.actor:
-        told.append("that the named person agreed: the device says so")
-    return tuple(told)
+        reported.append("that the named person agreed: the device says so")
+    return tuple(reported)

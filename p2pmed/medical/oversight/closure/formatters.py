@@ -23,8 +23,8 @@ def _lines(answer: Mapping[str, Any]) -> list[str]:
         "holds": say("prescriptions released to other pharmacies: {0}", counts["holds"]),
         "slots": say("free appointment times: {0}", counts["slots"]),
     }
-    told = [text for name, text in sentences.items() if counts[name]] or [say("nothing")]
-    lines = [join_sentences("", ("  ", each)) for each in told]
+    result = [text for name, text in sentences.items() if counts[name]] or [say("nothing")]
+    lines = [join_sentences("", ("  ", each)) for each in result]
     if answer["objecting"]:
         lines.append(
             say_check("CAREFUL: not handed over, since they object: {0}", answer["objecting"])

@@ -64,8 +64,8 @@ async def sort_patients(node: Records, leaving: Collection[bytes], to: bytes) ->
             found.elsewhere += not others
             continue
         scopes = {each.grant: each.categories for each in node.consent.readers(patient)}
-        told = [scopes.get(grant.id) for grant in others]
-        read = {each for scope in told for each in (usual if scope is None else scope)}
+        reported = [scopes.get(grant.id) for grant in others]
+        read = {each for scope in reported for each in (usual if scope is None else scope)}
         alone = {key.category for key in ring} - read - {Category.CONSENT}
         wanted = tuple(each for each in usual if each in alone and each not in ring.locks)
         ended = (each for each in every if each.row.revoked and each.row.grantee in theirs)

@@ -98,9 +98,9 @@ class Discrepancies:
     @act(ANYBODY, command="discrepancies", alone=True, words=formatters.listed)
     def unresolved(self) -> Unresolved:
         """List the pairs of conflicting entries (discrepancies) that people must resolve."""
-        return Unresolved(tuple(map(self._told, self._desk.discrepancies())))
+        return Unresolved(tuple(map(self._contradiction_of, self._desk.discrepancies())))
 
-    def _told(self, row: Mapping[str, Any]) -> Contradiction:
+    def _contradiction_of(self, row: Mapping[str, Any]) -> Contradiction:
         first, second = bytes.fromhex(row["first"]), bytes.fromhex(row["second"])
         # A call that ran again conflicts with its own first run, and ``second`` is no transaction.
         is_one_call = row["reason"] == "call_overturned" and self._desk.find(second) is None
@@ -122,7 +122,7 @@ class Discrepancies:
     @act(ANYBODY, command="decisions", alone=True, words=formatters.listed)
     def decided(self) -> Unresolved:
         """List conflicting entries that were decided; a later decision replaces an earlier one."""
-        return Unresolved(tuple(map(self._told, self._decisions())))
+        return Unresolved(tuple(map(self._contradiction_of, self._decisions())))
 
     def _decisions(self) -> Iterator[Mapping[str, Any]]:
         state = self._desk.state()

@@ -91,7 +91,7 @@ class ClinicComputers(NotedAnswer, kw_only=True):
 
 def clinic_lines(answer: Mapping[str, Any]) -> list[str]:
     """Say which computers are the clinic, and what remains to be done."""
-    names = join_sentences("; ", sorted(_told_apart(answer["devices"])))
+    names = join_sentences("; ", sorted(_distinguished(answer["devices"])))
     lines = [say("The computers of {0}: {1}", answer["place"], names)]
     if answer.get("is_last"):
         lines.append(
@@ -141,12 +141,14 @@ def _change_line(change: Mapping[str, Any]) -> str:
     what = join_sentences(
         ", ", filter(None, (change["what"], change.get("name") or patient, entry))
     )
-    told = change["change"][:8], change["by"]["name"], what
+    reported = change["change"][:8], change["by"]["name"], what
     if change["has_taken_effect"]:
-        return say("{0}: a change by {1}, which has left the clinic, cannot be undone: {2}", *told)
+        return say(
+            "{0}: a change by {1}, which has left the clinic, cannot be undone: {2}", *reported
+        )
     return say(
         "{0}: a change by {1}, which has left the clinic, needs an administrator's decision: {2}",
-        *told,
+        *reported,
     )
 
 
@@ -177,7 +179,9 @@ def _limits(answer: Mapping[str, Any]) -> Iterator[str]:
         # A newcomer's stricter policy guards its own patients: it cannot close the shared key.
         yield say("But each computer can read everything that the clinic as a whole may read.")
     if left := answer.get("left"):
-        yield say("Removed from this clinic: {0}", join_sentences("; ", sorted(_told_apart(left))))
+        yield say(
+            "Removed from this clinic: {0}", join_sentences("; ", sorted(_distinguished(left)))
+        )
     if answer.get("is_put_out"):
         yield say("This computer was removed from its clinic, and gets no new records from it.")
     if count := answer.get("patients_with_old_keys"):
@@ -195,11 +199,11 @@ def _limits(answer: Mapping[str, Any]) -> Iterator[str]:
         yield say(
             "These computers have removed each other from the clinic, and now work separately: "
             "{0}. Ask the county to revoke one of them.",
-            join_sentences("; ", _told_apart(rivals)),
+            join_sentences("; ", _distinguished(rivals)),
         )
 
 
-def _told_apart(devices: Sequence[Mapping[str, Any]]) -> list[str]:
+def _distinguished(devices: Sequence[Mapping[str, Any]]) -> list[str]:
     """The devices' names; with their numbers if some are equal, as those from one kit are."""
     names = [each["name"] for each in devices]
     if len({*names}) == len(names):

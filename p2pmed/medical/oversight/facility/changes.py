@@ -134,8 +134,8 @@ async def _with_entry(node: FacilitiesContext, change: WaitingChange) -> Waiting
     if prescription := getattr(body, "prescription", b""):
         patient, medicine = await node.hooks.patient_and_medicine(prescription)
         return replace(change, patient=patient, entry=medicine)
-    if told := _reader_in(node, change, body) or _goods_in(node, body):
-        return replace(change, entry=told)
+    if reported := _reader_in(node, change, body) or _goods_in(node, body):
+        return replace(change, entry=reported)
     if receipt := getattr(body, "receipt", b""):
         return replace(change, entry=node.hooks.number_and_amount(receipt))
     entry, becomes = await _entry_of(node, change, body)
@@ -182,12 +182,12 @@ async def _versions(node: FacilitiesContext, patient: bytes, names: Sequence[byt
     items = await node.timelines.of(patient, only={*names})
     if any(each.is_restricted and each.kind != "Patient" for each in items):
         return [say("a confidential entry: see the record")]  # it stays off lists
-    told = await describe_items(node, items, today(node).isoformat())
-    if told.keys() != {*names}:
+    reported = await describe_items(node, items, today(node).isoformat())
+    if reported.keys() != {*names}:
         return []
-    shown = [told[each][0] for each in names]
+    shown = [reported[each][0] for each in names]
     if names[1:] and items[0].kind == "Patient":
-        after, *before = with_changes([told[names[1]], told[names[0]]])
+        after, *before = with_changes([reported[names[1]], reported[names[0]]])
         shown = [(before or shown)[0], after]
     return [each.shown() for each in shown]
 

@@ -316,7 +316,7 @@ class Facilities:
                 if node.consent.restricted_keys.may_be_unshared():
                     await node.consent.restricted_keys.share(is_asked=False)
             await WrapSharing(node).run()
-            await node.medicines.loose.tell_new_readers()
+            await node.medicines.loose.notify_new_readers()
             if not await share_ledger(node):
                 self._upkeep.stir()
                 self._retry_soon()

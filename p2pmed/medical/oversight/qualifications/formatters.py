@@ -61,5 +61,5 @@ def _elsewhere(answer: Mapping[str, Any]) -> Iterator[str]:
         if row["until"] is None:
             yield say("{0}: a qualification was REVOKED in {1} ({2})", who, row["place"], why)
         else:
-            told = who, row["place"], row["until"][:10], why
-            yield say("{0}: a qualification is SUSPENDED in {1} until {2} ({3})", *told)
+            result = who, row["place"], row["until"][:10], why
+            yield say("{0}: a qualification is SUSPENDED in {1} until {2} ({3})", *result)

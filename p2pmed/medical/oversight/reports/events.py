@@ -241,10 +241,10 @@ class History:
         """With the codes of their reasons and diagnoses."""
         for visit in (each for each in self.of("visit") if each.here and period.has(each.day)):
             said = (each for each in self.beside(visit) if each.what in ("reason", "fever"))
-            told = [*self.diagnoses(visit), *said]
-            codes = tuple(code for each in (visit, *told) for code in each.codes)
-            marks = (self.attendance(visit), *_process(visit, told))
-            coded = {code for e in (visit, *told) if not e.is_proposed for code in e.codes}
+            reported = [*self.diagnoses(visit), *said]
+            codes = tuple(code for each in (visit, *reported) for code in each.codes)
+            marks = (self.attendance(visit), *_process(visit, reported))
+            coded = {code for e in (visit, *reported) if not e.is_proposed for code in e.codes}
             yield Event(
                 count="visits",
                 day=visit.day,
@@ -318,8 +318,10 @@ class History:
             elif marks and not self._is_confirmed(fact, period, days):
                 marks.append("suspected")
             if marks:
-                told = tuple(marks)
-                yield Event(count="cases", day=fact.day, fact=fact, marks=told, codes=fact.codes)
+                reported = tuple(marks)
+                yield Event(
+                    count="cases", day=fact.day, fact=fact, marks=reported, codes=fact.codes
+                )
 
     def _is_confirmed(self, suspected: Fact, period: Period, days: int) -> bool:
         """Whether this episode is confirmed here before the period ends."""
@@ -347,9 +349,9 @@ class History:
         code = self.catalogue.concept(self.catalogue.rows.get(fact.row), illness_of(fact))
         code["coding"] = [*code.get("coding", ()), *({"code": each} for each in fact.codes)]
         shared = {"resourceType": "Condition", "code": code}
-        told = [(each.record, shared | msgspec.json.decode(each.dates)) for each in earlier]
+        reported = [(each.record, shared | msgspec.json.decode(each.dates)) for each in earlier]
         return not problems_of(
-            told, date.fromordinal(fact.day), closed=False, catalogue=self.catalogue
+            reported, date.fromordinal(fact.day), closed=False, catalogue=self.catalogue
         ).items
 
     def _pregnancy(self, day: int, without: Container[bytes] = ()) -> Pregnancy:
@@ -488,9 +490,9 @@ def _without_needless_proposals(facts: list[Fact]) -> list[Fact]:
     return [replace(each, what="repeated") if each in needless else each for each in facts]
 
 
-def _process(visit: Fact, told: Sequence[Fact]) -> Iterator[str]:
+def _process(visit: Fact, reported: Sequence[Fact]) -> Iterator[str]:
     """How complete a visit's record is, and how long the patient waited for it."""
-    if any(each.what == "illness" for each in told):
+    if any(each.what == "illness" for each in reported):
         yield "diagnosed"
     if is_late(
         visit.at or (visit.day - EPOCH.toordinal()) * DAY_MS, visit.saved_ms or visit.written_ms

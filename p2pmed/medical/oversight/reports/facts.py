@@ -334,9 +334,9 @@ def _medicine(
     waits = text and not (substances or first_term(dosage_text(dosage), "formula"))
     if is_given := record.type in _GIVEN and status == "completed":
         codes = (*codes_in(concept), *substances)
-        told = {"what": "given", "codes": codes, "text": text, "mark": "waits" if waits else ""}
+        reported = {"what": "given", "codes": codes, "text": text, "mark": "waits" if waits else ""}
         name = "".join(codes_of(concept, LIST)[:1]) or (given_in(members) or [""])[0]
-        yield told | {"not_deducted": None if is_deducted(members) else name}
+        yield reported | {"not_deducted": None if is_deducted(members) else name}
     if waits and (status == "active" or (is_given and names_own_patient(members))):
         yield {"what": "uncoded", "mark": "medicine", "text": medicine_name(text), "here": False}
 

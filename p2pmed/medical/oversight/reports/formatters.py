@@ -10,7 +10,7 @@ from p2pmed.medical.earlier.stored_english import read_stored_sentence
 from p2pmed.medical.oversight.reports.tally import MEASURES
 from p2pmed.sentences import join_sentences, say, say_as, say_check, say_instead
 
-Told: TypeAlias = Mapping[str, Any]
+ResultJson: TypeAlias = Mapping[str, Any]
 MEASURES_HEAD: Final = (
     *(say("At the start"), say("Received"), say("Used"), say("Discarded")),
     *(
@@ -24,7 +24,7 @@ MEASURES_HEAD: Final = (
 )
 
 
-def lacks(gaps: Told) -> list[str]:
+def lacks(gaps: ResultJson) -> list[str]:
     """What was not counted."""
     sentences = {
         "unread": say_check(
@@ -60,7 +60,7 @@ def lacks(gaps: Told) -> list[str]:
     return [sentence for name, sentence in sentences.items() if gaps.get(name)]
 
 
-def uncounted(answer: Told) -> list[str]:
+def uncounted(answer: ResultJson) -> list[str]:
     """A line for each entry."""
     rows = (
         (e["patient"][:8], e["day"], e["name"], e["text"], say(e["why"])) for e in answer["cases"]
@@ -68,7 +68,7 @@ def uncounted(answer: Told) -> list[str]:
     return [join_sentences("  ", each) for each in rows] or [say("nothing waits")]
 
 
-def to_be_coded(answer: Told) -> list[str]:
+def to_be_coded(answer: ResultJson) -> list[str]:
     """A line for each wording, with what it may count as."""
     rows = [
         (
@@ -84,16 +84,16 @@ def to_be_coded(answer: Told) -> list[str]:
     return [*columns(rows, empty=say("Nothing needs a diagnosis code.")), *more]
 
 
-def _option(option: Told) -> str:
+def _option(option: ResultJson) -> str:
     return say_instead(option["pick"], option["label"])
 
 
-def coded(answer: Told) -> list[str]:
+def coded(answer: ResultJson) -> list[str]:
     """How many entries count now."""
     return [say("entries coded: {0}", answer["entries"]), *verdict_lines(answer)]
 
 
-def cautions(answer: Told) -> list[str]:
+def cautions(answer: ResultJson) -> list[str]:
     """What to know before a report is believed or signed."""
     lines = lacks(answer["not_counted"]) + _unheard(answer) + gap_lines(answer.get("gaps", ()))
     for each in answer.get("not_deducted", ()):
@@ -123,14 +123,14 @@ def cautions(answer: Told) -> list[str]:
     return lines
 
 
-def _unheard(answer: Told) -> list[str]:
+def _unheard(answer: ResultJson) -> list[str]:
     return [
         say_check("CAREFUL: entries of {0} may be missing. Connect it before you sign.", name)
         for name in answer.get("absent", ())
     ]
 
 
-def absent(answer: Told) -> list[str]:
+def absent(answer: ResultJson) -> list[str]:
     """The places that are in no total, and what the others did not count."""
     lines = []
     for each in answer["places"]:
@@ -172,7 +172,7 @@ def _measure(name: str) -> str:
     return say_instead(name, MEASURES_HEAD[MEASURES.index(name)])
 
 
-def _goods(row: Told) -> str:
+def _goods(row: ResultJson) -> str:
     """A medicine with its unit, which a report holds as one text."""
     return read_stored_sentence(str(row["name"]), "stock")
 
@@ -181,7 +181,7 @@ def _n(value: int | None) -> str:
     return "?" if value is None else str(value)
 
 
-def _numbers(answer: Told) -> list[str]:
+def _numbers(answer: ResultJson) -> list[str]:
     rows = [
         (
             row["label"],
@@ -202,14 +202,14 @@ def _numbers(answer: Told) -> list[str]:
     return [title, *columns(rows, empty=""), *(columns(stock, empty="") if stock else ())]
 
 
-def report(answer: Told) -> list[str]:
+def report(answer: ResultJson) -> list[str]:
     """The numbers, then who signed and what to know."""
     by = answer["signed"]
     signed = [say("revision {0}, signed by {1}", by["revision"], by["by"])] if by else []
     return [*_numbers(answer), *signed, *cautions(answer)]
 
 
-def totals(answer: Told) -> list[str]:
+def totals(answer: ResultJson) -> list[str]:
     """The numbers, and who is missing."""
     return [*_numbers(answer), *absent(answer)]
 
@@ -219,7 +219,7 @@ def as_reason(text: str) -> str:
     return say("Reason for the visit: {0}", text) if text else ""
 
 
-def register(answer: Told) -> list[str]:
+def register(answer: ResultJson) -> list[str]:
     """A line for each visit."""
     names = "day", "name", "sex", "attendance", "tests", "diagnoses", "treatment"
     lines = (
@@ -233,7 +233,7 @@ def register(answer: Told) -> list[str]:
     return [*columns(rows, empty=say("No visits.")), *lacks(answer["not_counted"])]
 
 
-def signed(answer: Told) -> list[str]:
+def signed(answer: ResultJson) -> list[str]:
     """Which revision, and what it lacks."""
     title = say("{0}: revision {1}", answer["period"], answer["revision"])
     alone = say("no county is known here: print the report, or save it as a file")
@@ -242,12 +242,12 @@ def signed(answer: Told) -> list[str]:
     return [*lines, *lacks(answer["not_counted"]), *verdict_lines(answer)]
 
 
-def saved(answer: Told) -> list[str]:
+def saved(answer: ResultJson) -> list[str]:
     """The files, and what is not in them."""
     return [*answer["files"], *answer["notes"]]
 
 
-def delivered(answer: Told) -> list[str]:
+def delivered(answer: ResultJson) -> list[str]:
     """Place by place."""
     return [
         line

@@ -182,15 +182,15 @@ def _chart(course: Sequence[tuple[str, int | None, int]]) -> list[dict[str, Any]
 def add_coding(site: Site) -> None:
     """The list, and its forms."""
 
-    async def shown(request: web.Request, told: ButtonResult | None = None) -> web.StreamResponse:
+    async def shown(request: web.Request, result: ButtonResult | None = None) -> web.StreamResponse:
         skip, language = request.query.get("skip", "")[:9], site.language(request)
         first = int(skip) if skip.isdecimal() else 0
         found = await site.node.reports.uncoded(skip=first, language=language)
         return site.show(
             request,
             "to-be-coded.html",
-            400 if told and told.fault else 200,
-            told=told or ButtonResult(),
+            400 if result and result.fault else 200,
+            told=result or ButtonResult(),
             found=found,
             lines=[
                 (

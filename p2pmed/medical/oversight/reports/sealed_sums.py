@@ -71,10 +71,10 @@ class Sums(Wire, kw_only=True):
     @property
     def proposed(self) -> dict[str, int]:
         """By row, how many count by a proposal."""
-        told = (
+        reported = (
             (name.partition(PROPOSED), count) for name, count in self.names if count.isdecimal()
         )
-        return {row: int(count) for (before, is_so, row), count in told if is_so and not before}
+        return {row: int(count) for (before, is_so, row), count in reported if is_so and not before}
 
 
 class LongSums(Sums, kw_only=True):

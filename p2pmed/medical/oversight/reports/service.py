@@ -680,8 +680,8 @@ def _must_be_ready(report: Report, seen: str) -> None:
 
 
 def _cells_of(sums: Sums) -> dict[str, int | None]:
-    told = {each.name: each.value if each.is_known else None for each in sums.cells}
-    return tally.zeros(sums.definition) | told
+    reported = {each.name: each.value if each.is_known else None for each in sums.cells}
+    return tally.zeros(sums.definition) | reported
 
 
 def _signature(row: rules.SignedRow, sums: Sums | None) -> Signature:

@@ -37,17 +37,19 @@ _REGISTER_HEAD: Final = (
 
 def table_of(answer: Report | Register | Totals) -> Cells:
     """A head, its lines, and below them what was not counted."""
-    told = plain(answer)
+    reported = plain(answer)
     if isinstance(answer, Register):
-        lines = [[_cell(line[name]) for name in _REGISTER] for line in told["lines"]]
-        return [_REGISTER, *lines, *([note] for note in formatters.lacks(told["not_counted"]))]
+        lines = [[_cell(line[name]) for name in _REGISTER] for line in reported["lines"]]
+        return [_REGISTER, *lines, *([note] for note in formatters.lacks(reported["not_counted"]))]
     places = [e for e in answer.places if e.cells] if isinstance(answer, Totals) else []
     head = ["period", "cell", "label", "total", *(each.place for each in places)]
     lines = [
         [answer.period, cell, label, value, *((each.cells or {}).get(cell) for each in places)]
         for cell, label, value in _cells(answer)
     ]
-    notes = formatters.absent(told) if isinstance(answer, Totals) else formatters.cautions(told)
+    notes = (
+        formatters.absent(reported) if isinstance(answer, Totals) else formatters.cautions(reported)
+    )
     lines += [
         [answer.period, f"{row.row}:proposed", row.label, row.proposed]
         for row in answer.rows

@@ -9,11 +9,11 @@ from p2pmed.functions.columns import columns, day, device_text, local_iso_time
 from p2pmed.medical.patient.audit.formatters import PURPOSES
 from p2pmed.sentences import say, say_check, say_code
 
-Told: TypeAlias = Mapping[str, Any]
+ResultJson: TypeAlias = Mapping[str, Any]
 Section: TypeAlias = tuple[str, list[tuple[str, ...]]]
 
 
-def sections(answer: Told) -> Iterator[Section]:
+def sections(answer: ResultJson) -> Iterator[Section]:
     """Each heading with its rows, the most urgent first."""
     yield (
         say("Emergencies not reviewed"),
@@ -67,7 +67,7 @@ def sections(answer: Told) -> Iterator[Section]:
     )
 
 
-def _counts(reader: Told) -> str:
+def _counts(reader: ResultJson) -> str:
     readings, records = reader["readings"], reader["records"]
     if not reader["unnamed"]:
         return say("times read: {0}; records: {1}", readings, records)
@@ -76,7 +76,7 @@ def _counts(reader: Told) -> str:
     return say("times read: {0}; records: {1}", readings, say("not known"))
 
 
-def _standing(seal: Told) -> Iterator[str]:
+def _standing(seal: ResultJson) -> Iterator[str]:
     differs, lacking, late = (
         ", ".join(map(device_text, seal[e])) for e in ("differs", "lacking", "late")
     )
@@ -90,7 +90,7 @@ def _standing(seal: Told) -> Iterator[str]:
         yield say("{0} entries agree with the seal", seal["entries"])
 
 
-def audited(answer: Told) -> list[str]:
+def audited(answer: ResultJson) -> list[str]:
     """All sections."""
     lines = [f"{answer['first']} - {answer['last']}"]
     for heading, rows in sections(answer):

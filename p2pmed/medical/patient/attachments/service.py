@@ -204,7 +204,7 @@ class Attachments:
         found = Attached(link=link, type=type, title=title, sha1=writer.sha1.digest(), made=made)
         size = link.layout.size
         for file in files:
-            self._node.desk.tell_files(events.Added(file, size))
+            self._node.desk.announce_files(events.Added(file, size))
         usual = self._node.desk.settings.attachments.copies
         wanted = (copies or usual) if parts is WHOLE else 1
         added = [AttachmentAdd(file=file, size=size, copies=wanted) for file in files]
@@ -355,7 +355,7 @@ class Attachments:
             await self._make_room(layout.size)
             place, label = layout.files.index(file), self._node.desk.entropy.token(32)
             await in_thread(remake, self._shelf, layout, place, label)
-            self._node.desk.tell_files(events.Added(file, layout.size))
+            self._node.desk.announce_files(events.Added(file, layout.size))
         return len(lost)
 
     # --- reading ----------------------------------------------------------------------------
@@ -525,14 +525,14 @@ class Attachments:
             if file in held
             and not await in_thread(self._shelf.check, file, size, 0, chunk_count(size))
         ]
-        self._node.desk.tell_files(events.Moved(tuple(rotten)))
+        self._node.desk.announce_files(events.Moved(tuple(rotten)))
         return bool(rotten)
 
     def prefer(self, link: Link, index: int) -> None:
         """Download an attachment from chunk ``index`` onwards first, for a waiting reader."""
         row = link.layout.place(index)[1]
         for file in link.layout.files:
-            self._node.desk.tell_files(events.Prefer(file, row))
+            self._node.desk.announce_files(events.Prefer(file, row))
 
     def here(self, link: Link) -> tuple[int, int]:
         """How many chunks of a file are on this disk, and how many it has in all."""

@@ -125,11 +125,11 @@ def stored_pixels(found: Any) -> tuple[Any, Callable[[int], int]]:
         return picture, lambda number: ((number & (2**bits - 1)) ^ half) - half
     frame = get_frame(found.PixelData, 0, number_of_frames=int(found.get("NumberOfFrames") or 1))
     picture = Image.open(io.BytesIO(frame), formats=[PACKED[syntax]])
-    told = get_j2k_parameters(frame) or {"precision": 8, "is_signed": False}
-    if told["is_signed"] != signed or picture.mode not in ("L", "I;16"):
+    reported = get_j2k_parameters(frame) or {"precision": 8, "is_signed": False}
+    if reported["is_signed"] != signed or picture.mode not in ("L", "I;16"):
         raise ValueError  # file and picture disagree
     # Pillow fills its 8 or 16 bits from the left, and begins signed values at 0.
-    precision = int(told["precision"])
+    precision = int(reported["precision"])
     spare, half = (8 if picture.mode == "L" else 16) - precision, signed << (precision - 1)
     return picture, lambda number: (number >> spare) - half
 

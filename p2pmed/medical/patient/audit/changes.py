@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 async def rights_changed(node: Records, patient: bytes) -> tuple[RightChanged, ...]:
     """The oldest first; without the cards, and the grants of the registration itself."""
-    names, told, readers = (
+    names, reported, readers = (
         node.sessions._device_staff.names(),
         node.reader.names.told,
         _Readers(node, patient),
@@ -44,7 +44,7 @@ async def rights_changed(node: Records, patient: bytes) -> tuple[RightChanged, .
             place=reader[1],
             device=node.desk.describe(entry.author).name,
             person=entry.envelope.actor,
-            name=names.get(entry.envelope.actor) or told(entry.author, entry.envelope.actor),
+            name=names.get(entry.envelope.actor) or reported(entry.author, entry.envelope.actor),
             by_card=_is_hers(node, entry, what, name),
         )
         for entry, what, name, reader in sorted(found, key=lambda each: each[0].envelope.hlc)

@@ -99,8 +99,8 @@ def _reader(reading: Mapping[str, Any]) -> str:
 
 def _visit(readings: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
     first, most = readings[0], max(each["records"] for each in readings)
-    told = [each["categories"] for each in readings if each["categories"] is not None]
-    categories = sorted({name for names in told for name in names})
+    result = [each["categories"] for each in readings if each["categories"] is not None]
+    categories = sorted({name for names in result for name in names})
     times = sorted({local_iso_time(each["time"]) for each in readings})
     return (
         f"{times[0]}–{times[-1].rpartition(' ')[2]}" if len(times) > 1 else times[0],

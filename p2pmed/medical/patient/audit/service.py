@@ -36,7 +36,7 @@ from p2pmed.medical.record.reads import (
     AuditRead,
     open_details,
 )
-from p2pmed.medical.record.searches import SEARCHES, AuditSearch, are_told, day_key, how_many
+from p2pmed.medical.record.searches import SEARCHES, AuditSearch, are_reported, day_key, how_many
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as
 from p2pmed.values import Moment, Redacted, replace
@@ -132,7 +132,7 @@ class Audit:
         token = BY_PROGRAM.get(self._node.desk.disk, event.entry)
         is_shown = event.purpose != Purpose.UPKEEP.value  # upkeep gives a program nothing
         program, maker, *lent = json.loads(token) if token and is_shown else ("", "")
-        carrier, told = self.carrier(event), self._node.reader.names.told
+        carrier, reported = self.carrier(event), self._node.reader.names.told
         return ReadRow(
             is_phone_list=carrier is not None,
             program=program,
@@ -142,7 +142,7 @@ class Audit:
             patient=event.patient,
             device=self._node.desk.describe(event.author).name,
             person=event.actor,
-            name=names.get(event.actor) or carrier or told(event.author, event.actor),
+            name=names.get(event.actor) or carrier or reported(event.author, event.actor),
             purpose=event.purpose,
             grants=event.grants,
             records=event.count,
@@ -214,11 +214,13 @@ class Audit:
     ) -> Iterator[ReadEvent]:
         """Those of one day's ``searches`` that have a tag of the patient's ``keys`` of that day."""
         bodies = [body for _, body in searches]
-        by_search = zip(*(are_told(bodies, key) for _, key in keys), strict=True)
+        by_search = zip(*(are_reported(bodies, key) for _, key in keys), strict=True)
         for (entry, body), has_tags in zip(searches, by_search, strict=True):
-            if told := [*compress(keys, has_tags)]:
-                found = tuple((each, b"") for each in sorted({category for category, _ in told}))
-                count = sum(how_many(body, key) for _, key in told)
+            if reported := [*compress(keys, has_tags)]:
+                found = tuple(
+                    (each, b"") for each in sorted({category for category, _ in reported})
+                )
+                count = sum(how_many(body, key) for _, key in reported)
                 by = self._node.reader.notes.grants_in(body, patient, [key for _, key in keys])
                 event = self._search(entry, body, patient, found)
                 yield replace(event, count=count, grants=tuple(by))

@@ -22,22 +22,22 @@ def listed(row: Mapping[str, Any]) -> TableLine:
 
 def scanned(answer: Mapping[str, Any]) -> list[str]:
     """Whether a card may be used, and what it says, field by field."""
-    told = {**answer, "issuer": device_text(answer["issuer"])}
+    result = {**answer, "issuer": device_text(answer["issuer"])}
     if answer["kind"] == "emergency":
-        told["day"] = told.pop("date")
-        told["patient"] = say(
+        result["day"] = result.pop("date")
+        result["patient"] = say(
             "the owner's name is printed on the card but is not in its code: check the name "
             "yourself"
         )
-        return field_lines(told)
-    printed = {name: told[name] for name in ("kind", "patient", "card", "number")}
-    if told.pop("erased", False):
+        return field_lines(result)
+    printed = {name: result[name] for name in ("kind", "patient", "card", "number")}
+    if result.pop("erased", False):
         head = say_stop("This patient's record was erased: the card opens nothing")
         return [head, *field_lines(printed)]
-    if told.pop("records_awaited", False) and not answer["revoked"]:
+    if result.pop("records_awaited", False) and not answer["revoked"]:
         why = say("this laptop replaces a lost one, whose records have not arrived yet")
         return [say_check("This card COULD NOT BE CHECKED: {0}", why), *field_lines(printed)]
-    return [_judged(answer, is_unchecked=told.pop("elsewhere", False)), *field_lines(told)]
+    return [_judged(answer, is_unchecked=result.pop("elsewhere", False)), *field_lines(result)]
 
 
 def _judged(answer: Mapping[str, Any], *, is_unchecked: bool) -> str:

@@ -46,9 +46,9 @@ def allergy_in(item: ChartItem, catalogue: Catalogue) -> Allergy:
     if item.ground is BarReason.REACTION:
         return _reaction(item)
     found = _allergy(item.name, item.resource, catalogue)
-    told = concept_sentence(item.resource.get("code"), "")
-    if item.ground is BarReason.FINDING and isinstance(told, Sentence):
-        return replace(found, told=told)
+    reported = concept_sentence(item.resource.get("code"), "")
+    if item.ground is BarReason.FINDING and isinstance(reported, Sentence):
+        return replace(found, told=reported)
     # Loose words may be about dust or food: they count only for what they name.
     return replace(found, to_medicine=False) if item.ground is BarReason.WORDS else found
 

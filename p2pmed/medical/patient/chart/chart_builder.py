@@ -25,8 +25,8 @@ from p2pmed.medical.patient.chart.illnesses import (
     NamedIllness,
     free_words_in,
     illnesses_of,
+    mentions_allergy,
     skin_tests_on,
-    tells_allergy,
 )
 from p2pmed.medical.patient.chart.measurements import SAME, latest_of
 from p2pmed.medical.patient.chart.medicines import MEDICINES, ends_treatment, given_on, medicines_of
@@ -194,8 +194,8 @@ def chart_of(
     if died:
         pregnancy = Pregnancy(state=FactState.NONE)
     is_unknown = pregnancy.state is FactState.UNKNOWN
-    told = (*own, *_refuted(every))
-    problems = problems_of(told, last, closed=closed, pregnant=pregnant, catalogue=catalogue)
+    reported = (*own, *_refuted(every))
+    problems = problems_of(reported, last, closed=closed, pregnant=pregnant, catalogue=catalogue)
     illnesses = illnesses_of(problems, _visits(own), observations, today, catalogue)
     barred = must_not_have(own, illnesses, catalogue, closed=closed, partial=partial)
     stops, codes = (each for each in every if ends_treatment(each[1])), codes or StoredCodes()
@@ -241,7 +241,7 @@ def bearing_on_bars(members: Mapping[str, Any]) -> FactState:
         return FactState.NONE
     is_diagnosis = members.get("resourceType") == "Condition"
     if barred_by(members) or (
-        is_diagnosis and tells_allergy(diagnosis_in(shipped_catalogue(), members))
+        is_diagnosis and mentions_allergy(diagnosis_in(shipped_catalogue(), members))
     ):
         return FactState.KNOWN
     is_worded = is_diagnosis or members.get("resourceType") == "Encounter"
@@ -301,7 +301,10 @@ def _doubted(
     today: date,
 ) -> tuple[Pregnancy, Weight]:
     """In a partial record, where only what was said today cannot be outdated."""
-    told = [each for each in records if not each[0] or occurred_day(each[1]) == str(today)]
-    if pregnancy.state is FactState.NONE and pregnancy_of(told, *about).state is not FactState.NONE:
+    reported = [each for each in records if not each[0] or occurred_day(each[1]) == str(today)]
+    if (
+        pregnancy.state is FactState.NONE
+        and pregnancy_of(reported, *about).state is not FactState.NONE
+    ):
         pregnancy = replace(pregnancy, state=FactState.UNKNOWN)
     return pregnancy, replace(weight, again=weight.again or weight.day != str(today))

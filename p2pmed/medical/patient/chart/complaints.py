@@ -43,7 +43,7 @@ def _name(meant: Diagnosis) -> str:
     return meant.row.id if meant.row else meant.words.casefold()
 
 
-def telling_reasons(catalogue: Catalogue, members: Members, known: set[str]) -> list[Members]:
+def revealing_reasons(catalogue: Catalogue, members: Members, known: set[str]) -> list[Members]:
     """The reasons of an Encounter or an Appointment that inherit their visit's restriction.
 
     An illness that is ``known`` openly does not, nor does an allergy or a pregnancy.

@@ -36,8 +36,8 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
         week = say("week {0}", answer["weeks"]) if answer["weeks"] is not None else ""
         ask = say("ask how the pregnancy ended") if answer["ask_outcome"] else ""
         due = say("due on {0}", answer["due"]) if answer.get("due") else ""
-        told = join_sentences(", ", filter(None, (_state(answer["pregnancy"]), week, due, ask)))
-        lines.append(say("pregnancy: {0}", told))
+        result = join_sentences(", ", filter(None, (_state(answer["pregnancy"]), week, due, ask)))
+        lines.append(say("pregnancy: {0}", result))
         if answer.get("overdue"):
             lines.append(say("The birth is overdue: 41 weeks or more."))
     weight = _state(answer["weight"])
@@ -89,9 +89,9 @@ def matches(answer: Mapping[str, Any]) -> list[str]:
 def latest(answer: Mapping[str, Any]) -> list[str]:
     """What was searched for, and the value with its day."""
     doubt = _state(answer) if answer["state"] != "known" else ""
-    told = join_sentences(", ", filter(None, (answer["text"], answer["day"], doubt)))
+    result = join_sentences(", ", filter(None, (answer["text"], answer["day"], doubt)))
     closed = [say("Some records are hidden here: ask the patient.")] * answer["closed"]
-    return [_meant(answer["counts_as"]), told, *closed]
+    return [_meant(answer["counts_as"]), result, *closed]
 
 
 def _meant(names: str) -> str:
@@ -129,12 +129,12 @@ def _awaited(as_of: Mapping[str, Any]) -> list[str]:
 
 
 def _age(count: int, unit: str) -> str:
-    told: dict[str, str] = {
+    result: dict[str, str] = {
         "about": say("about {0} years", count),
         "years": say("{0} years", count),
         "months": say("{0} months", count),
     }
-    return told.get(unit) or say("{0} days", count)
+    return result.get(unit) or say("{0} days", count)
 
 
 def _lines(listed: Mapping[str, Any], is_partial: bool = False) -> list[str]:
@@ -155,11 +155,11 @@ def _lines(listed: Mapping[str, Any], is_partial: bool = False) -> list[str]:
 
 
 def _state(fact: Mapping[str, Any]) -> str:
-    told: dict[str, str] = {
+    result: dict[str, str] = {
         "known": say("yes"),
         "maybe": say("perhaps"),
         "conflict": say("records contradict each other"),
         "none": say("none known"),
         "closed": say("hidden from this computer"),
     }
-    return told.get(fact["state"]) or say("not known")
+    return result.get(fact["state"]) or say("not known")

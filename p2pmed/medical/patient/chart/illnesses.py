@@ -87,7 +87,7 @@ def is_grave_reaction(diagnosis: Diagnosis) -> bool:
     return _GRAVE_REACTION.search(" ".join((diagnosis.words, *diagnosis.codes))) is not None
 
 
-def tells_allergy(diagnosis: Diagnosis) -> bool:
+def mentions_allergy(diagnosis: Diagnosis) -> bool:
     """Whether a diagnosis is an allergy, by its code or by its words."""
     is_coded_so = bool(diagnosis.codes) and is_grave_reaction(diagnosis)
     return is_drug_allergy(diagnosis) or is_coded_so or bool(allergies_named(diagnosis.words))
@@ -121,7 +121,7 @@ def illnesses_of(
         days = (each.row and each.row.days) or (RECENT_DAYS if lasts else REASON_DAYS)
         day = occurred_day(members)
         is_judged = each.codes and each.codes in judged and judged[each.codes] >= day
-        if not is_judged and (day >= since(days) or tells_allergy(each)):
+        if not is_judged and (day >= since(days) or mentions_allergy(each)):
             found.append(NamedIllness(record, members, each))
     return tuple(found)
 

@@ -27,7 +27,7 @@ from p2pmed.medical.patient.chart.order_ends import (
     first_day_of,
     guessed_end,
     may_have_expired,
-    told_end,
+    reported_end,
     valid_until,
 )
 from p2pmed.medical.patient.chart.sources import (
@@ -329,10 +329,10 @@ def orders_of(members: Mapping[str, Any]) -> list[str]:
     """The order that a medicine is, or was handed out by: its numbers."""
     kind = members.get("resourceType")
     if kind == ORDERED:
-        told = [
+        reported = [
             text_or_empty(each.get("value")) for each in json_objects(members.get("identifier"))
         ]
-        return list(filter(None, (text_or_empty(members.get("id")), *told)))
+        return list(filter(None, (text_or_empty(members.get("id")), *reported)))
     if kind != HANDED_OUT:
         return []
     return _numbers_in(json_objects(members.get("authorizingPrescription")))
@@ -341,9 +341,11 @@ def orders_of(members: Mapping[str, Any]) -> list[str]:
 def _numbers_in(by: Sequence[Mapping[str, Any]]) -> list[str]:
     """The ids and identifiers that FHIR references name."""
     named = [each["identifier"] for each in by if isinstance(each.get("identifier"), dict)]
-    told = [text_or_empty(each.get("value")) for each in named]
+    reported = [text_or_empty(each.get("value")) for each in named]
     return list(
-        filter(None, (*(text_or_empty(e.get("reference")).rpartition("/")[2] for e in by), *told))
+        filter(
+            None, (*(text_or_empty(e.get("reference")).rpartition("/")[2] for e in by), *reported)
+        )
     )
 
 
@@ -422,7 +424,7 @@ def _ordered_on(item: ChartItem, today: date) -> ChartItem:
     members = item.resource
     if is_over(members) and not _may_go_on(item):
         # Without a date, a completed order may have ended on any day.
-        is_undated = _is_supplied_in_full(item) and not told_end(members, dosages_of(members))
+        is_undated = _is_supplied_in_full(item) and not reported_end(members, dosages_of(members))
         return replace(item, state=FactState.NONE, guessed_end=str(today) if is_undated else "")
     end, days = _end_of_order(item, today)
     if end is None or today < end.day:
@@ -474,7 +476,7 @@ def _end_of_order(item: ChartItem, today: date) -> tuple[OrderEnd | None, int | 
     """When an order ends, and for how many days it is, as far as it says."""
     members, dosages = item.resource, dosages_of(item.resource)
     first, paper = first_day_of(members, dosages, item.day), valid_until(members)
-    if end := told_end(members, dosages):
+    if end := reported_end(members, dosages):
         begun = days_of(start_of(members) or item.day)
         return end, (end.day - begun[1]).days if begun else None
     # The ledger would know if our own prescription was filled: its days have not begun.

@@ -48,7 +48,7 @@ class OrderEnd(Value, kw_only=True):
     is_told: bool = False
 
 
-def told_end(members: Mapping[str, Any], dosages: Sequence[dict[str, Any]]) -> OrderEnd | None:
+def reported_end(members: Mapping[str, Any], dosages: Sequence[dict[str, Any]]) -> OrderEnd | None:
     """The end of an order or a statement that names its last day of dosing."""
     lasts = [_last_day(end_of(each)) for each in dosages]
     stated = _last_day(_inside(members, "effectivePeriod").get("end"))

@@ -201,11 +201,11 @@ def pregnancy_of(
     return replace(found, unread=True) if unread else found
 
 
-def pregnancy_by(told: Iterable[Clue], gender: str, age: Age, today: date) -> Pregnancy:
+def pregnancy_by(reported: Iterable[Clue], gender: str, age: Age, today: date) -> Pregnancy:
     """The same, from clues that were read before."""
     if not could_bear(gender, age):
         return Pregnancy(state=FactState.NONE)
-    clues = sorted(told)
+    clues = sorted(reported)
     day, course = today.toordinal(), _Course()
     for clue in clues:
         if 0 < clue.day <= day:

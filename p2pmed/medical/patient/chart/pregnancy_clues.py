@@ -110,8 +110,8 @@ def clues_in(
                 yield Clue(ended, Says.ENDED, 0, 0, record)
             elif is_over(members):
                 return
-        if says is Says.ENDED and (told := _told_later(members)):
-            yield Clue(told, says, 0, 0, record, how)
+        if says is Says.ENDED and (reported := _reported_later(members)):
+            yield Clue(reported, says, 0, 0, record, how)
     elif kind == "Encounter":
         concepts = (*json_objects(members.get("reasonCode")), *json_objects(members.get("type")))
         is_visit = any(each.get("code") == "AMB" for each in json_objects([members.get("class")]))
@@ -145,14 +145,14 @@ def is_only_antenatal(reasons: Sequence[Mapping[str, Any]]) -> bool:
     return is_pregnant and all(row and row.kind == "complaint" for row in rows)
 
 
-def _told_later(members: Mapping[str, Any]) -> int:
+def _reported_later(members: Mapping[str, Any]) -> int:
     """The day on which a recent end was written down: what spoke for a pregnancy until then, such
     as a test or the reason of a visit, meant that one.
     """
-    day, told = (
+    day, reported = (
         _ordinal(text_or_empty(members.get(name))) for name in ("onsetDateTime", "recordedDate")
     )
-    return told if 0 < told - day <= LATELY_DAYS else 0
+    return reported if 0 < reported - day <= LATELY_DAYS else 0
 
 
 def _ordinal(text: str) -> int:

@@ -120,8 +120,10 @@ def _passed_on(item: ChartItem, days: int, today: date) -> str:
     """The first day on which an acute illness no longer counted; empty if it still does."""
     if not days:
         return ""
-    told = (days_of(text) for text in (item.day, text_or_empty(item.resource.get("recordedDate"))))
-    last = max((each[1] for each in told if each), default=today)
+    reported = (
+        days_of(text) for text in (item.day, text_or_empty(item.resource.get("recordedDate")))
+    )
+    last = max((each[1] for each in reported if each), default=today)
     return str(last + timedelta(days + 1)) if (today - last).days > days else ""
 
 

@@ -63,15 +63,16 @@ async def _of_letter(
         await node.reader.reading([letter], about=patient, under=letter.id)
     day = say_as("day", str(local_datetime(letter.envelope.wall).date()))
     source = say("from the referral letter of {0}, {1}", row.place, day)
-    told = node.hooks.referral_restriction(patient, letter.id) if copies else None
+    reported = node.hooks.referral_restriction(patient, letter.id) if copies else None
     return {
-        record: [(_item(patient, each, told), source) for each in now]
+        record: [(_item(patient, each, reported), source) for each in now]
         for record, now in copies.items()
     }
 
 
-def _item(patient: bytes, copy: EntryCopy, told: Category | None) -> TimelineItem:
-    """It is as restricted as a record that came with its key; ``told`` is the letter's category."""
+def _item(patient: bytes, copy: EntryCopy, reported: Category | None) -> TimelineItem:
+    """It is as restricted as a record that came with its key; ``reported`` is the letter's
+    category."""
     kind = str(members_of(copy.resource).get("resourceType"))
     return TimelineItem(
         id=copy.record,
@@ -84,5 +85,5 @@ def _item(patient: bytes, copy: EntryCopy, told: Category | None) -> TimelineIte
         final=False,
         retracted=False,
         superseded=False,
-        restriction=None if kind in STAY_OPEN else carried_category(copy.resource) or told,
+        restriction=None if kind in STAY_OPEN else carried_category(copy.resource) or reported,
     )

@@ -124,7 +124,9 @@ def _substance(order: ChartItem) -> str:
     if not product.base.startswith(UNKNOWN) or len(mentioned) != 1:
         return product.base
     # An antibiotic's name may mention only its class, and a combination's only its open part.
-    return product.base if is_usually_a_course(product) or _tells_illness(order) else mentioned[0]
+    return (
+        product.base if is_usually_a_course(product) or _mentions_illness(order) else mentioned[0]
+    )
 
 
 def _alike(order: ChartItem, others: Iterable[ChartItem]) -> Iterator[ChartItem]:
@@ -180,7 +182,7 @@ def _goes_on(order: ChartItem, before: ChartItem, *, is_named: bool) -> bool:
         return False
     if is_named:
         return True
-    if _tells_illness(before):
+    if _mentions_illness(before):
         return False  # the antiretroviral of an open prophylaxis may now be the treatment
     if may_last(said, None, before.product):
         return True  # until it is stopped
@@ -197,7 +199,7 @@ def _may_continue(order: ChartItem, before: ChartItem) -> bool:
     if not days and is_usually_a_course(before.product) and not says_lasting(before.resource):
         days = COURSE_DAYS_MAX
     lasts = days if 0 < days <= COURSE_DAYS_MAX else days + UNSAID_DAYS
-    return elapsed is None or elapsed <= lasts or _tells_illness(before)
+    return elapsed is None or elapsed <= lasts or _mentions_illness(before)
 
 
 def _days_of(order: ChartItem) -> int:
@@ -209,7 +211,7 @@ def _days_between(earlier: ChartItem, later: ChartItem) -> int | None:
     return (day - begun).days if begun and day else None
 
 
-def _tells_illness(order: ChartItem) -> bool:
+def _mentions_illness(order: ChartItem) -> bool:
     return _illness_of(order.name) is not None
 
 

@@ -21,7 +21,7 @@ from p2pmed.medical.patient.chart.allergies import ALLERGY
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, Writing, ends_of
 from p2pmed.medical.patient.chart.chart_builder import Chart
 from p2pmed.medical.patient.chart.medicines import MEDICINES, begins_on, dosages_of
-from p2pmed.medical.patient.chart.order_ends import told_end
+from p2pmed.medical.patient.chart.order_ends import reported_end
 from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in
 from p2pmed.medical.patient.chart.record_status import Standing
 from p2pmed.medical.patient.chart.sources import (
@@ -164,11 +164,11 @@ def _past_medicine(item: ChartItem, today: str) -> Standing:
         return _assumed(item.guessed_end if item.guessed_end < today else "")
     if item.is_supply and status_of(members) == "completed" and supply_days(members) is None:
         return _assumed("")
-    return Standing("ended", _last_told(item, used_up, today), status="completed")
+    return Standing("ended", _last_reported(item, used_up, today), status="completed")
 
 
-def _last_told(item: ChartItem, used_up: str, today: str) -> str:
+def _last_reported(item: ChartItem, used_up: str, today: str) -> str:
     """The day on which a medicine ended by its own record; empty if that does not say."""
-    told = told_end(item.resource, dosages_of(item.resource))
-    day = str(told.day) if told else used_up
+    reported = reported_end(item.resource, dosages_of(item.resource))
+    day = str(reported.day) if reported else used_up
     return day if day <= today else ""

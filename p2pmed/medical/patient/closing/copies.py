@@ -29,7 +29,7 @@ VISITS: Final = ("Encounter", "Appointment")
 OF_THE_CHART: Final = ("Condition", "MedicationStatement")
 """Types of an end. They open again with what they end, or it would seem to go on."""
 
-TELLING: Final = (
+REVEALING_MEMBERS: Final = (
     *("code", "event", "medicationCodeableConcept", "vaccineCode", "reasonCode"),
     *("valueString", "conclusion", "description", "comment", "note"),
 )
@@ -96,7 +96,7 @@ class Source:
 
 def _phrases(members: Members) -> list[str]:
     """What an entry says, without a closing remark in brackets, such as a reaction's vaccine."""
-    values = (members.get(name) for name in TELLING)
+    values = (members.get(name) for name in REVEALING_MEMBERS)
     parts = [e for value in values for e in (value if isinstance(value, list) else [value])]
     texts = (
         _words({"text": each[:PHRASE_CHARS_MAX]} if isinstance(each, str) else each)

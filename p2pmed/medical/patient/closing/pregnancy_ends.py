@@ -87,23 +87,23 @@ async def with_ends(
     ends = await ends_among(node, resources, only_recent=only_recent)
     if not ends and (is_new or not node.restricted.has_any(patient)):
         return resources  # as for most patients
-    told = {
+    reported = {
         each.name: await parse_record(each.resource.raw)
         async for each in node.desk.paced(arriving, 50)
         if each.resource.type in TOLD_IN
     }
-    if not await node.desk.by_size(sum(len(e.raw) for e in resources), _any_pregnant, told):
+    if not await node.desk.by_size(sum(len(e.raw) for e in resources), _any_pregnant, reported):
         return resources
     if not is_new:
         stored, earlier = await _stored(node, patient, arriving, only_recent)
-        told |= stored
+        reported |= stored
         # Without the key an entry stays open rather than unwritten; its writer is told.
         ends = [e for e in (*ends, *earlier) if any(open_category_keys(node, patient, e[1]))]
-    return await _restricted(node, arriving, told, ends)
+    return await _restricted(node, arriving, reported, ends)
 
 
-def _any_pregnant(told: dict[bytes, Any]) -> bool:
-    return any(e.says <= Says.PREGNANT for each in told.values() for e in clues_in(b"", each))
+def _any_pregnant(reported: dict[bytes, Any]) -> bool:
+    return any(e.says <= Says.PREGNANT for each in reported.values() for e in clues_in(b"", each))
 
 
 async def _stored(
@@ -113,8 +113,10 @@ async def _stored(
     replaced, ends = {each.supersedes for each in arriving}, list[Ending]()
     with reads_to("select"):
         items = [e for e in await node.timelines.of(patient, person=True) if e.id not in replaced]
-    told = await standing_members(node, items)
-    async for item in node.desk.paced((e for e in items if e.id in told and e.is_restricted), 50):
+    reported = await standing_members(node, items)
+    async for item in node.desk.paced(
+        (e for e in items if e.id in reported and e.is_restricted), 50
+    ):
         raw, category = item.resource or b"", current_category(node, item.id)
         if (
             category
@@ -122,15 +124,18 @@ async def _stored(
             and await is_pregnancy_end(node, raw, only_recent=only_recent)
         ):
             ends.append((raw, category))
-    return told, ends
+    return reported, ends
 
 
 async def _restricted(
-    node: ClosingContext, arriving: Sequence[Arriving], told: dict[bytes, Any], ends: list[Ending]
+    node: ClosingContext,
+    arriving: Sequence[Arriving],
+    reported: dict[bytes, Any],
+    ends: list[Ending],
 ) -> list[Resource]:
     found, size = dict[bytes, Category](), sum(len(each.resource.raw) for each in arriving)
     for raw, category in ends:
-        ended = await node.desk.by_size(size, pregnancy_ended_by, await parse_record(raw), told)
+        ended = await node.desk.by_size(size, pregnancy_ended_by, await parse_record(raw), reported)
         found = dict.fromkeys(ended, category) | found
     return [
         as_chosen(each.resource, found[each.name])

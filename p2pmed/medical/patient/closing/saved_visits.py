@@ -13,7 +13,7 @@ from p2pmed.medical.patient.chart.complaints import (
     complaint_entry,
     not_among,
     open_illnesses,
-    telling_reasons,
+    revealing_reasons,
     warning_apart,
     without_reasons,
 )
@@ -35,7 +35,7 @@ class SplitEntry(NamedTuple):
     """The restricted entries that keep its other words."""
 
 
-def telling_entries(
+def revealing_entries(
     catalogue: Catalogue, items: Sequence[TimelineItem], visits: Mapping[str, Category]
 ) -> list[SplitEntry]:
     """List the open entries of these ``visits`` that have telling words, or had in a version."""
@@ -59,11 +59,13 @@ def _of_visit(
 ) -> Iterator[SplitEntry]:
     for item, members in (each for each in entries if not each[0].is_restricted):
         rest, parts = warning_apart(members)
-        if reasons := telling_reasons(catalogue, members, known):
+        if reasons := revealing_reasons(catalogue, members, known):
             rest = without_reasons(members, reasons)
         if item.kind == "Encounter":  # its next date only repeats them
             parts = [complaint_entry(members, each) for each in reasons]
-        if parts or any(telling_reasons(catalogue, e, known) for e in _open_versions(item, by_id)):
+        if parts or any(
+            revealing_reasons(catalogue, e, known) for e in _open_versions(item, by_id)
+        ):
             new = not_among(parts, (each for _, each in entries))
             labelled = [
                 encode_json({**parse_json(raw, "record"), "meta": meta_of(category)}) for raw in new

@@ -73,7 +73,7 @@ from p2pmed.medical.patient.closing.pregnancy_ends import (
     standing_members,
     with_ends,
 )
-from p2pmed.medical.patient.closing.saved_visits import SplitEntry, telling_entries
+from p2pmed.medical.patient.closing.saved_visits import SplitEntry, revealing_entries
 from p2pmed.medical.patient.closing.unlinkable_entries import NamelessEntries
 from p2pmed.medical.patient.timelines import heirs_of, inherited_among, order_history
 from p2pmed.medical.record.access.case_texts import is_of_this_place
@@ -280,9 +280,9 @@ class Closing:
             found += await exposed_results(self._node, each)
             await yield_to_loop()
         # The answer tells whose secret of which kind each is: that is a reading.
-        for told in found:
-            if self._nameless.entry(told.record):
-                await self._node.timelines.of(told.patient, only=(told.record,))
+        for reported in found:
+            if self._nameless.entry(reported.record):
+                await self._node.timelines.of(reported.patient, only=(reported.record,))
         records = (each.record for each in found if not self._nameless.entry(each.record))
         shown = filter(None, map(self._node.find, records))
         reasons = await exposed_reasons(self._node, patient)
@@ -581,7 +581,7 @@ class Closing:
         self, patient: bytes, record: bytes, raw: bytes, to: Category
     ) -> Refiled:
         """Refile an entry, and then those that repeat it."""
-        node, copies, told = self._node, 0, list[StillRead]()
+        node, copies, reported = self._node, 0, list[StillRead]()
         with reads_to("select"):
             every = await node.timelines.of(patient, person=True, bundles=True)
         items = [each for each in every if "/" not in each.kind]
@@ -593,20 +593,20 @@ class Closing:
         done = await self._refile(patient, record, raw, to, beside_others=bool(others))
         for item, steps in others:
             if left := await self._refile_copy(patient, item, steps):
-                told.append(self._still_read(item, left))
+                reported.append(self._still_read(item, left))
             else:
                 copies += 1
         await node.restricted.words(patient)  # for the next preview
         if to not in SENSITIVE:
             return replace(done, copies=copies)
-        told += await self._split_visits(patient, await _visits_of(raw, others, to))
-        left_open, stay = len(told), {each.record for each in told}
+        reported += await self._split_visits(patient, await _visits_of(raw, others, to))
+        left_open, stay = len(reported), {each.record for each in reported}
         refiled = {record, *(item.id for item, _ in others)} - stay
         sent = [await self._sent(each) for each in items if each.id in refiled]
-        told += filter(None, sent)
+        reported += filter(None, sent)
         versions = {each for name in refiled for each in (name, *all_versions(node.state(), name))}
-        told += await letters_with(node, patient, Source(await parse_record(raw), ()), versions)
-        return replace(done, copies=copies, left_open=left_open, still_read=tuple(told))
+        reported += await letters_with(node, patient, Source(await parse_record(raw), ()), versions)
+        return replace(done, copies=copies, left_open=left_open, still_read=tuple(reported))
 
     async def _heirs(
         self, items: list[TimelineItem], record: bytes, raw: bytes, to: Category
@@ -738,14 +738,16 @@ class Closing:
                     say("make the earlier entries of this illness confidential too"),
                 )
                 await self._refile_copy(patient, item, steps)
-        for telling in await self._telling(patient, visits):
+        for revealing in await self._revealing_entries(patient, visits):
             note_saved_so_far(
                 say("the new entries"),
                 say("make the earlier entries of this illness confidential too"),
             )
-            await self._split(patient, telling)
+            await self._split(patient, revealing)
 
-    async def _telling(self, patient: bytes, visits: Mapping[str, Category]) -> list[SplitEntry]:
+    async def _revealing_entries(
+        self, patient: bytes, visits: Mapping[str, Category]
+    ) -> list[SplitEntry]:
         """This facility's open entries that have a complaint or a warning of these visits."""
         if not visits:
             return []
@@ -754,7 +756,7 @@ class Closing:
             items = await node.timelines.of(patient, person=True, purpose=Purpose.UPKEEP)
         size = sum(len(each.resource or b"") for each in items)
         found = await node.desk.by_size(
-            size, telling_entries, node.codes.catalogue(), items, visits
+            size, revealing_entries, node.codes.catalogue(), items, visits
         )
         versioned = (each for each in found if not self._nameless.entry(each.item.id))
         return [each for each in versioned if self.can_refile(each.item.id)]
@@ -779,7 +781,7 @@ class Closing:
         """Restrict the complaints of these visits; returns the entries where that failed."""
         return [
             self._still_read(each.item, remedy)
-            for each in await self._telling(patient, visits)
+            for each in await self._revealing_entries(patient, visits)
             if (remedy := await self._split(patient, each))
         ]
 
@@ -802,7 +804,7 @@ class Closing:
                 closed=close and not await self._split(patient, each),
                 why_not=self._lacks_key(patient, each.category),
             )
-            for each in await self._telling(patient, restricted_visits(entries, own))
+            for each in await self._revealing_entries(patient, restricted_visits(entries, own))
             if each.item.id not in listed
         ]
 
@@ -816,8 +818,8 @@ class Closing:
         Returns the entries that stay open, such as those of other places.
         """
         left = await self._close_ended(patient, written, only_recent=only_recent)
-        if (told := current_request().still_read) is not None:
-            told += left
+        if (reported := current_request().still_read) is not None:
+            reported += left
         return left
 
     async def _close_ended(
@@ -846,17 +848,17 @@ class Closing:
     @contextmanager
     def collecting(self) -> Iterator[list[StillRead]]:
         """Collect what ``close_pregnancies`` leaves open within the block, to tell the writer."""
-        told: list[StillRead] = []
-        with changed_request(still_read=told):
-            yield told
+        reported: list[StillRead] = []
+        with changed_request(still_read=reported):
+            yield reported
 
     async def _of_pregnancy(
         self, items: list[TimelineItem], end: bytes, to: Category
     ) -> list[tuple[TimelineItem, Steps]]:
-        told = await standing_members(self._node, items)
-        ended = pregnancy_ended_by(await parse_record(end), told)
+        reported = await standing_members(self._node, items)
+        ended = pregnancy_ended_by(await parse_record(end), reported)
         return [
-            (item, await new_versions(item.resource, told[item.id], to))
+            (item, await new_versions(item.resource, reported[item.id], to))
             for item in items
             if item.resource and item.id in ended and not self.is_closed(item.id, item.patient)
         ]

@@ -20,11 +20,11 @@ from p2pmed.medical.record.delegation import AccessDelegate
 from p2pmed.medical.record.facilities import facility_of_key
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import SOURCES, GrantRow, PatientRegister
-from p2pmed.medical.record.scopes import key_of_told, open_told
+from p2pmed.medical.record.scopes import key_of_reader_note, open_reader_note
 from p2pmed.values import Redacted
 
 ALL: Final = tuple(Category)
-_Told: TypeAlias = tuple[Mapping[bytes, tuple[str, ...]], bool]
+_GrantedCategories: TypeAlias = tuple[Mapping[bytes, tuple[str, ...]], bool]
 """A transaction's categories by reader's key, and whether a mere reader has passed them on."""
 
 
@@ -100,14 +100,14 @@ class Readers:
         except Denied, NotFound:
             return {}
         found, state = list(found), self._desk.state()
-        told: dict[bytes, _Told] = {}
+        reported: dict[bytes, _GrantedCategories] = {}
         scopes: dict[bytes, tuple[bytes, tuple[Category, ...]] | None] = {}
 
         def scope_of(name: bytes, row: GrantRow | None) -> tuple[Category, ...]:
             if name not in scopes and row is not None:
-                if row.entry not in told:
-                    told[row.entry] = self._told(row.entry, ring)
-                scopes[name], (by_key, is_passed_on) = None, told[row.entry]
+                if row.entry not in reported:
+                    reported[row.entry] = self._granted_categories(row.entry, ring)
+                scopes[name], (by_key, is_passed_on) = None, reported[row.entry]
                 for key in (each for each in by_key if box_id(each) == row.grantee):
                     # Its author could name any category: it passes on only what it was given.
                     most = of_sources(name) - {Category.CONSENT} if is_passed_on else set(ALL)
@@ -123,15 +123,15 @@ class Readers:
             scope_of(grant.id, grant.row)
         return {each.id: scope for each in found if (scope := scopes[each.id]) and scope[1]}
 
-    def _told(self, name: bytes, ring: KeyRing) -> _Told:
+    def _granted_categories(self, name: bytes, ring: KeyRing) -> _GrantedCategories:
         entry = self._desk.find(name)
         body: Any = self._desk.body(entry) if entry else None
         if not isinstance(body, PatientRegister | AccessGrant | AccessDelegate):
             return {}, False
-        key_id, network = key_of_told(body.told), self._desk.network
+        key_id, network = key_of_reader_note(body.told), self._desk.network
         with suppress(Denied, NotFound, DecodeError):
             key = ring.find(key_id) if key_id else None
             if key is not None and any(each.category is Category.CONSENT for each in ring):
-                by_key = open_told(body.told, key=key, network=network, patient=ring.patient)
+                by_key = open_reader_note(body.told, key=key, network=network, patient=ring.patient)
                 return by_key, key.category is not Category.CONSENT
         return {}, False

@@ -107,7 +107,7 @@ class Requests:
         """Every request about ``patient``, answered ones too."""
         found = []
         for request, row in REQUESTS.scan(self._node.state(), patient):
-            content = self._told(patient, request)
+            content = self._request_content(patient, request)
             asked = Asked(
                 request=request,
                 author=row.author,
@@ -121,7 +121,7 @@ class Requests:
             found.append(asked)
         return found
 
-    def _told(self, patient: bytes, request: bytes) -> _Content | None:
+    def _request_content(self, patient: bytes, request: bytes) -> _Content | None:
         entry = self._node.find(request)
         body = self._node.body(entry) if entry else None
         secrets = self._node.opener.secrets(patient)

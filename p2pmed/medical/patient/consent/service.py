@@ -117,7 +117,7 @@ from p2pmed.medical.record.links import Link, linked_pseudonyms
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.policy import ORDINARY, Audience
 from p2pmed.medical.record.proofs import signed_message
-from p2pmed.medical.record.scopes import seal_told, telling_key
+from p2pmed.medical.record.scopes import reader_note_key, seal_reader_note
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as
 from p2pmed.request import PAGE, current_request
@@ -269,7 +269,7 @@ class Consent:
             since=since,
             until=until,
             wrapped=wrapped.wrapped,
-            told=self._tell(whole, reader, ring),
+            told=self._seal_categories(whole, reader, ring),
             under=under,
             proof=b"",
         )
@@ -335,7 +335,7 @@ class Consent:
             depth=depth,
             under=by.under,
             wrapped=wrapped.wrapped,
-            told=self._tell(whole, delegate_key, ring),
+            told=self._seal_categories(whole, delegate_key, ring),
             proof=b"",
         )
         body = _signed(body, "delegate", by, self._node.network)
@@ -343,11 +343,11 @@ class Consent:
         draft = Draft(body=body, subject=patient, refs=refs)
         return (await self._node.submit_drafts([draft]))[-1]
 
-    def _tell(self, whole: KeyRing, reader: bytes, given: KeyRing) -> bytes:
+    def _seal_categories(self, whole: KeyRing, reader: bytes, given: KeyRing) -> bytes:
         """Seal which categories were given, so that a manager can renew the reader's keys."""
-        if (key := telling_key(whole, given)) is None:
+        if (key := reader_note_key(whole, given)) is None:
             return b""
-        return seal_told(
+        return seal_reader_note(
             {reader: dict.fromkeys(key.category.value for key in given)},
             key=key,
             network=self._node.network,

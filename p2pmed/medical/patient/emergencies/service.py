@@ -630,7 +630,7 @@ class Emergencies:
             categories=tuple(categories) or EVERY_CATEGORY,
             for_ms=minutes * 60_000,
         )
-        return EmergencyRow(**self._told(event))
+        return EmergencyRow(**self._event_json(event))
 
     @act(
         CARE,
@@ -667,7 +667,9 @@ class Emergencies:
         )
         if not await self.asks.seconded(receipt.id, wait_s=wait_s):
             return Waiting(ask=receipt.id)
-        return Seconded(ask=receipt.id, **self._told(await self.asks.open(receipt.id, by=signer)))
+        return Seconded(
+            ask=receipt.id, **self._event_json(await self.asks.open(receipt.id, by=signer))
+        )
 
     @act(ANYBODY, name="asked", words=asked, reads_to="list")
     async def requests(self) -> Asks:
@@ -702,7 +704,9 @@ class Emergencies:
 
         The request is made with ``ask_colleague``.
         """
-        return EmergencyRow(**self._told(await self.asks.open(ask, by=next(iter(people), None))))
+        return EmergencyRow(
+            **self._event_json(await self.asks.open(ask, by=next(iter(people), None)))
+        )
 
     @act(ANYBODY, name="holder", words=holder)
     def code(self) -> HolderCode:
@@ -759,9 +763,9 @@ class Emergencies:
     ) -> Found:
         """List emergency accesses, newest first."""
         events = self.overdue() if overdue else self.known(patient or b"")
-        return Found(tuple(EmergencyRow(**self._told(event)) for event in events))
+        return Found(tuple(EmergencyRow(**self._event_json(event)) for event in events))
 
-    def _told(self, event: EmergencyEvent) -> dict[str, Any]:
+    def _event_json(self, event: EmergencyEvent) -> dict[str, Any]:
         row, now = event.row, self._node.opener.now_ms()
         return {
             "opening": event.opening,

@@ -302,8 +302,8 @@ class Erasure:
             message = signed_message("shred", self._node.network, patient, body.said_words)
             body = msgspec.structs.replace(body, proof=by.secrets.sign(message))
         else:
-            told = shred_digest(patient, self._node.key, reason, named)
-            words = tuple(e.countersign(self._node.network, SHRED_PURPOSE, told) for e in staff)
+            reported = shred_digest(patient, self._node.key, reason, named)
+            words = tuple(e.countersign(self._node.network, SHRED_PURPOSE, reported) for e in staff)
             body = msgspec.structs.replace(body, words=words)
             self._node.sessions._device_staff.people.note_unknown([word.signer for word in words])
         await self._keep_later_changes(patient, chosen, named)

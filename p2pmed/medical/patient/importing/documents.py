@@ -109,9 +109,9 @@ class Document(Redacted, kw_only=True, dict=True):
         entry = self.bundle.entries[outside.index]
         return ".".join(filter(None, (entry.path, outside.path)))
 
-    def without(self, outside: Sequence[Outside], told: Sequence[str]) -> Document | None:
-        """The document without the lines that refer to ``outside``, which are named as ``told``;
-        ``None`` if it is no document of lines, or nothing remains.
+    def without(self, outside: Sequence[Outside], reported: Sequence[str]) -> Document | None:
+        """The document without the lines that refer to ``outside``, which are named as
+        ``reported``; ``None`` if it is no document of lines, or nothing remains.
         """
         keys = {one.key for one in outside}
         gone = {
@@ -121,7 +121,7 @@ class Document(Redacted, kw_only=True, dict=True):
         }
         if not self.bundle.lines or len(gone) == len(self.bundle.entries):
             return None
-        return self._rest(gone, told)
+        return self._rest(gone, reported)
 
     def misdated(self, births: Sequence[str], today: date, now_ms: int) -> list[str]:
         """What is dated in the future, or before its patient's birth, which ``births`` has for each
@@ -175,7 +175,7 @@ class Document(Redacted, kw_only=True, dict=True):
         name = name or entry.full_url or ""
         return f"{self.links.server(index)}{name}", name
 
-    def _rest(self, gone: AbstractSet[int], told: Sequence[str]) -> Document:
+    def _rest(self, gone: AbstractSet[int], reported: Sequence[str]) -> Document:
         bundle, pieces = self.bundle, [self.bundle.pieces[0]]
         for index, piece in enumerate(bundle.pieces[1:]):
             if index in gone:
@@ -187,7 +187,7 @@ class Document(Redacted, kw_only=True, dict=True):
             bundle,
             entries=tuple(one for index, one in enumerate(bundle.entries) if index not in gone),
             pieces=tuple(pieces),
-            faults=(*bundle.faults, *told),
+            faults=(*bundle.faults, *reported),
             all_people=bundle.all_people and gone.isdisjoint(one.index for one in self.persons),
         )
         return _document(rest, self.server)

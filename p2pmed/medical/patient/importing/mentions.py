@@ -113,8 +113,10 @@ def _replaced(persons: Sequence[Person], bundle: Bundle, links: Links) -> Iterat
         raw = bundle.entries[person.index].resource.raw
         if REPLACED.encode() not in raw or person.first != person.index:
             continue
-        told = [one for one in msgspec.json.decode(raw).get("link", ()) if one["type"] == REPLACED]
-        found = {links.find(one["other"].get("reference", ""), person.index) for one in told}
+        reported = [
+            one for one in msgspec.json.decode(raw).get("link", ()) if one["type"] == REPLACED
+        ]
+        found = {links.find(one["other"].get("reference", ""), person.index) for one in reported}
         places = {firsts[one] for one in found if isinstance(one, int) and one in firsts}
         if places:
             yield person.index, places.pop() if len(places) == 1 else -1

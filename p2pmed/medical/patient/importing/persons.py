@@ -62,10 +62,10 @@ SAY_WHO: Final = "--patient WHO"
 class UnknownPatient(InvalidTransaction):
     """Resources are about patients who are neither in their document nor known here (yet)."""
 
-    def __init__(self, outside: list[Outside], told: list[str], hint: str) -> None:
+    def __init__(self, outside: list[Outside], reported: list[str], hint: str) -> None:
         super().__init__("about a patient who is not in the file and is not known here", hint=hint)
         self.outside = outside
-        self.told = told
+        self.told = reported
         """For each, where it stands and what it says: for the person who has the file, and for no
         log."""
 
@@ -355,10 +355,10 @@ class Persons:
         if len(unclear) == 1 and self._is_answered(unclear[0][0], folder):
             return {**found, unclear[0][0].key: self._answers.patient}
         if any(one.must for one, _ in unclear) or (unclear and not document.persons):
-            told = [(document.where(one), *self._why(one, people)) for one, people in unclear]
-            hint = "; ".join(dict.fromkeys(hint for _, _, hint in told))
+            reported = [(document.where(one), *self._why(one, people)) for one, people in unclear]
+            hint = "; ".join(dict.fromkeys(hint for _, _, hint in reported))
             raise UnknownPatient(
-                [one for one, _ in unclear], [f"{where}: {why}" for where, why, _ in told], hint
+                [one for one, _ in unclear], [f"{where}: {why}" for where, why, _ in reported], hint
             )
         return found
 
@@ -415,8 +415,8 @@ class Persons:
         """Whether the words beside a bare reference fit, as far as one script tells."""
         said = frozenset(display.casefold().replace(",", " ").split())
         called = name_words(await self.known(patient) or {}) if said else said
-        told = said and called and "".join((*said, *called)).isascii()
-        return not (told and said.isdisjoint(called))
+        reported = said and called and "".join((*said, *called)).isascii()
+        return not (reported and said.isdisjoint(called))
 
     async def _without_others(
         self, people: tuple[bytes, ...], outside: Outside

@@ -417,7 +417,7 @@ class WayBack:
         )
         return receipts[-1]
 
-    async def tell_death(self, patient: bytes, person: bytes) -> Receipt | None:
+    async def announce_death(self, patient: bytes, person: bytes) -> Receipt | None:
         """Write it as a finding if the FHIR Patient ``person``, which is not kept, tells a death.
 
         A referred patient's details are the village's, and would not change.

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.context import Records
     from p2pmed.medical.record.access.patient_keys import UnlockedKeys
 
-TOLD_MS: Final = 60 * DAY_MS
+REPORTED_MS: Final = 60 * DAY_MS
 """For so long a visit with a lost card is named."""
 SHARED: Final = ORDINARY
 """What a link opens; the sensitive categories still take the patient's own word."""
@@ -76,7 +76,7 @@ def is_settled(node: Records, waiting: Awaited) -> bool:
     """Whether a visit with a lost card needs nobody's attention any more: it is linked, or old."""
     row = patient_row(node.state(), waiting.visit)
     entry = node.find(row.entry) if row else None
-    is_old = entry is None or entry.envelope.wall + TOLD_MS < node.desk.clock.wall_ms()
+    is_old = entry is None or entry.envelope.wall + REPORTED_MS < node.desk.clock.wall_ms()
     return is_old or len(linked_pseudonyms(node.state(), waiting.visit)) > 1
 
 

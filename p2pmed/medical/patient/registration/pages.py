@@ -103,19 +103,19 @@ def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
     """
     node, day = site.node, today(site.node)
     parts = [fields[name] for name in ("year", "month", "day")]
-    told = parts[: next((at for at, part in enumerate(parts) if not part), len(parts))]
-    if any(parts[len(told) :]):
+    result = parts[: next((at for at, part in enumerate(parts) if not part), len(parts))]
+    if any(parts[len(result) :]):
         return "", {"year": "gap"}
     try:
-        if fields["years"] and not told:
+        if fields["years"] and not result:
             node.desk.days.must_be_sure()
         aged = age_date(fields["years"], day) if fields["years"] else ""
     except INPUT_ERRORS as error:
         return "", {"years": error.with_hint}
-    if not told:
+    if not result:
         return aged, {}
     try:
-        born = lived_date("-".join(told), node.desk.settings.calendar, day, "birth date")
+        born = lived_date("-".join(result), node.desk.settings.calendar, day, "birth date")
     except INPUT_ERRORS as error:
         if error.code == "not-a-date":  # its hint is about one field, and here are three
             return "", {"year": "no-day"}

@@ -192,7 +192,11 @@ class Follower(Stream[Followed[T]]):
             self._access.clear()
 
     def _is_passed(self, name: bytes) -> bool:
-        return name not in self._queue and name not in self._waiting and self._unread.has_told(name)
+        return (
+            name not in self._queue
+            and name not in self._waiting
+            and self._unread.has_announced(name)
+        )
 
     def _passed_access(self, patient: bytes) -> PassedAccess:
         if self._access_at != self._node.desk.logs.grown:  # a grant may have come, or ended

@@ -105,7 +105,7 @@ from p2pmed.medical.record.retractions import (
     sealed_ahead,
     versions_to_retract,
 )
-from p2pmed.medical.record.scopes import seal_told
+from p2pmed.medical.record.scopes import seal_reader_note
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed.corrections import corrected, is_correctable
 from p2pmed.medical.record.typed.fields import PatientName, check_patient
@@ -230,7 +230,7 @@ class Registration:
             )
             for key in (custody.secrets.patient_key, *scopes)
         )
-        told = seal_told(
+        reported = seal_reader_note(
             scopes,
             key=ring.current(Category.CONSENT),
             network=network,
@@ -247,7 +247,7 @@ class Registration:
                 patient_key=patient_key,
                 wraps=wraps,
                 sealed=sealed.added(ids[before : before + len(sealed.parts)]).sealed,
-                told=told,
+                told=reported,
                 holding=holding,
             )
 
@@ -766,9 +766,9 @@ class Registration:
             else []
         )
         beside = await self.who(tuple(sorted({*linked} - {row.patient for row in rows})))
-        told = tuple(self._deaths_told([*rows, *beside.patients]))[: len(rows)]
+        reported = tuple(self._deaths_reported([*rows, *beside.patients]))[: len(rows)]
         is_waiting = node.desk.asking.awaits_records
-        return Found(told, more=next(known, None) is not None, records_awaited=is_waiting)
+        return Found(reported, more=next(known, None) is not None, records_awaited=is_waiting)
 
     def _known_after(self, after: bytes) -> Iterator[bytes]:
         """The pseudonyms above one, in order; the state is read a 256th at a time."""
@@ -811,7 +811,7 @@ class Registration:
         desk, row = self._node.desk, patient_row(self._node.state(), patient)
         return row is not None and desk.asking.is_foreign(desk.describe(row.author).place)
 
-    def _deaths_told(self, rows: Iterable[PatientRow]) -> Iterable[PatientRow]:
+    def _deaths_reported(self, rows: Iterable[PatientRow]) -> Iterable[PatientRow]:
         """The same, where a death in one stands in other registrations of the person too."""
         by_patient = {row.patient: row for row in rows}
         for row in [row for row in by_patient.values() if row.died]:

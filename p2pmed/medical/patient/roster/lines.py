@@ -358,9 +358,9 @@ def person_in(
     if cells[""]:
         raise Invalid(say("{0}: more columns than the table's head", name_in(row)))
     _must_be_a_name(name_in(row))
-    told = [cells["sex"]] if cells["sex"] else []
-    told += [sex for sex in ("male", "female") if _plainly(cells[sex]) not in _NO_TICK]
-    if "?" in told or len(set(told)) > 1:
+    reported = [cells["sex"]] if cells["sex"] else []
+    reported += [sex for sex in ("male", "female") if _plainly(cells[sex]) not in _NO_TICK]
+    if "?" in reported or len(set(reported)) > 1:
         raise Invalid.of("sexes", "enter how the table writes male and female, such as 1/2")
     if _ROUNDED.fullmatch(cells["identifier"]) or _ROUNDED.fullmatch(cells["phone"]):
         raise Invalid(say("the spreadsheet may have rounded a long number: type it as text"))
@@ -369,7 +369,7 @@ def person_in(
     return Demographics(
         patient=patient,
         names=(name or PatientName(family=cells["family"], given=tuple(cells["given"].split())),),
-        gender=next(filter(None, told), "unknown"),
+        gender=next(filter(None, reported), "unknown"),
         birth_date=_born(cells, *days),
         phones=_several(cells["phone"]),
         address=cells["address"],

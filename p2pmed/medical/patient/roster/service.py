@@ -193,7 +193,7 @@ class Roster:
 
     async def take_back(self, load: Load) -> list[str]:
         """For ``node.tables``: withdraw a file's registrations, but for those that are in use."""
-        node, count, told = self._node, 0, list[str]()
+        node, count, reported = self._node, 0, list[str]()
         async with self._adding:
             await node.views.refresh(lines.MARKS)
             for patient in going_with(node.desk, load, self._marked):
@@ -206,12 +206,12 @@ class Roster:
                     count += 1
                 else:
                     name = lines.cells_of(await node.people.known(patient) or b"{}")["name"]
-                    told.append(
+                    reported.append(
                         say_check(
                             "CAREFUL: {0} was not removed, because the record is in use", name
                         )
                     )
-        return [say("taken back: {0}", count), *told]
+        return [say("taken back: {0}", count), *reported]
 
     def _marked(self, mark: str) -> list[bytes]:
         sql = "SELECT patient FROM roster_mark WHERE mark = ?"

@@ -62,7 +62,7 @@ class _Named(Redacted, kw_only=True):
 
 
 @contextlib.contextmanager
-def telling_whom() -> Iterator[list[dict[str, str]]]:
+def naming_patient() -> Iterator[list[dict[str, str]]]:
     """While the block runs, which only reads, part of a name is enough: whoever asks is told by the
     list whom it found.
     """
@@ -91,9 +91,9 @@ async def named_patient(node: _NamingContext, text: str) -> bytes:
     if len({frozenset(linked_pseudonyms(node.state(), patient)) for patient in found}) == 1:
         if is_whole:
             return found[0]
-        if (told := current_request().found) is not None:
+        if (reported := current_request().found) is not None:
             who = describe_person(named[found[0]].raw, today(node).isoformat())
-            told.append({"patient": found[0].hex(), **who})
+            reported.append({"patient": found[0].hex(), **who})
             return found[0]
     if found:
         several = [patient.hex()[:12] for patient in found]

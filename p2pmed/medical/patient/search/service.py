@@ -351,7 +351,7 @@ class Search:
             found = None if has_letters and not found.patients else found  # a name may have digits
         found = found or await search(name=text, identifier=identifier, phone=phone)
         return PeopleFound(
-            patients=tuple([await self._told(each) for each in found.patients]),
+            patients=tuple([await self._person_found(each) for each in found.patients]),
             closed=found.closed,
             more=found.more,
             note=_number_note(identifier),
@@ -369,9 +369,9 @@ class Search:
         Each ``why`` says what fits. Twins and namesakes fit too: only a person can tell.
         """
         raw = who if isinstance(who, bytes) else who.to_fhir()
-        return tuple([await self._told(each) for each in await namesakes(self._node, raw)])
+        return tuple([await self._person_found(each) for each in await namesakes(self._node, raw)])
 
-    async def _told(self, found: FoundPatient) -> PersonFound:
+    async def _person_found(self, found: FoundPatient) -> PersonFound:
         raw, day = found.demographics, today(self._node).isoformat()
         details = await self._node.desk.by_size(len(raw), describe_person, raw, day)
         state = self._node.state()

@@ -39,13 +39,15 @@ def shown(heading: Mapping[str, Any]) -> list[str]:
 def notes(answer: Mapping[str, Any]) -> list[str]:
     """List a patient summary's warnings: that records were omitted, or that it is demo data."""
     closed = answer["closed"]
-    told = say_count(
+    result = say_count(
         closed,
         "record is closed to this device and not in it.",
         "records are closed to this device and not in it.",
     )
     practice = [say("PRACTICE: all patients here are made up.")] * bool(answer.get("is_practice"))
-    return practice + [told] * bool(closed) + [WITHOUT_CLOSED] * bool(answer.get("without_closed"))
+    return (
+        practice + [result] * bool(closed) + [WITHOUT_CLOSED] * bool(answer.get("without_closed"))
+    )
 
 
 def code(answer: Mapping[str, Any]) -> list[str]:

@@ -177,8 +177,8 @@ def _is_denial(each: Kept) -> bool:
 def _with_gap(heading: Heading) -> Heading:
     # The printed code, which is made of the briefs, has room to say it once.
     fields = {"allergies": ("lines", "said", "briefs"), "medications": ("lines", "said")}
-    told = fields.get(heading.section.name, ())
-    return replace(heading, **{name: (*getattr(heading, name), MAY_BE_LOST) for name in told})
+    reported = fields.get(heading.section.name, ())
+    return replace(heading, **{name: (*getattr(heading, name), MAY_BE_LOST) for name in reported})
 
 
 def _is_traditional(each: Kept) -> bool:
@@ -340,23 +340,23 @@ class _Document(Mutable):
                 )
 
     def _described(self, each: Kept) -> ResourceDescription:
-        told = self.references.describe(each)
+        reported = self.references.describe(each)
         if each.words:
-            marks = told.marks if each.type == "AdverseEvent" else ()
+            marks = reported.marks if each.type == "AdverseEvent" else ()
             return ResourceDescription(what=str(each.words), about=each.words, marks=marks)
         return (
-            told
-            if told.what or told.value
-            else ResourceDescription(what=each.type, marks=told.marks)
+            reported
+            if reported.what or reported.value
+            else ResourceDescription(what=each.type, marks=reported.marks)
         )
 
     def _line(self, each: Kept, length: int | None = None) -> str:
-        told, date = self.told[each.record], shown_day(each.members)
+        reported, date = self.told[each.record], shown_day(each.members)
         if length is None and _is_formula(each):
             length = FORMULA_CHARS_MAX
         if length is None:
-            return told.line(before=date, more=each.marks)
-        return told.line(length, before=date, more=each.marks)
+            return reported.line(before=date, more=each.marks)
+        return reported.line(length, before=date, more=each.marks)
 
     def _sentence(self, each: Kept) -> str:
         said = self.told[each.record].sentence(before=shown_day(each.members), more=each.marks)

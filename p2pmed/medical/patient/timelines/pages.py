@@ -13,7 +13,7 @@ from aiohttp import web
 from p2pmed.medical.node_types import Node
 from p2pmed.medical.pages.person import person_of
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.story import history, told
+from p2pmed.medical.pages.story import history, story_entries
 from p2pmed.medical.patient.timelines.items import TimelineItem
 
 MINUTE_MS: Final = 60_000
@@ -37,8 +37,8 @@ def add_then(site: Site) -> None:
             person=now,
             moments=moments,
             number=number,
-            days=await history(site.node, then, told(then)),
-            later=len(told(now)) - len(told(then)),
+            days=await history(site.node, then, story_entries(then)),
+            later=len(story_entries(now)) - len(story_entries(then)),
         )
 
     site.add("/p/{handle}/then", shown, readers="patient.timeline")

@@ -62,8 +62,8 @@ async def of_own_key(node: TimelinesContext, entry: Entry, item: TimelineItem) -
     if not referrals or item.kind in (*STAY_OPEN, "Patient"):
         return None
     own = await node.desk.by_size(len(raw), carried_category, raw)
-    told = (node.hooks.referral_restriction(item.patient, each) for each in referrals)
-    return own or next(filter(None, told), None)
+    reported = (node.hooks.referral_restriction(item.patient, each) for each in referrals)
+    return own or next(filter(None, reported), None)
 
 
 async def as_restricted_here(
@@ -227,7 +227,7 @@ async def inherited_by(
     """See ``Hooks.inherited_by``."""
     names = [at.to_bytes(4) for at in range(len(new))]
     entries = await heirs_of(node, await _selected(node, patient, new), ())
-    told = cache(partial(node.hooks.referral_restriction, patient))
+    reported = cache(partial(node.hooks.referral_restriction, patient))
     for name, each in zip(names, new, strict=True):
         members = await node.desk.by_size(len(each.raw), members_of, each.raw)
         answers = origin_in(members).referral
@@ -236,7 +236,7 @@ async def inherited_by(
                 names=(name,),
                 members=members,
                 restriction=each.category if each.category in SENSITIVE else None,
-                referral=told(answers) or told(referral),
+                referral=reported(answers) or reported(referral),
             )
         )
     found = await inherited_among(node, entries, sum(len(each.raw) for each in new))

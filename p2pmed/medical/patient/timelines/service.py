@@ -259,8 +259,8 @@ class Timelines:
         if known_ms is not None:
             items = list(map(Then(self._node, names, known_ms, story.withdrawals).item, items))
         copies = (entry for entry in found.entries if entry.envelope.refs)
-        told = {name for entry in copies for name in first_writings(self._node, entry)}
-        items = with_finished_visits([item for item in items if item.id not in told])
+        reported = {name for entry in copies for name in first_writings(self._node, entry)}
+        items = with_finished_visits([item for item in items if item.id not in reported])
         items = for_this_role(await as_restricted_here(self._node, patient, items))
         if is_whole and not any(name in self._missing for name in names):
             found = dataclasses.replace(found, results=results, settled=unchanged, derived={})
@@ -435,16 +435,16 @@ class Timelines:
         absent, missing = node.desk.gaps.about(patient), self.missing(patient)
         keyless = tuple(self.keyless(patient))
         await yield_to_loop()
-        told = await describe_items(node, found, today(node).isoformat())
+        reported = await describe_items(node, found, today(node).isoformat())
         items = await self._listed(patient, found, is_now=(as_of_ms, known_ms) == (None, None))
         rows = [
             RecordRow(
                 id=item.id,
                 date=Moment(item.recorded_ms if item.occurred_ms is None else item.occurred_ms),
-                day=shown_day(told[item.id][1]) if item.id in told else "",
+                day=shown_day(reported[item.id][1]) if item.id in reported else "",
                 recorded=Moment(item.recorded_ms),
                 type=item.kind or ("erased" if TimelineMark.ERASED in item.marks else "closed"),
-                text=told[item.id][0].shown() if item.id in told else "",
+                text=reported[item.id][0].shown() if item.id in reported else "",
                 level=node.receipt(item.id).level,
                 retracted=item.retracted,
                 superseded=item.superseded,

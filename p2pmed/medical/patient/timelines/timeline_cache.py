@@ -250,14 +250,16 @@ class KeptTimelines:
         if kept is None or not kept.settled or (stamp := self.stamp(names)) is None:
             return {}
         items = {e.id: kept.settled[e.id] for e in found.sealed if e.id in kept.settled}
-        is_allowed = self._holds_in_part(kept, stamp) and self._tell(found, items.values())
+        is_allowed = self._holds_in_part(kept, stamp) and self._notify_watchers(
+            found, items.values()
+        )
         return items if is_allowed else {}
 
     def confirm(self, names: Sequence[bytes], kept: Kept) -> bool:
         """Whether ``kept`` may be handed out, now that its reading is audited."""
-        return self.get(names) is kept and self._tell(kept, kept.items)
+        return self.get(names) is kept and self._notify_watchers(kept, kept.items)
 
-    def _tell(self, kept: Kept, items: Iterable[TimelineItem]) -> bool:
+    def _notify_watchers(self, kept: Kept, items: Iterable[TimelineItem]) -> bool:
         """Tell the opener's watchers of each record as if it were decrypted; they may refuse."""
         node = self._node
         if node.opener.watchers:

@@ -70,10 +70,10 @@ def _alert(rows: Sequence[StepRow]) -> Alert | None:
 def is_raised(signal: Signal, alerts: Iterable[Alert]) -> bool:
     """Whether an alert tells as much, so that nobody need be asked to raise the signal."""
     same = (e for e in alerts if (e.illness, e.village) == (signal.illness, signal.village))
-    return any(each.level >= signal.level and _tells(each, signal) for each in same)
+    return any(each.level >= signal.level and _is_news(each, signal) for each in same)
 
 
-def _tells(alert: Alert, signal: Signal) -> bool:
+def _is_news(alert: Alert, signal: Signal) -> bool:
     """An open alert is outgrown by a later week, a death, or twice its cases; a closed one by any.
 
     Numbers alone do not show a new case: it may have taken the place of a withdrawn one.

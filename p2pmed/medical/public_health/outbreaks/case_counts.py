@@ -141,8 +141,8 @@ def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
         for each in history.illnesses()
         if 0 <= each.day - fact.day <= EPISODE_DAYS and has_illness(row.codes, each.codes)
     ]
-    told = [each for each in episode if not each.is_closed]
-    days = {each.day for each in told}
+    reported = [each for each in episode if not each.is_closed]
+    days = {each.day for each in reported}
     beside = (each for each in history.of("illness") if each.day in days and not each.is_closed)
     if row.words and not any(history.is_called(each, [row.words]) for each in (fact, *beside)):
         return None
@@ -161,9 +161,10 @@ def _case(row: Threshold, history: History, fact: Fact) -> Case | None:
         fact=fact,
         months=months,
         is_confirmed=(row.count == "tests" and not fact.is_proposed)
-        or any(each.mark == "confirmed" for each in told if row.count != "tests"),
-        is_proposed=fact.is_proposed and (row.count == "tests" or all(e.is_proposed for e in told)),
-        is_diagnosed="diagnosed" in map(attrgetter("mark"), told),
+        or any(each.mark == "confirmed" for each in reported if row.count != "tests"),
+        is_proposed=fact.is_proposed
+        and (row.count == "tests" or all(e.is_proposed for e in reported)),
+        is_diagnosed="diagnosed" in map(attrgetter("mark"), reported),
         died=is_soon and any(has_illness(codes, e.codes) and not e.is_closed for e in causes),
         no_cause=is_soon and not (causes or is_cured),
     )

@@ -9,10 +9,10 @@ from p2pmed.functions.columns import columns
 from p2pmed.medical.oversight.reports.formatters import lacks
 from p2pmed.sentences import say, say_check, say_code, say_instead
 
-Told: TypeAlias = Mapping[str, Any]
+ResultJson: TypeAlias = Mapping[str, Any]
 
 
-def cautions(answer: Told) -> list[str]:
+def cautions(answer: ResultJson) -> list[str]:
     """What to know before the absence of a signal is believed."""
     lines = lacks(answer["not_counted"])
     lines += [
@@ -31,7 +31,7 @@ def cautions(answer: Told) -> list[str]:
     return lines
 
 
-def alerts(answer: Told) -> list[str]:
+def alerts(answer: ResultJson) -> list[str]:
     """A line for each alert, and for each signal that nobody has raised."""
     rows = [
         [each["id"][:8], *_about(each), each["standing"], _step(each)] for each in answer["alerts"]
@@ -49,7 +49,7 @@ def alerts(answer: Told) -> list[str]:
     return [*columns(rows, empty=say("No alert is open.")), *proposed, *cautions(answer)]
 
 
-def _about(each: Told) -> list[str]:
+def _about(each: ResultJson) -> list[str]:
     numbers = f"{each['cases']}" + (f" †{each['deaths']}" if each["deaths"] else "")
     return [
         each["level"],
@@ -60,19 +60,19 @@ def _about(each: Told) -> list[str]:
     ]
 
 
-def _step(alert: Told) -> str:
+def _step(alert: ResultJson) -> str:
     steps = (name for name in ("investigated", "verified", "raised") if alert[name])
     return say("closed: {0}", say_code(alert["outcome"])) if alert["closed"] else say(next(steps))
 
 
-def number(tally: Told) -> str:
+def number(tally: ResultJson) -> str:
     """``?`` is silence, and ``3+`` a number to which somebody may still add."""
     if tally["cases"] is None:
         return "?"
     return f"{tally['cases']}{'' if tally['is_whole'] else '+'}"
 
 
-def course(answer: Told) -> list[str]:
+def course(answer: ResultJson) -> list[str]:
     """The villages side by side, and the curve as bars."""
     villages = answer["villages"]
     rows = [["", *(week["day"][5:] for week in each["weeks"])] for each in villages[:1]]
@@ -82,7 +82,7 @@ def course(answer: Told) -> list[str]:
     return [answer["label"], *tables, *lacks(answer["not_counted"])]
 
 
-def gaps(answer: Told) -> list[str]:
+def gaps(answer: ResultJson) -> list[str]:
     """What a line list lacks."""
     secret = say_check(
         "CAREFUL: not counted, cases in closed parts of records: {0}", answer["secret"]
@@ -90,7 +90,7 @@ def gaps(answer: Told) -> list[str]:
     return [*lacks(answer["not_counted"]), *([secret] if answer["secret"] else [])]
 
 
-def line_list(answer: Told) -> list[str]:
+def line_list(answer: ResultJson) -> list[str]:
     """A line for each case."""
     head = ["case", "onset", "name", "village", "months", "sex", "died", "contacts"]
     lines = (each | {"died": "†?"} if each["no_cause"] else each for each in answer["lines"])

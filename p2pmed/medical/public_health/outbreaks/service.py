@@ -244,7 +244,9 @@ class Outbreaks:
         node, place, rows, sent = self._node, self._place, self.watched(), []
         async with self._writing:
             counts, gaps = await self._own(rows, self._weeks())
-            told = {monday(day) for _, _, day in counts.cases} | {week for _, week in counts.until}
+            reported = {monday(day) for _, _, day in counts.cases} | {
+                week for _, week in counts.until
+            }
             unknown = {
                 self._weeks()[-1]: noted(
                     uncoded=gaps.uncoded,
@@ -266,7 +268,7 @@ class Outbreaks:
                 )
                 held = node.reports.sums(_period(week), place)
                 is_same = held is not None and (held.cells, held.names) == (sums.cells, sums.names)
-                if (held or week in told) and not is_same:
+                if (held or week in reported) and not is_same:
                     await node.reports.submit_sums(_period(week), sums)
                     sent.append(date_of(week).isoformat())
         return Sent(weeks=tuple(sent))
@@ -300,8 +302,8 @@ class Outbreaks:
             is_heard = any(counts.is_known([each], first) for each in villages)
             day = date_of(first).isoformat()
             proposed = counts.proposals(row.illness, villages, range(first, last + 1))
-            told = cases if cases or is_heard else None
-            return Tally(day=day, cases=told, is_whole=is_whole, proposed=proposed)
+            reported = cases if cases or is_heard else None
+            return Tally(day=day, cases=reported, is_whole=is_whole, proposed=proposed)
 
         days = range(today - CURVE_DAYS + 1, today + 1)
         villages = (

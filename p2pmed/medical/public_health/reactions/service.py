@@ -217,9 +217,11 @@ class Reactions:
                 by_place[place][key] += number
             closed += sums.not_counted[0]
             stale += [place] if self._age(sums) > STALE_DAYS else []
-        for told in self._of_doses().values():
-            last, is_serious = told[-1], any(each.serious for each in told)
-            by_place[told[0].place][last.day[:7], last.vaccine, last.lot.upper(), is_serious] += 1
+        for reported in self._of_doses().values():
+            last, is_serious = reported[-1], any(each.serious for each in reported)
+            by_place[reported[0].place][
+                last.day[:7], last.vaccine, last.lot.upper(), is_serious
+            ] += 1
         added = _added(by_place, since, cache(self._substance))
         counts = sorted(added, key=lambda e: (-e.serious, -e.reports, e.medicine))
         return ReactionCounts(

@@ -10,17 +10,17 @@ from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.oversight.reports.formatters import lacks
 from p2pmed.sentences import say, say_check
 
-Told: TypeAlias = Mapping[str, Any]
+ResultJson: TypeAlias = Mapping[str, Any]
 
 
-def listed(answer: Told) -> list[str]:
+def listed(answer: ResultJson) -> list[str]:
     """A line for each question."""
     rows = [(e["id"][:8], e["period"], e["purpose"], e["note"]) for e in answer["sums"]]
     clinics = say("Clinics that take part: {0}", answer["clinics"])
     return [clinics, *columns(rows, empty=say("Nothing."))]
 
 
-def remarks(answer: Told) -> list[str]:
+def remarks(answer: ResultJson) -> list[str]:
     """The regression, and who is in the total."""
     lines: list[str] = []
     if line := answer["regression"]:
@@ -40,19 +40,19 @@ def remarks(answer: Told) -> list[str]:
     return lines
 
 
-def shown(answer: Told) -> list[str]:
+def shown(answer: ResultJson) -> list[str]:
     """A question with its totals."""
     rows = [(each["label"], each["counts"], each["total"]) for each in answer["cells"]]
     head = f"{answer['period']}  {answer['office']}  {answer['purpose']}"
     return [head, answer["note"], *columns(rows, empty=say("Nothing.")), *remarks(answer)]
 
 
-def asked(answer: Told) -> list[str]:
+def asked(answer: ResultJson) -> list[str]:
     """The receipt, and how many are asked."""
     clinics = say("Clinics that take part: {0}", answer["clinics"])
     return [*left_out_lines(answer), *verdict_lines(answer), clinics]
 
 
-def given(answer: Told) -> list[str]:
+def given(answer: ResultJson) -> list[str]:
     """The receipt, and what was not counted."""
     return [*verdict_lines(answer), *lacks(answer["not_counted"])]

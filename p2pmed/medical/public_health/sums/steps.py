@@ -202,10 +202,10 @@ def _all_fit(pairs: Sequence[Pair], number: int, commitments: Sequence[Sequence[
 
 def complain(board: Board, me: int, secret: bytes, checked: set[bytes]) -> SumBad | None:
     """A counter's new complaints. ``checked`` has the contributions looked at, and gets more."""
-    told = {at for _, number, each in board.of(SumBad) if number == me for at in each.gives}
+    reported = {at for _, number, each in board.of(SumBad) if number == me for at in each.gives}
     bad: list[bytes] = []
     for at, (sender, each) in board.gives().items():
-        if at not in checked and at not in told and len(bad) < len(board.roll):
+        if at not in checked and at not in reported and len(bad) < len(board.roll):
             checked.add(at)
             pairs = board.unwrap(each.shares[me - 1], "sum.give", sender, me, secret)
             if not (_has_points(each) and _all_fit(pairs, me, each.commitments)):

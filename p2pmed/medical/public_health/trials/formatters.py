@@ -170,7 +170,7 @@ def deadline(report: Mapping[str, Any]) -> str:
     return say("The regulator must have it by {0}", report["until"]) if report["until"] else ""
 
 
-def told(report: Mapping[str, Any]) -> str:
+def event_line(report: Mapping[str, Any]) -> str:
     """What happened, and when."""
     return ": ".join(filter(None, (report["began"], report["text"])))
 
@@ -178,4 +178,11 @@ def told(report: Mapping[str, Any]) -> str:
 @line_for_each("reports", empty=say("nothing"))
 def reports(e: Mapping[str, Any]) -> TableLine:
     """A line for each."""
-    return (e["report"][:8], e["participant"], e["day"], say_code(e["grade"]), told(e), deadline(e))
+    return (
+        e["report"][:8],
+        e["participant"],
+        e["day"],
+        say_code(e["grade"]),
+        event_line(e),
+        deadline(e),
+    )

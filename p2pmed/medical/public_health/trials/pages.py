@@ -40,13 +40,13 @@ def add_trials(site: Site) -> None:
     async def pressed(request: web.Request) -> web.StreamResponse:
         async with sent(request) as form:
             try:
-                told = await _pressed(site, form)
+                result = await _pressed(site, form)
             except P2pmedError as error:
-                told = ButtonResult(fault=error)
-        if isinstance(told.found, bytes):
+                result = ButtonResult(fault=error)
+        if isinstance(result.found, bytes):
             headers = {"Content-Disposition": 'attachment; filename="trial.json"'}
-            return web.Response(body=told.found, content_type="application/json", headers=headers)
-        return await _listed(site, request, told, form.texts if told.fault else {})
+            return web.Response(body=result.found, content_type="application/json", headers=headers)
+        return await _listed(site, request, result, form.texts if result.fault else {})
 
     site.add(
         "/trials",
@@ -82,7 +82,7 @@ def add_trials(site: Site) -> None:
 
 
 async def _listed(
-    site: Site, request: web.Request, told: ButtonResult, typed: Any
+    site: Site, request: web.Request, result: ButtonResult, typed: Any
 ) -> web.StreamResponse:
     node, trials = site.node, []
     for each in (await node.trials.all()).trials:
@@ -96,8 +96,8 @@ async def _listed(
     return site.show(
         request,
         "trials.html",
-        400 if told.fault else 200,
-        told=told,
+        400 if result.fault else 200,
+        told=result,
         typed=typed,
         trials=trials,
         reports=[

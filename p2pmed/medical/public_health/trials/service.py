@@ -316,8 +316,8 @@ class Trials:
         days.must_be_sure()
         if days.this_day() < (first := board.terms.promised + ESCROW_DAYS):
             raise Conflict(say("shares are not released before {0}", day_text(first)))
-        told = packets.wrapped(self._member(reader).box_key, share, trial)
-        return await self._desk.submit(rules.TrialRelease(trial, reader, told))
+        reported = packets.wrapped(self._member(reader).box_key, share, trial)
+        return await self._desk.submit(rules.TrialRelease(trial, reader, reported))
 
     # --- at a site ----------------------------------------------------------------------------
 
@@ -364,9 +364,9 @@ class Trials:
         """Commit the case form of a visit; to correct one, give a reason."""
         filled = await self.filled(patient, trial, answers, visit=visit)
         faults = [say("{0}: {1}", e.item.link_id, error_text(e.fault)) for e in filled.faults()]
-        if told := [*faults, *filled.not_kept()]:  # a commitment must not differ from the paper
+        if reported := [*faults, *filled.not_kept()]:  # a commitment must not differ from the paper
             raise Invalid(
-                join_sentences("; ", told[:20]), hint="nothing was saved: correct these answers"
+                join_sentences("; ", reported[:20]), hint="nothing was saved: correct these answers"
             )
         return await self.commit(patient, trial, visit, filled, reason)
 
@@ -546,8 +546,8 @@ class Trials:
         desk, terms, parts = self._desk, board.terms, dict[int, bytes]()
         for step in board.releases:
             body = desk.body(entry) if (entry := desk.find(step.id)) else None
-            told, number = getattr(body, "share", b""), terms.holders.index(step.device) + 1
-            for share in packets.unwrapped([told], list(desk.secrets().values()), board.id):
+            reported, number = getattr(body, "share", b""), terms.holders.index(step.device) + 1
+            for share in packets.unwrapped([reported], list(desk.secrets().values()), board.id):
                 parts |= {number: share} if packets.is_share(share, number, terms.points) else {}
         if len(parts) < THRESHOLD:
             names = ", ".join(desk.describe(terms.holders[n - 1]).name or "?" for n in parts)

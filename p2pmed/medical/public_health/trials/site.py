@@ -426,8 +426,10 @@ class TrialSite:
     def _patient(self, one: Participant) -> bytes | None:
         node, entry = self._node, self._node.find(one.first.id)
         body = node.body(entry) if entry and not entry.is_blank else None
-        told = body.who if isinstance(body, TrialEntry) else ()
-        for patient in packets.unwrapped(told, list(node.desk.secrets().values()), one.first.name):
+        reported = body.who if isinstance(body, TrialEntry) else ()
+        for patient in packets.unwrapped(
+            reported, list(node.desk.secrets().values()), one.first.name
+        ):
             if any(name == one.first.name for _, name, _ in names_of(node, patient)):
                 return patient
         return None
@@ -536,8 +538,8 @@ class TrialSite:
         content = encode_json({**head, **said}).decode()
         item, is_safety = packets.salted(content, desk.entropy), what == What.SAFETY
         is_told = is_safety or (target is not None and target.what == What.SAFETY)
-        told = (board.sponsor, *([board.terms.board] if is_told else ()))
-        readers = [each.box_key for device in told if (each := holder_of(desk.state(), device))]
+        reported = (board.sponsor, *([board.terms.board] if is_told else ()))
+        readers = [each.box_key for device in reported if (each := holder_of(desk.state(), device))]
         decided = await decide_entry(
             self._node,
             enrolment.patient,

@@ -200,14 +200,14 @@ class SentRecords:
     def __init__(
         self, node: RecordAccess, first: Mapping[bytes, bytes], later: Iterable[NewVersion]
     ) -> None:
-        self._node, told = node, list(later)
-        added = [each for each in told if each.key.key != NO_KEY]
+        self._node, reported = node, list(later)
+        added = [each for each in reported if each.key.key != NO_KEY]
         self.first = first
         """By record, the keys that came with the letter."""
         self.keys = {each.key.record: each.key.key for each in added} | dict(first)
-        self.told = {*self.keys, *(each.key.record for each in told)}
+        self.told = {*self.keys, *(each.key.record for each in reported)}
         """Those, and the versions of which the sender has told without their keys."""
-        self.replaced = {each.key.record: each.replaces for each in told if each.replaces}
+        self.replaced = {each.key.record: each.replaces for each in reported if each.replaces}
         """By rewritten record, the one that went along."""
 
     def key(self, record: bytes) -> bytes:
@@ -288,9 +288,9 @@ def _fate(
     record: bytes,
     versions: Sequence[bytes],
     sent: Container[bytes],
-    told: Container[bytes],
+    reported: Container[bytes],
 ) -> Fate:
-    if _is_withheld(node, versions, told):
+    if _is_withheld(node, versions, reported):
         return Fate(record=record, outcome=EntryOutcome.WITHHELD, cause=versions[-1])
     standing = standing_versions(node, versions)
     here = tuple(each for each in standing if each in sent and (each == record or node.find(each)))
@@ -318,15 +318,15 @@ def last_update(
 def fate_of_quote(node: RecordAccess, quote: QuotedEntry, key: CategoryKey, sender: str) -> Fate:
     """What became of a quoted entry: by the sender's word, unless the ledger here knows more."""
     cause, update = last_update(node, quote, key, sender)
-    outcome, told = update.outcome, [quote.record, *update.versions]
-    versions = [*dict.fromkeys(e for one in told for e in all_versions(node.state(), one))]
-    untold = [each for each in standing_versions(node, versions) if each not in told]
+    outcome, reported = update.outcome, [quote.record, *update.versions]
+    versions = [*dict.fromkeys(e for one in reported for e in all_versions(node.state(), one))]
+    unreported = [each for each in standing_versions(node, versions) if each not in reported]
     if outcome is EntryOutcome.WITHHELD:
         return Fate(record=quote.record, outcome=outcome, cause=cause, line=quote.line)
-    if _is_withheld(node, versions, told):
+    if _is_withheld(node, versions, reported):
         outcome, cause = EntryOutcome.WITHHELD, versions[-1]
-    elif untold:
-        outcome, cause = EntryOutcome.AWAITED, untold[-1]
+    elif unreported:
+        outcome, cause = EntryOutcome.AWAITED, unreported[-1]
     elif update.versions and not standing_versions(node, update.versions):
         outcome, cause = EntryOutcome.WITHDRAWN, versions[-1]
     text = update.text if outcome is EntryOutcome.CORRECTED else ""

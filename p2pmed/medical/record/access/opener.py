@@ -847,8 +847,8 @@ class Opener:
             ring = self.ring(patient)  # something was stored since it was asked for
         if role_limit() and (category := self.category_of(entry, ring)):
             require_role_for([category])
-        told = self.gate.may(entry.id) or self._node.reader.is_own(entry)
-        if not told and self.category_of(entry, ring) is not None:
+        reported = self.gate.may(entry.id) or self._node.reader.is_own(entry)
+        if not reported and self.category_of(entry, ring) is not None:
             raise Denied(
                 "this reading of the record has not been logged on the disk yet",
                 hint="read within `async with node.reader.reading(entries)`",

@@ -211,13 +211,13 @@ class People:
             each: dict.fromkeys((each, *linked_pseudonyms(node.state(), each))) for each in patients
         }
         lives = self.lives(one for some in linked.values() for one in some)
-        told = {}
+        reported = {}
         for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
             with reads_to("list" if unnamed else "show"):
                 async with node.reader.reading(entries_in(some)):
                     for one, life in some.items():
-                        told[one] = describe_person(await self.brief(life) or b"{}")["died"]
-        found = ((each, max((told[e] for e in some), key=len)) for each, some in linked.items())
+                        reported[one] = describe_person(await self.brief(life) or b"{}")["died"]
+        found = ((each, max((reported[e] for e in some), key=len)) for each, some in linked.items())
         return {each: died for each, died in found if died}
 
     @reads_to("show")

@@ -174,7 +174,7 @@ class Reader:
     @contextlib.asynccontextmanager
     async def reading_each(self, entries: Iterable[Entry]) -> AsyncIterator[None]:
         """As one ``reading(entries)`` for each patient, with all audit entries in one commit."""
-        with requesting(tells_each=True):
+        with requesting(audits_each=True):
             async with self.reading(entries):
                 yield
 
@@ -301,11 +301,11 @@ class Reader:
         async with self._batch(entries, categories) as batch:
             if is_hidden:
                 self._if_refused(lambda: self._as_shown(batch, actor))
-            told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
-            apart = told
+            reported = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
+            apart = reported
             if purpose is Purpose.UPKEEP or not actor:  # no pseudonym beside what names nobody
-                apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
-            async with self._audited(batch, told, apart, purpose, actor):
+                apart = {who: rows for who, rows in reported.items() if self._is_apart(who, rows)}
+            async with self._audited(batch, reported, apart, purpose, actor):
                 yield
 
     async def _audit_case(
@@ -349,7 +349,7 @@ class Reader:
         if done is None or is_under_case or self._node.opener.glass.row(patient) is not None:
             done = set()
         audits = [(name, self._node.sessions._actor, purpose, False) for name in names]
-        if new := [each[0] for each in audits if not _told(each, done)]:
+        if new := [each[0] for each in audits if not _reported(each, done)]:
             await self._write(make(new))
             done.update(audits)
 
@@ -375,24 +375,30 @@ class Reader:
 
     @contextlib.asynccontextmanager
     async def _audited(
-        self, batch: Batch, told: Batch, apart: Batch, purpose: Purpose, actor: bytes
+        self, batch: Batch, reported: Batch, apart: Batch, purpose: Purpose, actor: bytes
     ) -> AsyncIterator[None]:
-        """Open ``batch`` once the part ``told`` is audited; those ``apart`` by their pseudonyms."""
+        """Open ``batch`` once the part ``reported`` is audited; those ``apart`` by their
+        pseudonyms."""
         done, new = request().audited, list[Audited]()
         if done is not None:
             person, why = actor or self._node.sessions._actor, self._purpose_now(purpose)
-            asked, told = told, {}
+            asked, reported = reported, {}
             for who, every in asked.items():
                 is_emergency = self._node.opener.glass.row(who) is not None
                 is_named = who in apart
                 audits = [(record, person, why, is_named) for _, record in every]
                 rows = every
                 if done and not is_emergency:
-                    rows = [e for e, one in zip(every, audits, strict=True) if not _told(one, done)]
-                told |= {who: rows} if rows else {}
+                    rows = [
+                        e for e, one in zip(every, audits, strict=True) if not _reported(one, done)
+                    ]
+                reported |= {who: rows} if rows else {}
                 new += audits
-        named = {who: rows for who, rows in told.items() if who in apart}
-        drafts = [*self._search_drafts(told, named, purpose), *self._drafts(named, purpose, actor)]
+        named = {who: rows for who, rows in reported.items() if who in apart}
+        drafts = [
+            *self._search_drafts(reported, named, purpose),
+            *self._drafts(named, purpose, actor),
+        ]
         async with self._open(batch, drafts):
             if done is not None:
                 done.update(new)
@@ -584,13 +590,13 @@ class Reader:
                     with contextlib.suppress(Denied, NotFound):
                         self._node.opener.ring(patient)  # unwrapped here, a few at a time
         async with self._batch(entries, categories) as batch:
-            told = batch | (copied or {})
-            apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
+            reported = batch | (copied or {})
+            apart = {who: rows for who, rows in reported.items() if self._is_apart(who, rows)}
             is_seen = self._is_for_care()
             purpose = Purpose.TREATMENT if is_seen else Purpose.UPKEEP
             if is_seen:
-                self._if_refused(lambda: self._as_shown(told))
-            async with self._audited(batch, told, apart, purpose, b""):
+                self._if_refused(lambda: self._as_shown(reported))
+            async with self._audited(batch, reported, apart, purpose, b""):
                 yield
 
     @contextlib.asynccontextmanager
@@ -608,15 +614,15 @@ class Reader:
         for ring, entries in records:
             await pause()
             patient = ring.patient
-            told = [(kind, entry.id) for kind, entry in entries if not self._is_recent(entry)]
+            reported = [(kind, entry.id) for kind, entry in entries if not self._is_recent(entry)]
             newest = {key.category: key for key in ring if key.key}
-            own = [newest.get(each) or self._key(patient, each) for each in dict(told)]
+            own = [newest.get(each) or self._key(patient, each) for each in dict(reported)]
             with contextlib.suppress(Denied, NotFound):  # closed meanwhile
-                if told and (None in own or self._node.opener.glass.row(patient)):
-                    drafts += self._drafts({patient: told}, purpose, b"")
+                if reported and (None in own or self._node.opener.glass.row(patient)):
+                    drafts += self._drafts({patient: reported}, purpose, b"")
                 else:
                     keys += [day_key(key, day) for key in own if key]
-                    counts += Counter(kind for kind, _ in told).values()
+                    counts += Counter(kind for kind, _ in reported).values()
                 batch[patient] = [(category, entry.id) for category, entry in entries]
         for at in range(0, len(keys), _TAGS_FOR_KEYS):
             some = keys[at : at + _TAGS_FOR_KEYS]
@@ -638,7 +644,7 @@ class Reader:
     def _search_drafts(self, batch: Batch, apart: Batch, purpose: Purpose) -> Iterator[Draft]:
         searches, tags = list[dict[bytes, list[TagKey]]](), _TAGS_FOR_KEYS
         for patient, rows in (each for each in batch.items() if each[0] not in apart):
-            tags = _TAGS_FOR_KEYS if request().tells_each else tags
+            tags = _TAGS_FOR_KEYS if request().audits_each else tags
             for category, count in Counter(each for each, _ in rows).items():
                 if key := self._key(patient, category):
                     tags += min(count, 2)
@@ -774,7 +780,7 @@ def _note_undeclared() -> None:
         log.warning("%s reads a record without declaring why", now.undeclared)
 
 
-def _told(audit: Audited, done: set[Audited]) -> bool:
+def _reported(audit: Audited, done: set[Audited]) -> bool:
     """What was told as shown to a person need not be told as selected for that person too."""
     record, person, why, is_named = audit
     shown = record, person, Purpose.TREATMENT, is_named

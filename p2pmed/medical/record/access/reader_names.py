@@ -35,11 +35,11 @@ class ReaderNames:
         self._node = node
         self._agreed: dict[tuple[bytes, bytes], bytes] = {}
         """By the id of an own key and another's X25519 key."""
-        self._told: dict[tuple[bytes, bytes], str] = {}
+        self._names_shown: dict[tuple[bytes, bytes], str] = {}
         """By device and person."""
         self._places: dict[str, list[bytes]] = {}
         self._minute = 0
-        node.sessions._at_lock.extend((self._agreed.clear, self._told.clear))
+        node.sessions._at_lock.extend((self._agreed.clear, self._names_shown.clear))
 
     def notes(self, patients: Iterable[bytes], actor: bytes, room: int) -> list[Note]:
         """A note for each other place that registered one of ``patients``, in ``room`` tags."""
@@ -56,7 +56,7 @@ class ReaderNames:
     def take(self, entry: Entry, body: AuditSearch) -> None:
         """Remember the name in another place's audit entry, if it is told to this clinic."""
         node, actor = self._node, entry.envelope.actor
-        if not actor or (entry.author, actor) in self._told:
+        if not actor or (entry.author, actor) in self._names_shown:
             return
         reader = member(node.state(), entry.author)
         if reader is None or reader.place == own_place(node.desk):
@@ -64,11 +64,11 @@ class ReaderNames:
         keys = filter(None, (self._key(e, reader.box_key, actor) for e in node.opener.secrets()))
         if raw := next(filter(None, (note_for(body, key) for key in keys)), b""):
             name = raw[:NAME_BYTES_MAX].rstrip(b"\0").decode(errors="ignore")
-            self._told[entry.author, actor] = printable(name)
+            self._names_shown[entry.author, actor] = printable(name)
 
     def told(self, device: bytes, person: bytes) -> str:
         """The name that another place's device has given for a person; empty if none was taken."""
-        return self._told.get((device, person), "")
+        return self._names_shown.get((device, person), "")
 
     def _other_homes(self, patients: Iterable[bytes]) -> list[str]:
         node, state = self._node, self._node.state()

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
 RESOURCE_BYTES_MAX: Final = 256 * 1024
 """They are parsed and sealed on the event loop. ``node.patients.add`` takes longer ones."""
-TELLING: Final = (
+REVEALING_TYPES: Final = (
     "CarePlan",
     "ClinicalImpression",
     "MedicationAdministration",
@@ -101,7 +101,8 @@ class RecordBatch:
         self.afterwards: list[Callable[[], Awaitable[None]]] = []
         """What is done once they are written; each step once."""
         self.restricted: Category | None = None
-        """The category of a restricted diagnosis; ``offer`` puts ``TELLING`` types there too."""
+        """The category of a restricted diagnosis; ``offer`` puts ``REVEALING_TYPES`` types there
+        too."""
         self._origin = NO_ORIGIN
 
     def __len__(self) -> int:
@@ -232,7 +233,7 @@ class RecordBatch:
 
     def _labelled(self, raw: bytes) -> bytes:
         members = parse_json(raw, "record") if self.restricted else {}
-        if members.get("resourceType") not in TELLING:
+        if members.get("resourceType") not in REVEALING_TYPES:
             return raw
         return encode_json({**members, "meta": members.get("meta") or meta_of(self.restricted)})
 

@@ -34,7 +34,7 @@ class Request(Redacted, kw_only=True):
     """Its readings are audited as a person's, also in background work."""
     by_patient: bool = False
     """It shows patients their own record."""
-    tells_each: bool = False
+    audits_each: bool = False
     """No audit entry is shared by several patients."""
     audited: set[Audited] | None = None
     """What it has audited so far, if it audits each record once."""

@@ -341,8 +341,8 @@ class Follower:
     def _revised(self) -> bool:
         disk = self._node.desk.disk
         names = [name for name, _ in islice(rows_under(disk, Space.LOCAL, REVISED), 4 * STEP)]
-        told = [name.partition(b" ") for name in names]
-        self.reset({who: None for kind, _, who in told if kind.decode() not in self._skipped})
+        reported = [name.partition(b" ") for name in names]
+        self.reset({who: None for kind, _, who in reported if kind.decode() not in self._skipped})
         if names:
             self.store.commit(scrub=True)  # durable before the notes are deleted
         for name in names:

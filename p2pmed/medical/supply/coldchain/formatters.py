@@ -133,8 +133,8 @@ def _items(answer: Mapping[str, Any]) -> str:
     return say_count(answer["items"], "pack or lot", "packs or lots")
 
 
-def _decided(answer: Mapping[str, Any], told: str) -> list[str]:
-    return [*([told] if answer["verdict"] == "applied" else []), *verdict_lines(answer)]
+def _decided(answer: Mapping[str, Any], result: str) -> list[str]:
+    return [*([result] if answer["verdict"] == "applied" else []), *verdict_lines(answer)]
 
 
 def threshold(limit: Limit) -> str:

@@ -59,7 +59,7 @@ from p2pmed.sentences import say, say_check
 from p2pmed.values import Moment, Value
 
 MINUTE_MS: Final = 60_000
-LINES_TOLD: Final = 8
+LINES_REPORTED: Final = 8
 
 
 class Found(Value, kw_only=True):
@@ -343,7 +343,7 @@ def file_read(log: Log, found: Found) -> FileRead:
         fahrenheit=log.fahrenheit,
         daily=log.daily,
         left_out=len(log.left_out),
-        lines=log.left_out[:LINES_TOLD],
+        lines=log.left_out[:LINES_REPORTED],
         older=log.readings[0].at_ms < found.known_until,
     )
 
@@ -352,11 +352,11 @@ def summary_of(log: Log, found: Found) -> Summary:
     """What a logger's file comes to, for its preview."""
     lowest, highest = min(e.lowest for e in log.readings), max(e.highest for e in log.readings)
     held = len({each.item for body in found.bodies for each in body.items})
-    told = [say("lowest: {0}; highest: {1}", degrees_text(lowest), degrees_text(highest))]
+    reported = [say("lowest: {0}; highest: {1}", degrees_text(lowest), degrees_text(highest))]
     if log.spare:
-        told.append(say("columns that were not read: {0}", ", ".join(log.spare)))
+        reported.append(say("columns that were not read: {0}", ", ".join(log.spare)))
     if beyond := ", ".join({each.limit.code: 0 for each in found.bodies[-1].excursions}):
-        told.append(
+        reported.append(
             say_check(
                 "CAREFUL: outside the limits {0}; packs and lots to set aside: {1}", beyond, held
             )
@@ -367,9 +367,9 @@ def summary_of(log: Log, found: Found) -> Summary:
         first=minute_text(log.readings[0].at_ms)[:10],
         last=minute_text(log.readings[-1].at_ms)[:10],
         sums={"lowest": lowest, "highest": highest, "held": held},
-        told=tuple(told),
+        told=tuple(reported),
         rows=tuple(
-            (minute_text(e.at_ms), degrees_text(e.lowest)) for e in log.readings[:LINES_TOLD]
+            (minute_text(e.at_ms), degrees_text(e.lowest)) for e in log.readings[:LINES_REPORTED]
         ),
     )
 

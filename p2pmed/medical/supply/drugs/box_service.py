@@ -162,7 +162,7 @@ class Boxes:
         """Put packs or boxes into a box, so that they are shipped together."""
         packs, boxes = scanned_packs(self._desk, scans)
         body = validated_body(lambda: PackBox(box=box, units=packs, boxes=boxes))
-        return self._told(box, await self._desk.submit(body))
+        return self._packed_box(box, await self._desk.submit(body))
 
     @act(STOCK, example=SSCC, words=_packed)
     async def unpack(
@@ -190,13 +190,13 @@ class Boxes:
                 hint="see `p2pmed drugs box`",
             )
         body = validated_body(lambda: UnpackBox(box=box, units=units))
-        return self._told(box, await self._desk.submit(body))
+        return self._packed_box(box, await self._desk.submit(body))
 
     def box_of(self, text: str) -> str:
         """Resolve a scanned or typed code to a shipping box's id. Raises ``Invalid``."""
         return _box(self._desk, text)
 
-    def _told(self, box: str, receipt: Any) -> PackedBox:
+    def _packed_box(self, box: str, receipt: Any) -> PackedBox:
         packs = sum(1 for _ in packs_in(self._desk.state(), box))
         return PackedBox(receipt=receipt, box=box, packs=packs)
 

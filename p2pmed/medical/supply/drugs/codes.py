@@ -48,7 +48,7 @@ __all__ = [
 
 SCAN_CHARS_MAX: Final = 512
 GTIN_LENGTHS: Final = (8, 12, 13, 14)
-ALTERNATIVES_TOLD: Final = 4
+ALTERNATIVES_REPORTED: Final = 4
 FAR_DAYS: Final = 100 * 365
 
 _SIX: Final = re.compile(r"\A(\d\d)(\d\d)(\d\d)\Z", re.ASCII)
@@ -234,10 +234,10 @@ def _code(elements: Elements) -> PackCode:
 
 def alternatives(codes: Iterable[PackCode]) -> str:
     """Codes as a person compares them with the print: "lot L1 and serial A0001, or ..."."""
-    told = [
+    reported = [
         " and ".join(
             f"{name} {value}" for name in ("lot", "serial") if (value := getattr(code, name))
         )
         for code in codes
     ]
-    return ", or ".join(dict.fromkeys(told[:ALTERNATIVES_TOLD]))
+    return ", or ".join(dict.fromkeys(reported[:ALTERNATIVES_REPORTED]))

@@ -42,7 +42,7 @@ from p2pmed.medical.supply.drugs.unlinkable_dispense import (
     names_of_packs,
     open_note,
     seal_note,
-    tell_patient,
+    seal_patient,
 )
 from p2pmed.medical.supply.medicines.dispensed_lots import GTIN_SYSTEM as GTIN_SYSTEM
 from p2pmed.medical.supply.medicines.dispensed_lots import bill_json, new_bill
@@ -147,10 +147,10 @@ def written(
         if key
         else None
     )
-    told = tuple(
-        tell_patient(patient, each, network=network, name=name) for each in place_keys(node)
+    reported = tuple(
+        seal_patient(patient, each, network=network, name=name) for each in place_keys(node)
     )
-    body = HandOver(gtin=gtin, serial=serial, told=told, note=note, happened=happened)
+    body = HandOver(gtin=gtin, serial=serial, told=reported, note=note, happened=happened)
     return Handing(body=_part_of(body, part) if part else body, subject=name, resource=resource)
 
 

@@ -119,10 +119,10 @@ def _typed(text: str) -> Elements:
     if _SPACED.fullmatch(text):
         words = text.split()
         return list(zip(words[::2], words[1::2], strict=True))
-    told = {_ON_PACKS[each[1].lower()]: each[2] for each in _PRINTED.finditer(text)}
-    if EXPIRY in told:
-        told[EXPIRY] = re.sub(r"\A(\d\d)[./](\d{4})\Z", r"\2-\1", told[EXPIRY])
-    return list(told.items()) if GTIN in told else []
+    reported = {_ON_PACKS[each[1].lower()]: each[2] for each in _PRINTED.finditer(text)}
+    if EXPIRY in reported:
+        reported[EXPIRY] = re.sub(r"\A(\d\d)[./](\d{4})\Z", r"\2-\1", reported[EXPIRY])
+    return list(reported.items()) if GTIN in reported else []
 
 
 def _raw(text: str) -> list[Elements]:

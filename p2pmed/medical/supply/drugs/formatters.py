@@ -153,7 +153,7 @@ def _refused_lines(answer: Mapping[str, Any]) -> Iterator[str]:
 def _at_fault(verdict: str, pack: Mapping[str, Any]) -> str:
     """What is known of a pack that was refused; empty where the verdict says it all."""
     serial, lot, holder = pack["serial"], pack["lot"], device_text(pack["holder"])
-    told = {
+    result = {
         "unit_unknown": say("pack {0} was never received into stock", serial),
         "unit_exists": say(
             "pack {0} is registered already, with lot {1}, at {2}", serial, lot, holder
@@ -166,7 +166,7 @@ def _at_fault(verdict: str, pack: Mapping[str, Any]) -> str:
         "lot_expired": say("pack {0} expired on {1}", serial, pack["expiry"]),
         "lot_recalled": say("pack {0} is of lot {1}, which was recalled", serial, lot),
     }
-    return told.get(verdict, "")
+    return result.get(verdict, "")
 
 
 def _packs(count: int) -> str:
@@ -335,8 +335,8 @@ def _checked_lines(answer: Mapping[str, Any]) -> list[str]:
             "use this first: it has used {0} % of the time that it may be out of the refrigerator",
             answer["warm"],
         )
-        told = say("{0}; {1}; last at {2}", word, say_code(answer["status"]), place)
-        return [*compare, told, *([warm] if answer["warm"] else [])]
+        result = say("{0}; {1}; last at {2}", word, say_code(answer["status"]), place)
+        return [*compare, result, *([warm] if answer["warm"] else [])]
     return [*compare, say("{0}; {1}", word, _handed_words(answer["handed"], place))]
 
 

@@ -115,12 +115,12 @@ class PackChecks:
         row, me = UNITS.get(state, unit_key(code.gtin, code.serial)), member(state, self._desk.key)
         if me is None or (row is not None and not is_elsewhere(state, row, me.place)):
             return False
-        told = any(
+        reported = any(
             (seen.pack, seen.serial, seen.place) == (code.gtin, code.serial, me.place)
             and not seen.settled
             for _, seen in SEEN.scan(state)
         )
-        if not told and self._desk.knows("drug.seen", 1):
+        if not reported and self._desk.knows("drug.seen", 1):
             await self._desk.submit(SeenPack(gtin=code.gtin, serial=code.serial))
         return row is not None
 
@@ -264,11 +264,11 @@ class PackChecks:
         if entry is None:
             return None
         here = row.holder in shelf_of(self._desk.state(), self._desk.key)
-        told = patient_of(self._desk, entry) if here else None
+        reported = patient_of(self._desk, entry) if here else None
         own = dispensed_packs.entries_of(self._node, who) if who else []
-        yours = bool(who) and (told == who or any(each.id == entry.id for each in own))
+        yours = bool(who) and (reported == who or any(each.id == entry.id for each in own))
         wall = entry.envelope.wall
-        shown = who if yours else told and shown_patient(self._desk, entry)
+        shown = who if yours else reported and shown_patient(self._desk, entry)
         self._node.reader.reading_soon([(shown, Category.MEDICATION)] if shown else [])
         return HandedPack(wall=wall, here=here, yours=yours, patient=shown)
 

@@ -24,8 +24,8 @@ from p2pmed.medical.supply.drugs.unlinkable_dispense import (
     READERS_MAX,
     HandOver,
     PartOver,
-    tell_patient,
-    told_patient,
+    seal_patient,
+    sealed_patient,
 )
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
@@ -94,7 +94,7 @@ def _line_of(desk: NodeDesk, number: bytes, entry: Entry) -> Iterator[tuple[Pack
         yield ReturnedPack(number, body.gtin, body.serial, refs[0]), b""
     elif isinstance(body, HandOver | PartOver) and not refs:  # with one, it is a refused attempt
         part = (body.size, body.quantity) if isinstance(body, PartOver) else None
-        patient = told_patient(body.told, desk.secrets(), network=desk.network, name=name)
+        patient = sealed_patient(body.told, desk.secrets(), network=desk.network, name=name)
         yield GivenPack(number, body.gtin, body.serial, name, part), patient or b""
 
 
@@ -131,14 +131,16 @@ def _transaction(
     if isinstance(line, ReturnedPack):
         return _undone(line), b"", (line.handed,)
     readers = note_readers(desk)[:READERS_MAX]
-    told = tuple(tell_patient(patient, e, network=desk.network, name=line.name) for e in readers)
+    reported = tuple(
+        seal_patient(patient, e, network=desk.network, name=line.name) for e in readers
+    )
     if line.part:
         return (
-            PartOver(line.gtin, line.serial, *line.part, told, None, happened=True),
+            PartOver(line.gtin, line.serial, *line.part, reported, None, happened=True),
             line.name,
             (),
         )
-    return HandOver(line.gtin, line.serial, told, None, happened=True), line.name, ()
+    return HandOver(line.gtin, line.serial, reported, None, happened=True), line.name, ()
 
 
 def _booking(desk: NodeDesk, given: GivenPack) -> Entry | None:

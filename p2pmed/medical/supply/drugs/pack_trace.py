@@ -34,7 +34,7 @@ from p2pmed.medical.supply.drugs.queries import (
 )
 from p2pmed.medical.supply.drugs.rivals import COPIES
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, Pack, UnitState, lot_key, unit_key
-from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, told_patient
+from p2pmed.medical.supply.drugs.unlinkable_dispense import HandOver, PartOver, sealed_patient
 from p2pmed.medical.supply.drugs.views import under_way
 from p2pmed.medical.supply.medicines.rules import pack_name
 from p2pmed.medical.supply.products import product_of
@@ -195,4 +195,4 @@ def patient_of(desk: Desk, entry: Entry) -> bytes | None:
     if not isinstance(body, HandOver | PartOver):
         return None
     name = entry.envelope.subject
-    return told_patient(body.told, desk.secrets(), network=desk.network, name=name)
+    return sealed_patient(body.told, desk.secrets(), network=desk.network, name=name)

@@ -52,7 +52,7 @@ TAKING_IN: Final = ("take", "redate", "come", "scan")
 Form = Mapping[str, str]
 
 
-class Told(Redacted, kw_only=True):
+class PackButtonResult(Redacted, kw_only=True):
     """What came of the last press of a button."""
 
     done: str = ""
@@ -117,34 +117,34 @@ async def _person(site: Site, request: web.Request) -> OpenedPatient | None:
 
 async def _shown(page: FormPage) -> web.StreamResponse:
     if page.typed["act"] in TAKING_IN:
-        taken = page.results.pop("told", Told(fault=page.fault))
+        taken = page.results.pop("told", PackButtonResult(fault=page.fault))
         shown = await delivery_shown(page.site, page.request)
         return page.show("stock-receive.html", told=None, **shown | {"taken": taken})
     return page.show(
         "pack.html",
         person=await _person(page.site, page.request),
-        told=Told(fault=page.fault),
+        told=PackButtonResult(fault=page.fault),
         own_place=own_place(page.node.desk),
         recalled=recalled_here(page.node),
         signers=staff_of(page.site, PRESCRIBER),
     )
 
 
-async def _check(site: Site, request: web.Request, typed: Form) -> Told:
+async def _check(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Is this pack genuine, and may it be given: to this patient, if it is for one?"""
     drugs = site.node.drugs
     found = await drugs.scan(
         typed["pack"], serial=typed["serial"], lot=typed["lot"], expiry=typed["expiry"]
     )
     if not found.verified:
-        return Told(checked=found, instead=_instead(site.node, typed))
+        return PackButtonResult(checked=found, instead=_instead(site.node, typed))
     person, named = await _person(site, request), typed["drug"] or found.name
     if person is None or not named:
-        return Told(checked=found)
+        return PackButtonResult(checked=found)
     judged = await site.node.medicines.screen(person.patient, named)
     whole, may_answer = judged.whole, site.may("medicines.give")
     asked = whole.of_patient if may_answer and whole.asks_allergies else ()
-    return Told(
+    return PackButtonResult(
         checked=found,
         clash=judged.against,
         grave=judged.grave,
@@ -164,7 +164,7 @@ def _instead(node: Node, typed: Form) -> tuple[ShelfLot, ...]:
     return tuple(lot for lot in good if lot.gtin == gtin and lot.lot != typed["lot"])
 
 
-async def _give(site: Site, request: web.Request, typed: Form) -> Told:
+async def _give(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Hand the pack to the patient, if it passes the gate or the patient has it already."""
     person = await _person(site, request)
     if person is None:
@@ -194,7 +194,7 @@ async def _give(site: Site, request: web.Request, typed: Form) -> Told:
     return _outcome("given", given)
 
 
-async def _take_in(site: Site, request: web.Request, typed: Form) -> Told:
+async def _take_in(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Packs that came without a shipment in the ledger."""
     code = read_code(site.node.desk, typed["pack"], lot=typed["lot"])
     if typed["one"] not in ("", code.gtin):  # the lot was typed for the pack before
@@ -216,18 +216,18 @@ async def _take_in(site: Site, request: web.Request, typed: Form) -> Told:
         count=count_or_all(typed["count"]),
         prefix=f"{code.lot[:PREFIX_MAX]}-",  # so that the numbers of two lots differ
     )
-    told, known = _outcome("taken", taken), taken.known
-    if told.done:
+    result, known = _outcome("taken", taken), taken.known
+    if result.done:
         if is_new_name:
             await site.node.medicines.add(typed["drug"], gtins=(code.gtin,))
         more = taken if national_pack(typed["pack"]) else None
         await _note_contents(site.node, code.gtin, units)
         received = _received(site, request, taken)
-        return replace(told, numbered=taken.numbered, more=more, received=received)
+        return replace(result, numbered=taken.numbered, more=more, received=received)
     mismatch = taken.receipt.verdict.code == "reference_mismatch"
     if mismatch and known is not None and known.expiry != taken.expiry:
-        return replace(told, redate=taken)
-    return told
+        return replace(result, redate=taken)
+    return result
 
 
 def _received(site: Site, request: web.Request, taken: TakenIn) -> tuple[str, TakenIn, int]:
@@ -289,20 +289,20 @@ def _is_new_name(node: Node, gtin: str, typed: Form) -> bool:
     return not (is_published or is_same)
 
 
-async def _redate(site: Site, request: web.Request, typed: Form) -> Told:
+async def _redate(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """The packs show another date than the one that was typed first."""
     drugs = site.node.drugs
     return _outcome("redated", await drugs.redate(typed["pack"], typed["lot"], typed["expiry"]))
 
 
-async def _come(site: Site, request: web.Request, typed: Form) -> Told:
+async def _come(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """A shipment has come, whole or without some packs."""
     shipment = site.handles.patient(typed["shipment"])
     came = await site.node.drugs.receive(shipment, missing=tuple(typed["serial"].split()))
     return _outcome("came", came)
 
 
-async def _scan(site: Site, request: web.Request, typed: Form) -> Told:
+async def _scan(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """A box, or one pack of it, was scanned: all of its shipment has come."""
     desk, text = site.node.desk, typed["shipment"] or typed["pack"]
     try:
@@ -315,7 +315,7 @@ async def _scan(site: Site, request: web.Request, typed: Form) -> Told:
             "that is not part of any shipment on its way",
             hint="if the supplier does not use p2pmed, receive its packs with this form",
         )
-        return Told(fault=fault, unshipped=text if is_pack else "")
+        return PackButtonResult(fault=fault, unshipped=text if is_pack else "")
     return _outcome("came", await site.node.drugs.receive(shipment))
 
 
@@ -327,7 +327,7 @@ def _is_pack_code(node: Node, text: str) -> bool:
     return True
 
 
-async def _called(site: Site, request: web.Request, typed: Form) -> Told:
+async def _called(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Somebody on the list was called."""
     outcome = choice(CallOutcome, typed["reason"])
     handed = site.handles.patient(typed["one"]) if typed["one"] else b""
@@ -338,21 +338,21 @@ async def _called(site: Site, request: web.Request, typed: Form) -> Told:
     return await _calls(site, request, typed)
 
 
-async def _recall(site: Site, request: web.Request, typed: Form) -> Told:
+async def _recall(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Stop a lot, and say whom to call."""
     reason = typed["reason"] or "other"
-    told = _outcome("recalled", await site.node.drugs.recall(typed["pack"], typed["lot"], reason))
-    calls = await _calls(site, request, typed) if told.done else told
-    return replace(calls, done="recalled") if told.done else told
+    result = _outcome("recalled", await site.node.drugs.recall(typed["pack"], typed["lot"], reason))
+    calls = await _calls(site, request, typed) if result.done else result
+    return replace(calls, done="recalled") if result.done else result
 
 
-async def _calls(site: Site, request: web.Request, typed: Form) -> Told:
+async def _calls(site: Site, request: web.Request, typed: Form) -> PackButtonResult:
     """Who got packs of a lot, with their telephones."""
     got = await site.node.drugs.patients(typed["pack"], typed["lot"])
     desk, recalls = site.node.desk, Recalls(site.node.desk)
     entries = filter(None, map(desk.find, recalls.of(got.gtin, got.lot)))
     reason = next((getattr(desk.body(each), "reason", "") for each in entries), "")
-    return Told(
+    return PackButtonResult(
         about=(recalls.name_of(got.gtin), got.lot, reason),
         done="calls",
         calls=got.patients,
@@ -362,15 +362,17 @@ async def _calls(site: Site, request: web.Request, typed: Form) -> Told:
     )
 
 
-def _outcome(done: str, answer: Any) -> Told:
+def _outcome(done: str, answer: Any) -> PackButtonResult:
     """What became of a transaction: the ledger's words only where it refused or warns."""
     lines = formatters.written(plain(answer))
     if answer.receipt.verdict.code != "applied":
-        return Told(lines=(say(answer.receipt.meaning),))
-    return Told(done=done, lines=tuple(line for line in lines if line.startswith("CAREFUL")))
+        return PackButtonResult(lines=(say(answer.receipt.meaning),))
+    return PackButtonResult(
+        done=done, lines=tuple(line for line in lines if line.startswith("CAREFUL"))
+    )
 
 
-BUTTONS: Final[Mapping[str, Callable[[Site, web.Request, Form], Awaitable[Told]]]] = {
+BUTTONS: Final[Mapping[str, Callable[[Site, web.Request, Form], Awaitable[PackButtonResult]]]] = {
     "check": _check,
     "give": _give,
     "happened": _give,

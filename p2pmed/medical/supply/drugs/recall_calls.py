@@ -36,7 +36,7 @@ from p2pmed.medical.supply.drugs.questions import read_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
 from p2pmed.medical.supply.drugs.sales import is_sale
 from p2pmed.medical.supply.drugs.unbooked_packs import late_hand_overs
-from p2pmed.medical.supply.drugs.unlinkable_dispense import tell_patient, told_patient
+from p2pmed.medical.supply.drugs.unlinkable_dispense import seal_patient, sealed_patient
 from p2pmed.medical.supply.medicines.lots.recalled_lots import Recalls
 from p2pmed.medical.supply.medicines.lots.recalls import code_on_label, is_a_name
 from p2pmed.medical.supply.stockbook import LotAccounts
@@ -135,11 +135,16 @@ class RecallCalls:
         found = []
         for serial, by, wall, who in rows:
             patient, kept = closed.get(by, (who, None))
-            told = _with_contact(people.get(who, _NOBODY), kept)
+            reported = _with_contact(people.get(who, _NOBODY), kept)
             outcome = self._outcome(by)
             found.append(
                 PackPatient(
-                    serial=serial, handed=by, outcome=outcome, wall=wall, patient=patient, **told
+                    serial=serial,
+                    handed=by,
+                    outcome=outcome,
+                    wall=wall,
+                    patient=patient,
+                    **reported,
                 )
             )
         return found
@@ -152,7 +157,9 @@ class RecallCalls:
         implants = await node.hooks.lot_implants(code, lot) if code.isdecimal() else {}
         outcomes = dict.fromkeys(implants, "") | await node.hooks.lot_calls(code, lot)
         people = await self._people([who for who in outcomes if who not in listed])
-        kept = await contacts(node, (who for who, told in people.items() if not told["name"]))
+        kept = await contacts(
+            node, (who for who, reported in people.items() if not reported["name"])
+        )
         return [
             PackPatient(
                 serial=implants[who].serial if who in implants else "",
@@ -160,9 +167,9 @@ class RecallCalls:
                 outcome=outcomes[who],
                 wall=None,
                 patient=who,
-                **_with_contact(told, kept.get(who)),
+                **_with_contact(reported, kept.get(who)),
             )
-            for who, told in people.items()
+            for who, reported in people.items()
         ]
 
     async def _people(self, patients: Sequence[bytes]) -> dict[Any, dict[str, str]]:
@@ -172,8 +179,8 @@ class RecallCalls:
         await node.reader.reading(lines=((who, Category.MEDICATION) for who in known))
         for who in patients:
             person = known.get(who) or b"{}"
-            told = {**describe_person(person), "phone": phones_of(person)}
-            found[who] = told if told["name"] else told | node.hooks.patient_named(who)
+            reported = {**describe_person(person), "phone": phones_of(person)}
+            found[who] = reported if reported["name"] else reported | node.hooks.patient_named(who)
         return found
 
     async def _contacts(
@@ -232,7 +239,7 @@ class RecallCalls:
         if row is None or not isinstance(body, CalledPatient):
             return ""
         network, secrets = self._desk.network, self._desk.secrets()
-        said = told_patient(body.told, secrets, network=network, name=handed)
+        said = sealed_patient(body.told, secrets, network=network, name=handed)
         closed = CallOutcome.STOPPED if row.reached else CallOutcome.VISIT
         return said.rstrip(b"\0").decode("ascii") if said else closed.value
 
@@ -326,17 +333,17 @@ class RecallCalls:
             handed=handed,
             reached=outcome in REACHED,
             told=tuple(
-                tell_patient(said, each, network=self._desk.network, name=handed)
+                seal_patient(said, each, network=self._desk.network, name=handed)
                 for each in dispensed_packs.place_keys(self._node)
             ),
         )
 
 
-def _with_contact(told: dict[str, str], kept: Contact | None) -> dict[str, str]:
+def _with_contact(reported: dict[str, str], kept: Contact | None) -> dict[str, str]:
     """A patient whose record is closed here may have left a contact for recalls."""
     if kept is None:
-        return told
-    return told | {"name": kept.name, "birth_date": kept.birth_date, "phone": kept.phone}
+        return reported
+    return reported | {"name": kept.name, "birth_date": kept.birth_date, "phone": kept.phone}
 
 
 def _not_given(pack: str, who: str) -> Invalid:

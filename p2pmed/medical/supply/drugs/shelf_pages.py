@@ -140,8 +140,10 @@ def _alarm_ms(site: Site, sensor: str) -> int:
 
 def _read_out(answer: ReadOut) -> ButtonResult:
     """What a reading came to; that no limits are published stands on the page anyway."""
-    told = button_result(answer, cold_words.read_out)
-    return replace(told, lines=tuple(each for each in told.lines if each != cold_words.NO_LIMITS))
+    result = button_result(answer, cold_words.read_out)
+    return replace(
+        result, lines=tuple(each for each in result.lines if each != cold_words.NO_LIMITS)
+    )
 
 
 async def _close(site: Site, typed: StoreroomForm) -> ButtonResult:

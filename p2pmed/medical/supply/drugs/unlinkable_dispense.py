@@ -138,17 +138,17 @@ def _key_of_note(key: CategoryKey, name: bytes, key_id: bytes) -> CategoryKey:
     return CategoryKey(category=Category.MEDICATION, epoch=0, key_id=key_id, key=derived)
 
 
-def tell_patient(patient: bytes, reader: bytes, *, network: bytes, name: bytes) -> WrappedKeys:
+def seal_patient(patient: bytes, reader: bytes, *, network: bytes, name: bytes) -> WrappedKeys:
     """The patient's pseudonym for the holder of the X25519 key ``reader``."""
     return Envelope(DOMAIN, (network, name)).wrap_for([reader], patient)[0]
 
 
-def told_patient(
-    told: Sequence[WrappedKeys],
+def sealed_patient(
+    reader_keys: Sequence[WrappedKeys],
     secrets: Mapping[bytes, bytes | sealing.BoxSecret],
     *,
     network: bytes,
     name: bytes,
 ) -> bytes | None:
-    """What ``tell_patient`` wrapped, for whoever has one of the X25519 ``secrets``."""
-    return Envelope(DOMAIN, (network, name)).one_for(told, secrets)
+    """What ``seal_patient`` wrapped, for whoever has one of the X25519 ``secrets``."""
+    return Envelope(DOMAIN, (network, name)).one_for(reader_keys, secrets)

@@ -19,7 +19,7 @@ def registered(answer: Mapping[str, Any]) -> list[str]:
 
 def noted(answer: Mapping[str, Any]) -> list[str]:
     """How it stands now."""
-    return [*_told(answer["device"]), *verdict_lines(answer)]
+    return [*_device_lines(answer["device"]), *verdict_lines(answer)]
 
 
 def shown(answer: Mapping[str, Any]) -> list[str]:
@@ -28,7 +28,7 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
         (e["day"], say_code(e["event"]), e["place"], e["ward"], e["note"]) for e in answer["life"]
     ]
     return [
-        *_told(answer["device"]),
+        *_device_lines(answer["device"]),
         "",
         *columns(rows, empty=say("nothing has been recorded about this device")),
     ]
@@ -49,16 +49,16 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["devices"]
     ]
-    told = [
+    result = [
         (answer["long_faulty"], say("out of use for too long")),
         (answer["overdue"], say("with a check overdue")),
         (answer["litres"], say("litres of refrigerator space that work today")),
     ]
-    sums = [say("{0} {1}", number, what) for number, what in told if number]
+    sums = [say("{0} {1}", number, what) for number, what in result if number]
     return [*columns(rows, empty=say("no devices are registered here")), *sums]
 
 
-def _told(device: Mapping[str, Any]) -> list[str]:
+def _device_lines(device: Mapping[str, Any]) -> list[str]:
     where = join_sentences(" at ", filter(None, (device["ward"], device["place"])))
     lines = [say_stop("DO NOT USE IT: {0}", say(device["why_not"]))] if device["why_not"] else []
     lines.append(

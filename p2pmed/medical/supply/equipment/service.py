@@ -57,7 +57,7 @@ from p2pmed.wire.codec import Wire
 LETTERS: Final = "ABCDEFGHJKMNPQRSTUVWXYZ23456789"
 """None that is taken for another."""
 SEE: Final = "see `p2pmed equipment list`"
-TOLD_MAX: Final = 5
+REPORTED_MAX: Final = 5
 
 
 def find_device(desk: Desk, text: str) -> Udi:
@@ -73,7 +73,7 @@ def find_device(desk: Desk, text: str) -> Udi:
         found = [each for each in known if (each.udi.gtin, each.udi.serial) in wanted]
     if len(found) > 1:
         names = ", ".join(
-            f"{each.name} ({each.udi.gtin} {each.udi.serial})" for each in found[:TOLD_MAX]
+            f"{each.name} ({each.udi.gtin} {each.udi.serial})" for each in found[:REPORTED_MAX]
         )
         raise Invalid.of(
             "device",

@@ -89,7 +89,7 @@ async def has_restricted(node: _KnowingContext, patient: bytes, opened: OpenedCh
     return bool(await node.timelines.closed_among(opened.items))
 
 
-def _tells_secret(opened: OpenedChart, record: bytes) -> bool:
+def _reveals_secret(opened: OpenedChart, record: bytes) -> bool:
     """Only a medicine's words can, and wording a record is slow."""
     members, references = opened.said.members[record], opened.said.references
     return is_delicate(
@@ -121,18 +121,18 @@ async def _known(
     restricted = await node.timelines.closed_among(e for e in opened.items if e.id in used)
 
     def stays_off(record: bytes) -> bool:
-        return record in restricted or _tells_secret(opened, record)
+        return record in restricted or _reveals_secret(opened, record)
 
-    told = [raw for raw in extra if not is_delicate(raw.decode(), parse_json(raw, "record"))]
+    reported = [raw for raw in extra if not is_delicate(raw.decode(), parse_json(raw, "record"))]
     secrets = [each async for each in node.desk.paced(used - {b""}, 50) if stays_off(each)]
-    if not secrets and len(told) == len(extra):
+    if not secrets and len(reported) == len(extra):
         return whole, whole
     restricted |= await node.timelines.closed_among(e for e in opened.items if e.id not in used)
     public = [
         e async for e in node.desk.paced(opened.items, 100) if e.id in said and not stays_off(e.id)
     ]
     opened = replace(opened, items=tuple(public))
-    chart = await node.charts._build(opened, day=day, unwritten=told)
+    chart = await node.charts._build(opened, day=day, unwritten=reported)
     shared = await in_thread_if_many(len(public), read, chart)
     if not node.desk.reads_records():  # a pharmacist learns what is barred, and not why
         bare = (e if e in shared.allergies else replace(e, reaction="") for e in whole.allergies)

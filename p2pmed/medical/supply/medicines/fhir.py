@@ -167,9 +167,9 @@ def pack_members(ordered: ProductOrder | None) -> dict[str, Any]:
 
 def answered(judged: CheckedMedicine, because: str) -> str:
     """What spoke against a medicine, as others may read it, and why it was given."""
-    told = join_parts(" ", map(say, sentences(judged.shared.found)))
+    reported = join_parts(" ", map(say, sentences(judged.shared.found)))
     why = because if one_line(because) == because else one_line(because)
-    return say("{0} Reason: {1}", told, why) if because.strip() else told
+    return say("{0} Reason: {1}", reported, why) if because.strip() else reported
 
 
 def pack_words(drug: str, *numbers: str, because: str = "") -> str:

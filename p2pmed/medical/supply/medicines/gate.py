@@ -178,7 +178,7 @@ class CheckedMedicine(Redacted, kw_only=True):
 
     def refusal(self, because: str = "", *, seconded: bool = False) -> Against:
         """The error for a medicine that does not pass."""
-        told = quoted(self.whole.found)
+        reported = quoted(self.whole.found)
         if not because.strip():
             hint = "give another medicine, or say why it is right (--because)"
             if self.grave and not seconded:
@@ -186,10 +186,10 @@ class CheckedMedicine(Redacted, kw_only=True):
                     "give another medicine, or give a reason (--because) and ask a second "
                     "prescriber to sign too (--person)"
                 )
-            said = say_check("CHECK FIRST: {0}", told)
+            said = say_check("CHECK FIRST: {0}", reported)
             return Against(said, hint=hint, grave=self.grave, field="because")
         hint = "give another medicine, or ask a second prescriber to sign too (--person)"
-        said = say_stop("DO NOT GIVE IT WITHOUT A SECOND PRESCRIBER: {0}", told)
+        said = say_stop("DO NOT GIVE IT WITHOUT A SECOND PRESCRIBER: {0}", reported)
         return Against(said, hint=hint, grave=True, field="second")
 
 

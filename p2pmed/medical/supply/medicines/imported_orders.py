@@ -110,7 +110,7 @@ class _Review:
 
     async def findings(self, patient: bytes) -> AsyncIterator[tuple[_Arrival, CheckedMedicine]]:
         """Yield what has a new finding: once, as a supply's, else an order's or a statement's."""
-        told = set[tuple[str, str]]()
+        reported = set[tuple[str, str]]()
         for arrival in sorted(
             self._arrivals(), key=lambda e: (not e.is_given, not e.item.is_order)
         ):
@@ -118,9 +118,9 @@ class _Review:
             for order in self._orders(arrival):
                 judged = await self._node.medicines.screen(patient, order, opened=rest)
                 found = {(arrival.substances, each) for each in judged.against}
-                if any(text not in known for _, text in found - told):
+                if any(text not in known for _, text in found - reported):
                     yield arrival, judged
-                told |= found
+                reported |= found
 
     def _arrivals(self) -> Iterator[_Arrival]:
         codes = self._node.medicines.resolver()

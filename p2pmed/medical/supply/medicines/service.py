@@ -760,18 +760,18 @@ class Medicines:
         """
         read = [await parse_record(raw) for raw in resources]
         others = [raw for raw, e in zip(resources, read, strict=True) if not fhir.given_in(e)]
-        day, told = date.fromisoformat(at[:10]), list[str]()
+        day, reported = date.fromisoformat(at[:10]), list[str]()
         if len(others) < len(resources):
             written.afterwards.append(self.loose.note_undeducted)
         for members in read:
             for name, order in self.orders_in(members):
                 judged = await self.screen(patient, order, day=day, extra=others, opened=opened)
                 found = [was_given(name, text) for text in judged.against]
-                if new := [each for each in found if each not in told]:
+                if new := [each for each in found if each not in reported]:
                     with suppress(Denied, NotFound):
                         written.add(fhir.warning_json(judged, patient, at=at, encounter=encounter))
-                    told += new
-        return tuple(told)
+                    reported += new
+        return tuple(reported)
 
     def orders_in(
         self, members: Mapping[str, Any]

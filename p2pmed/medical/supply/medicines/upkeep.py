@@ -28,7 +28,7 @@ from p2pmed.medical.supply.stockbook.current_shelf import (
 )
 from p2pmed.medical.supply.stockbook.rests import rest_entries
 from p2pmed.medical.supply.stockbook.rules import StockUndo
-from p2pmed.medical.supply.stockbook.shelf_notes import read_notes, tell_new_readers
+from p2pmed.medical.supply.stockbook.shelf_notes import notify_new_readers, read_notes
 from p2pmed.medical.supply.stockbook.views import first_days
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ async def follow_notes(node: MedicinesContext) -> None:
             continue  # a node at rest takes steps too, as when it checks its disk
         with suppress(P2pmedError):  # it was locked meanwhile, say
             await read_notes(node)
-            await tell_new_readers(node)
+            await notify_new_readers(node)
             await send_rows(node)  # a note may have put a count in doubt
             done = now
 

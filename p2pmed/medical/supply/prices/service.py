@@ -381,13 +381,13 @@ class Prices:
         codes = [each.code for each in twins_of(self._rows(), row)] if row else []
         mistakes = mistakes_before(desk, "" if row else gtin, codes, price)
         if mistakes and not desk.knows("price.mistake", 1):
-            told = say(
+            reported = say(
                 "No price was set. You cannot correct a wrong price until all "
                 "computers are updated. For now, set it as a new price, and type the "
                 "right amount on each unpaid bill."
             )
             hint = "or update first: `p2pmed mesh status` shows which computers lack the update"
-            raise Conflict(told, hint=hint, code="older-rules")
+            raise Conflict(reported, hint=hint, code="older-rules")
         receipts = await desk.submit_all([validated_body(lambda: body), *mistakes])
         to_do = _mistake_lines(mistakes, per) if receipts[-1].verdict.applied else ()
         return PriceSet(receipt=receipts[-1], to_do=to_do)

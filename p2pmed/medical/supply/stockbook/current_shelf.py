@@ -21,7 +21,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.shared_rows import SHARED_ROWS
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook.boxes import boxed_lots, with_boxes
 from p2pmed.medical.supply.stockbook.count_rules import LOT_COUNTS
@@ -88,7 +88,7 @@ class Dispensing(Wire):
     item: Code
     source: MovementEnd
     parts: tuple[LotPart, ...]
-    told: Told
+    told: PlaceKeys
 
 
 class Return(Value):

@@ -161,14 +161,14 @@ def measures(
     empty, history = need(changes, first, last)[1], changes if history is None else history
     use = _period_need(history, (first, last), months, watched, undeducted)
     usable = max(0, min(usable, closing))
-    told = sum(map(moved.__getitem__, ("received", "used", "discarded", *RARE)))
+    reported = sum(map(moved.__getitem__, ("received", "used", "discarded", *RARE)))
     return {
         "opening": opening if opening >= 0 else None,
         "received": moved["received"],
         "used": -moved["used"],
         "discarded": -moved["discarded"],
         **_rare_figures(moved),
-        "adjusted": closing - opening - told,
+        "adjusted": closing - opening - reported,
         "closing": closing if closing >= 0 else None,
         "days_out": empty if min(opening, closing) >= 0 else None,
         "monthly": None if use is None else round(use),

@@ -63,7 +63,7 @@ def counted(answer: Mapping[str, Any]) -> list[str]:
     """What lay there, and what should have."""
     lot = say(", lot {0}", answer["lot"]) if answer["lot"] else ""
     agrees = not answer["difference"]
-    told = (
+    result = (
         say("matches the stock book")
         if agrees
         else say("the stock book said {0}", say(answer["book"]))
@@ -74,7 +74,7 @@ def counted(answer: Mapping[str, Any]) -> list[str]:
             say("{0}{1}", say_as("medicine", answer["item"]), lot),
             end_name(answer["at"]),
             say(answer["counted"]),
-            told,
+            result,
         ),
         *behind_lines(answer),
         *verdict_lines(answer),

@@ -75,7 +75,7 @@ if TYPE_CHECKING:
 
 LOTS_AT_ONCE: Final = 40
 """In one transaction, which leaves room for the movements of several gifts in each."""
-TOLD_MAX: Final = 200
+REPORTED_MAX: Final = 200
 DOUBTS_MAX: Final = 10
 _UNNUMBERED: Final = "delivery file "
 DELIVERY: Final = stock_sheet("stock.delivery", TableOf.DELIVERY)
@@ -483,7 +483,9 @@ def _far_from_book(lots: _Lots, missing: Mapping[_Goods, int]) -> Iterator[str]:
 
 def _far_warnings(lots: _Lots, missing: Mapping[_Goods, int]) -> list[str]:
     """The warnings about counts that are recorded although they look like slips."""
-    return [say_check("CAREFUL: {0}", each) for each in _far_from_book(lots, missing)][:TOLD_MAX]
+    return [say_check("CAREFUL: {0}", each) for each in _far_from_book(lots, missing)][
+        :REPORTED_MAX
+    ]
 
 
 def delivered(answer: Mapping[str, Any]) -> list[str]:
@@ -514,7 +516,7 @@ def taken(answer: Mapping[str, Any]) -> list[str]:
             e["counted"],
             e["book"],
         )
-        for e in differences[:TOLD_MAX]
+        for e in differences[:REPORTED_MAX]
     )
     return [*lines, *answer.get("warnings", ()), *left_out_lines(answer), *verdict_lines(answer)]
 

@@ -17,7 +17,7 @@ from p2pmed.medical.supply.stockbook.formatters import end_name
 from p2pmed.medical.supply.stockbook.lineage import cite_deliveries, cite_new_date
 from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
 from p2pmed.medical.supply.stockbook.lot_names import dated_lot, lot_apart
-from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
+from p2pmed.medical.supply.stockbook.patients import had_before, seal_for_place
 from p2pmed.medical.supply.stockbook.published_norms import write
 from p2pmed.medical.supply.stockbook.quantities import stock_quantity_text
 from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
@@ -187,16 +187,16 @@ async def record(desk: Desk, asked: Asked) -> Moved:
     """Write it down. Raises ``Invalid`` or ``Conflict`` where something has to be said first."""
     is_arrival = (asked.source.kind, asked.target.kind) == (EndKind.WAY, EndKind.STORE)
     if not (is_arrival and came_by_note(desk, asked.goods.code, _lot(desk, asked), asked.quantity)):
-        return _told(desk, asked, await _write_and_cite(desk, _written(desk, asked)))
+        return _movement_result(desk, asked, await _write_and_cite(desk, _written(desk, asked)))
     # Its note has brought it from outside, so the shipment ends there.
     outside = MovementEnd(place=asked.target.place, kind=EndKind.OUTSIDE)
     settled = _written(desk, replace(asked, target=outside, reason=MovementReason.RECEIVED))
-    moved = _told(desk, asked, await _write_and_cite(desk, settled))
-    told = say(
+    moved = _movement_result(desk, asked, await _write_and_cite(desk, settled))
+    reported = say(
         "These goods were already received with a delivery note. If more has arrived, receive "
         "that too."
     )
-    return replace(moved, warnings=(told, *moved.warnings))
+    return replace(moved, warnings=(reported, *moved.warnings))
 
 
 async def _write_and_cite(desk: Desk, body: StockMove) -> Receipt:
@@ -216,7 +216,7 @@ def booked_by_note(desk: Desk, asked: Asked) -> Moved | None:
     found = note_with(desk, goods.code, _lot(desk, asked), asked.quantity, asked.evidence)
     if found is None:
         return None
-    told = say(
+    reported = say(
         "These goods were already received with a delivery note. If these are additional goods, "
         "confirm that (--again)."
     )
@@ -228,7 +228,7 @@ def booked_by_note(desk: Desk, asked: Asked) -> Moved | None:
         source=end_text(asked.source, place),
         target=end_text(asked.target, place),
         left="",
-        warnings=(told,),
+        warnings=(reported,),
     )
 
 
@@ -269,13 +269,13 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
         lambda: StockMove(
             day=today if asked.day is None else asked.day,
             moves=moves,
-            told=tell_place(desk, patient, place) if patient else (),
+            told=seal_for_place(desk, patient, place) if patient else (),
             first=bool(patient and gifts) and not had_before(desk, patient or b"", gifts, place),
         )
     )
 
 
-def _told(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
+def _movement_result(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
     """What went where, what is left, and what to look at."""
     goods, place = asked.goods, store_place(desk)
     body = desk.body(entry) if (entry := desk.find(receipt.id)) else None

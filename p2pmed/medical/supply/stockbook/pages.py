@@ -398,19 +398,21 @@ async def _count(site: Site, typed: StoreroomForm) -> ButtonResult:
 
 async def _stop(site: Site, typed: StoreroomForm) -> ButtonResult:
     fixed = {"reason": typed["reason"] or "other"}
-    told = await OperationButton("medicines.recall", medicine="item", fixed=fixed).press(
+    result = await OperationButton("medicines.recall", medicine="item", fixed=fixed).press(
         site, typed
     )
     stopped = say("Lot {0} is blocked: it can no longer be handed out or sold.", typed["lot"])
-    return replace(told, lines=(stopped, *told.lines)) if told.done else told
+    return replace(result, lines=(stopped, *result.lines)) if result.done else result
 
 
 async def _lift(site: Site, typed: StoreroomForm) -> ButtonResult:
     desk, code, lot = site.node.desk, typed["item"], typed["lot"]
-    told = button_result(await site.node.medicines.recall(code, lot, "mistake", lifted=True))
-    if told.done and Recalls(desk).of(code, lot):
+    result = button_result(await site.node.medicines.recall(code, lot, "mistake", lifted=True))
+    if result.done and Recalls(desk).of(code, lot):
         raise Conflict(say("Only the facility that recalled this lot can release it for use."))
-    return replace(told, lines=(say("Lot {0} may be given again.", lot),)) if told.done else told
+    return (
+        replace(result, lines=(say("Lot {0} may be given again.", lot),)) if result.done else result
+    )
 
 
 async def _return(site: Site, typed: StoreroomForm) -> ButtonResult:
@@ -431,7 +433,7 @@ async def _destroy(site: Site, typed: StoreroomForm) -> ButtonResult:
         raise Invalid("why is it thrown away?", hint="choose a reason")
     serials = tuple(typed["serials"].replace(",", " ").split())
     answer = await site.node.drugs.destroy(typed["pack"], typed["reason"], serials)
-    return button_result(answer, lambda told: [say("Packs thrown away: {0}", told["packs"])])
+    return button_result(answer, lambda result: [say("Packs thrown away: {0}", result["packs"])])
 
 
 async def _write_off(site: Site, typed: StoreroomForm, to: str, reason: MovementReason) -> Moved:

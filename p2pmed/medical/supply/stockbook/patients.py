@@ -9,7 +9,7 @@ from p2pmed.errors import Invalid
 from p2pmed.functions.desk import Desk
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.keys.keyring import WrappedKeys
-from p2pmed.medical.record.named_things import READERS_MAX, tell_key
+from p2pmed.medical.record.named_things import READERS_MAX, wrap_for_readers
 from p2pmed.medical.supply.shops import facility_of
 from p2pmed.medical.supply.stockbook.rules import EndKind, StockMove
 from p2pmed.medical.supply.stockbook.views import moves_of_gift
@@ -17,7 +17,7 @@ from p2pmed.medical.supply.stockbook.views import moves_of_gift
 DOMAIN: Final = "stock"
 
 
-def tell_place(desk: Desk, patient: bytes, place: str) -> tuple[WrappedKeys, ...]:
+def seal_for_place(desk: Desk, patient: bytes, place: str) -> tuple[WrappedKeys, ...]:
     """The patient's pseudonym for a place. Raises ``Invalid`` if nobody there can read it."""
     readers = desk.readers_at(facility_of(place))[:READERS_MAX]
     if not readers:
@@ -27,7 +27,7 @@ def tell_place(desk: Desk, patient: bytes, place: str) -> tuple[WrappedKeys, ...
             "facility can read later",
             hint="issue it to the ward, or record it on a clinic computer",
         )
-    return tell_key(patient, readers, domain=DOMAIN, network=desk.network, name=desk.key)
+    return wrap_for_readers(patient, readers, domain=DOMAIN, network=desk.network, name=desk.key)
 
 
 def patient_of(desk: Desk, entry_id: bytes) -> bytes | None:
@@ -36,12 +36,12 @@ def patient_of(desk: Desk, entry_id: bytes) -> bytes | None:
     body = desk.body(entry) if entry is not None else None
     if entry is None or not isinstance(body, StockMove):
         return None
-    return told_patient(desk, body.told, entry.author)
+    return sealed_patient(desk, body.told, entry.author)
 
 
-def told_patient(desk: Desk, told: Iterable[WrappedKeys], author: bytes) -> bytes | None:
-    """Inverse of ``tell_place``; ``None`` for whoever may not know."""
-    return Envelope(DOMAIN, (desk.network, author)).one_for(told, desk.secrets())
+def sealed_patient(desk: Desk, reader_keys: Iterable[WrappedKeys], author: bytes) -> bytes | None:
+    """Inverse of ``seal_for_place``; ``None`` for whoever may not know."""
+    return Envelope(DOMAIN, (desk.network, author)).one_for(reader_keys, desk.secrets())
 
 
 def had_before(desk: Desk, patient: bytes, gifts: Collection[bytes], place: str) -> bool:

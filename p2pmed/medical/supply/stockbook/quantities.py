@@ -61,12 +61,12 @@ def stock_quantity_text(item: StockItem | None, quantity: int) -> str:
     """``80 doses (8 vials)``; what has no name is counted in pieces."""
     if item is None:
         return say_amount(quantity, "piece" if quantity == 1 else "pieces")
-    told = _many(item.units[0], quantity)
+    reported = _many(item.units[0], quantity)
     for unit in sorted(item.units[1:], key=lambda each: -each.size):
         whole, rest = divmod(quantity, unit.size)
         if whole and not rest:
-            return say("{0} ({1})", told, _many(unit, whole))
-    return told
+            return say("{0} ({1})", reported, _many(unit, whole))
+    return reported
 
 
 def _many(unit: Unit, quantity: int) -> str:

@@ -26,7 +26,7 @@ from p2pmed.kinds.roles import STAFF, SUPERVISORS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.kinds.traits import EffectOnReads
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.named_things import Told
+from p2pmed.medical.record.named_things import PlaceKeys
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.medical.supply import shops
 from p2pmed.medical.supply.shops import facility_of
@@ -121,7 +121,7 @@ class StockMove(Wire):
     day: Day
     """On which it happened."""
     moves: Annotated[tuple[StockMovement, ...], msgspec.Meta(min_length=1, max_length=MOVES_MAX)]
-    told: Told
+    told: PlaceKeys
     """The patient's pseudonym, for the place that gave it; empty if none got it."""
     first: bool
     """Whether that patient had nothing of this gift at this place before."""

@@ -119,7 +119,7 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.context import StockbookContext
 
-STEPS_TOLD: Final = 50
+STEPS_REPORTED: Final = 50
 NOON: Final = 12 * 60
 
 Item = Annotated[str, Says(help="the item's name or code, or the scanned code", limit=512)]
@@ -728,7 +728,7 @@ class Stockbook:
         since: Annotated[Day, Says(help="the first day")] = 0,
         steps: Annotated[
             int, Says(help="how many stock entries to list", limit=1_000)
-        ] = STEPS_TOLD,
+        ] = STEPS_REPORTED,
     ) -> Book:
         """List the entries of this facility's stock book, the newest first."""
         code = find_goods(self._desk, item).code if item else ""

@@ -145,19 +145,19 @@ async def count_all(site: Site, typed: StoreroomForm) -> ButtonResult:
         table.append((code, lot, str(there)))
         return ButtonResult(done=True)
 
-    told = await _with_table(site, typed, {(e,): partial(count, e) for e in names}, table)
-    return _with_agreeing(told, len(agreeing))
+    result = await _with_table(site, typed, {(e,): partial(count, e) for e in names}, table)
+    return _with_agreeing(result, len(agreeing))
 
 
-def _with_agreeing(told: ButtonResult, count: int) -> ButtonResult:
+def _with_agreeing(result: ButtonResult, count: int) -> ButtonResult:
     """One line for all lots that agree, so that a shortage stands out."""
     if not count:
-        return told
+        return result
     line = say("Lots that agree with the stock book: {0}", count)
-    if isinstance(told.found, Partly):
-        written = replace(told.found.written, lines=(*told.found.written.lines, line))
-        return replace(told, found=replace(told.found, written=written))
-    return replace(told, lines=(*told.lines, line))
+    if isinstance(result.found, Partly):
+        written = replace(result.found.written, lines=(*result.found.written.lines, line))
+        return replace(result, found=replace(result.found, written=written))
+    return replace(result, lines=(*result.lines, line))
 
 
 def _amounts(
@@ -174,16 +174,16 @@ async def _with_table(
 ) -> ButtonResult:
     """Write the lines of a count; those that only add themselves to ``table``, all together."""
     assert isinstance(typed, MutableMapping)
-    sent, told = dict(typed), await _each(typed, lines)
+    sent, result = dict(typed), await _each(typed, lines)
     if not table[1:]:
-        return told
+        return result
     try:
         written = button_result(await site.node.stock.stocktake(csv_of(table), sure=True), taken)
     except P2pmedError:
         typed.update(sent)  # nothing that was typed is lost
         raise
-    is_partly = isinstance(told.found, Partly)
-    return replace(told, found=replace(told.found, written=written)) if is_partly else written
+    is_partly = isinstance(result.found, Partly)
+    return replace(result, found=replace(result.found, written=written)) if is_partly else written
 
 
 async def _each(typed: StoreroomForm, lines: _Lines) -> ButtonResult:
@@ -194,13 +194,13 @@ async def _each(typed: StoreroomForm, lines: _Lines) -> ButtonResult:
     written, faults = list[str](), dict[str, P2pmedError]()
     for fields, write in lines.items():
         try:
-            told = await write()
-            if not told.done:
-                raise Invalid(told.lines[0])
+            result = await write()
+            if not result.done:
+                raise Invalid(result.lines[0])
         except P2pmedError as error:
             faults[fields[0]] = error
         else:
-            written += told.lines
+            written += result.lines
             typed.update(dict.fromkeys(fields, ""))
     done = ButtonResult(done=len(faults) < len(lines), lines=tuple(written))
     if not faults:

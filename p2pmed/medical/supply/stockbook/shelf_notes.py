@@ -52,7 +52,7 @@ from p2pmed.medical.supply.stockbook.current_shelf import (
     last_count,
     recount_key,
 )
-from p2pmed.medical.supply.stockbook.patients import tell_place, told_patient
+from p2pmed.medical.supply.stockbook.patients import seal_for_place, sealed_patient
 from p2pmed.medical.supply.stockbook.rules import (
     MOVED,
     MOVES_MAX,
@@ -147,7 +147,7 @@ def _note_of(desk: NodeDesk, rows: Sequence[tuple[bytes, bytes | None]]) -> _She
     patient = max(packs.values(), default=b"")
     for number, raw in _under(UNBOOKED, rows).items():
         row = codec.decode(raw, Dispensing)
-        patient = patient or told_patient(desk, row.told, desk.key) or b""
+        patient = patient or sealed_patient(desk, row.told, desk.key) or b""
         lines.append(_line(number, row, codec.decode(times[number], HandedAt)))
     missed = tuple((e, codec.decode(raw, GivenItem)) for e, raw in _under(SUPPLIED, rows).items())
     return _ShelfNote(patient, tuple(lines), tuple(_under(BACK, rows)), tuple(packs), missed)
@@ -164,7 +164,7 @@ def _has_waiting(desk: NodeDesk) -> bool:
     return bool(UNBOOKED.first(desk.disk, 1) or desk.held_back.entries())
 
 
-async def tell_new_readers(node: Records) -> None:
+async def notify_new_readers(node: Records) -> None:
     """Write this computer's waiting dispensings again, if its clinic has other keys by now."""
     desk = node.desk
     if not (_has_waiting(desk) and node.sessions.unlocked and desk.knows(NOTE, 1)):
@@ -286,8 +286,8 @@ def _copy_dispensing(desk: Desk, line: _NotedLine, patient: bytes, entry: Entry)
         return
     parts = (LotPart(e, many, last_count(state, shelf, line.item, e)) for e, many, _ in line.lots)
     is_told = patient and desk.readers_at(facility_of(shelf.place))
-    told = tell_place(desk, patient, shelf.place) if is_told else ()
-    row = Dispensing(line.day, line.item, shelf, tuple(parts), told)
+    reported = seal_for_place(desk, patient, shelf.place) if is_told else ()
+    row = Dispensing(line.day, line.item, shelf, tuple(parts), reported)
     UNBOOKED.put(desk.disk, line.number, codec.encode(row))
 
 

@@ -137,15 +137,15 @@ def _in_boxes(desk: Desk, stock: UsableStock, gtin: str) -> int:
 
 def book_of(desk: Desk, place: str, code: str, since: int, most: int) -> Book:
     """The newest lines, ``most`` or a few more: an entry is told whole."""
-    state, told = desk.state(), list[Step]()
+    state, reported = desk.state(), list[Step]()
     days, earlier = days_backwards(desk, place, since), count_entries(desk, place, since)
-    while len(told) < most and (ids := next(days, None)):
+    while len(reported) < most and (ids := next(days, None)):
         earlier -= len(ids)
         rows = [(entry_id, row) for entry_id in ids if (row := MOVED.get(state, entry_id))]
         for entry_id, row in sorted(rows, key=_by_clock, reverse=True):
-            if len(told) < most:
-                told += _steps(desk, place, code, entry_id, row)
-    return Book(place, tuple(told), earlier)
+            if len(reported) < most:
+                reported += _steps(desk, place, code, entry_id, row)
+    return Book(place, tuple(reported), earlier)
 
 
 def not_counted_at(

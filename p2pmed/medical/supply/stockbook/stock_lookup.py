@@ -27,7 +27,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 GTIN_DIGITS: Final = 14
-TOLD_MAX: Final = 5
+REPORTED_MAX: Final = 5
 _SCAN: Final = re.compile(r"\A(\(|\]|https?:|urn:|\d[\d -]{7,})", re.IGNORECASE)
 _END: Final = re.compile(
     r"\A(ward(?=[ :])|team(?=[ :])|病区|小组)[ :：]*(.+)\Z", re.IGNORECASE | re.DOTALL
@@ -99,7 +99,7 @@ def _scanned(desk: Desk, text: str) -> Goods:
     codes = [(each, (each.item, *each.gtins)) for each in stock_items(desk.state())]
     known = [each for each, names in codes if gtin in names or typed in names]
     if len(known) > 1:
-        names = ", ".join(each.name for each in known[:TOLD_MAX])
+        names = ", ".join(each.name for each in known[:REPORTED_MAX])
         raise Conflict.of("item", "this code belongs to {0}", names, hint="type which one it is")
     if not known:
         raise NotFound.of(
@@ -129,7 +129,7 @@ def _named(desk: Desk, text: str) -> Goods:
         same = _own_of(desk, same)
         like = same or [each for each in every if wanted in each.name.casefold()]
         if len(like) > 1:
-            names = ", ".join(f"{each.name} ({each.item})" for each in like[:TOLD_MAX])
+            names = ", ".join(f"{each.name} ({each.item})" for each in like[:REPORTED_MAX])
             raise Invalid.of(
                 "item", "{0} could be {1}", repr(text.strip()[:40]), names, code="ambiguous"
             )

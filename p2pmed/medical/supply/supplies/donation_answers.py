@@ -134,9 +134,9 @@ def followed(desk: Desk, gift: bytes, code: str) -> Followed:
     held = [
         each for each in balances_at(state, below=True) if (each.gift, each.item) == (gift, code)
     ]
-    named, told = used_of(state, gift, code)
+    named, reported = used_of(state, gift, code)
     for group, quantity in merged(named, norm(state, "gift.patients")).items():
-        told[group] = told.get(group, 0) + quantity
+        reported[group] = reported.get(group, 0) + quantity
     lying: dict[Group, int] = {}
     for each in held:
         if each.end.kind in (*SHELVES, EndKind.WAY):
@@ -151,7 +151,7 @@ def followed(desk: Desk, gift: bytes, code: str) -> Followed:
         item=item.name if item else code,
         received=stock_quantity_text(item, -gone[EndKind.OUTSIDE]),
         in_store=tuple(_spent(item, lying)),
-        used=tuple(_spent(item, told)),
+        used=tuple(_spent(item, reported)),
         expired=stock_quantity_text(item, expired),
         lost=stock_quantity_text(item, gone[EndKind.LOSS] + gone[EndKind.WASTE] - expired),
     )

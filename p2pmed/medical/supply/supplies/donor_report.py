@@ -79,23 +79,23 @@ def moved(state: Readable, gift: bytes, item: str) -> Iterator[tuple[BookRow, St
 
 def merged(groups: Mapping[Group, Used], least: int) -> dict[Group, int]:
     """Sums that each stand for ``least`` patients or more; else one sum of all."""
-    told: dict[Group, Used] = {}
+    reported: dict[Group, Used] = {}
     small = dict(groups)
     for wider in (_ward, _place, _all):
         rest: dict[Group, Used] = {}
         for group, used in small.items():
             if used.patients >= least:
-                told[group] = told.get(group, Used()) + used
+                reported[group] = reported.get(group, Used()) + used
             else:
                 rest[wider(group)] = rest.get(wider(group), Used()) + used
         small = rest
     for group, used in small.items():  # one at most: all that is left
-        if used.patients >= least or not told:
-            told[group] = used
+        if used.patients >= least or not reported:
+            reported[group] = used
         else:
-            nearest = min(told, key=lambda each: (told[each].patients, str(each)))
-            told[nearest] += used
-    return {group: used.quantity for group, used in told.items()}
+            nearest = min(reported, key=lambda each: (reported[each].patients, str(each)))
+            reported[nearest] += used
+    return {group: used.quantity for group, used in reported.items()}
 
 
 def _ward(group: Group) -> Group:

@@ -14,14 +14,14 @@ from p2pmed.medical.supply.waste.rules import BAGS, GIVEN, BagRow, Step, StepRow
 from p2pmed.medical.supply.waste.ways import Missing, Way, kilograms, same_sign, way_of
 from p2pmed.values import replace
 
-WEEKS_TOLD = 8
+WEEKS_REPORTED = 8
 
 
 def classes(desk: Desk) -> tuple[tuple[WasteClass, ...], bool]:
     """The published classes, and whether they are an authority's."""
     found, published = norms_under(desk.state(), CLASSES)
-    told = (WasteClass(name=name, colour=n.text, hours=n.value) for name, n in found.items())
-    return tuple(told), published
+    reported = (WasteClass(name=name, colour=n.text, hours=n.value) for name, n in found.items())
+    return tuple(reported), published
 
 
 def open_bags(desk: Desk, place: str) -> list[tuple[bytes, BagRow, Way]]:
@@ -60,7 +60,7 @@ def bags_at(desk: Desk, place: str, *, below: bool = False) -> Bags:
         }
         for each in sorted(within):
             found += (e for e in open_bags(desk, each) if e[1].place == each and e[0] not in own)
-    told = [
+    reported = [
         Bag(
             id=bag,
             number=row.seal.number,
@@ -75,15 +75,15 @@ def bags_at(desk: Desk, place: str, *, below: bool = False) -> Bags:
         )
         for bag, row, way in found
     ]
-    told.sort(key=lambda each: (not each.missing, each.sealed, each.number))
+    reported.sort(key=lambda each: (not each.missing, each.sealed, each.number))
     weeks = _scale(desk, place)
     one_sign = same_sign(weeks, norm(state, "waste.weeks-of-one-sign"))
     known, published = classes(desk)
     return Bags(
         place=place,
-        bags=tuple(told),
+        bags=tuple(reported),
         trips=tuple(_trips(desk, place)),
-        scale=tuple(map(kilograms, weeks[-WEEKS_TOLD:])),
+        scale=tuple(map(kilograms, weeks[-WEEKS_REPORTED:])),
         finding=(
             "Every week, the sender’s and the receiver’s weights differ in the same "
             "direction: check both scales."

@@ -83,7 +83,7 @@ _PROOF: Final = b"anchor proof"
 ledger is executed, and the proof is made when somebody asks."""
 _HANDOVER: Final = b"anchor handover"
 """Row of ``Space.LOCAL``, before a county and the number (8) of the epoch that it begins."""
-_TOLD: Final = b"anchor told"
+_ANNOUNCED_KEY: Final = b"anchor told"
 """Row of ``Space.LOCAL``, before county and village: the last place that a county's device gave."""
 
 
@@ -335,7 +335,7 @@ class AnchorProofClient(Component):
         """For a drive: where a county left off, for each ledger of which it gave proofs."""
         for county in sorted(self._watches):
             epoch = len(self._starts(county)) - 1
-            for village, after in rows_under(self._disk, Space.LOCAL, _TOLD + county):
+            for village, after in rows_under(self._disk, Space.LOCAL, _ANNOUNCED_KEY + county):
                 yield AnchorAsk(county, village, after, epoch)
 
     def _ask_all(self, effects: StepEffects) -> None:
@@ -353,7 +353,7 @@ class AnchorProofClient(Component):
 
     def _ask(self, effects: StepEffects, peer: bytes, county: bytes, village: bytes) -> None:
         if self._filter_client.neighbours[peer].is_county:
-            after = self._disk.get(Space.LOCAL, _TOLD + county + village) or b""
+            after = self._disk.get(Space.LOCAL, _ANNOUNCED_KEY + county + village) or b""
         else:
             prefix = _PROOF + county + village
             end = prefix + b"\xff" * (PLACE_BYTES + 1)
@@ -388,7 +388,9 @@ class AnchorProofClient(Component):
             if kept is None or (is_county and kept != codec.encode(proof)):
                 self._take(effects, (county, village), proof, starts)
         if answer.proofs and is_county:
-            self._disk.stage(Space.LOCAL, _TOLD + county + village, answer.proofs[-1].place)
+            self._disk.stage(
+                Space.LOCAL, _ANNOUNCED_KEY + county + village, answer.proofs[-1].place
+            )
             effects.staged = True
 
     def _starts(self, county: bytes) -> list[Checkpoint]:

@@ -313,7 +313,7 @@ class CopyServer(Component):
             return False
         return self._recipients.gets_facts(villages.place_of(peer), author)
 
-    def has_told_all(self, peer: bytes, since: Instant) -> bool:
+    def has_announced_all(self, peer: bytes, since: Instant) -> bool:
         """Whether a village has taken all that concerns it of what was here at a moment."""
         if self.complete_at < since and self._unordered_at is None:
             self.soon(self._now())

@@ -200,7 +200,7 @@ class Questions(Component):
         A retry goes to another device if there is one.
         """
         if stated := self.log_ends.look(effects):
-            self._tell(effects, stated, self.log_ends.listeners(), bool(self._counties()))
+            self._announce(effects, stated, self.log_ends.listeners(), bool(self._counties()))
         for number, flying in list(self._flying.items()):
             if effects.due(flying.due):
                 del self._flying[number]
@@ -208,7 +208,7 @@ class Questions(Component):
                 if kept is not None and flying.tries < TRIES:
                     self._send(effects, kept, flying.tries + 1)
 
-    def _tell(
+    def _announce(
         self, effects: StepEffects, stated: Question, peers: list[bytes], is_last_hop: bool
     ) -> None:
         """Send a statement of log ends, which gets no answer."""
@@ -221,7 +221,7 @@ class Questions(Component):
         if up.peer in self._counties() and not self.answering.is_county:
             self.note_county(effects)
             for stated in self.log_ends.kept():
-                self._tell(effects, stated, [up.peer], is_last_hop=True)
+                self._announce(effects, stated, [up.peer], is_last_hop=True)
             waiting = self._kept_answers.open_questions(self._world.clock.wall_ms())
             for kept in sorted(waiting, key=lambda each: -each.asked.time)[:FLYING_MAX]:
                 if (
@@ -302,7 +302,7 @@ class Questions(Component):
         """Answer a peer's query if this node is a synced county server, or else forward it."""
         if ask.question is not None and ask.question.topic == LOG_ENDS:
             if self.log_ends.take(ask.question, peer) and not ask.is_passed_on:
-                self._tell(effects, ask.question, self._counties(), is_last_hop=True)
+                self._announce(effects, ask.question, self._counties(), is_last_hop=True)
             return
         if (
             not self.answering.can_answer

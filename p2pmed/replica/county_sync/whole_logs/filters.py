@@ -548,7 +548,7 @@ class FilterServer(Component):
         if village is None:
             return None
         named = [ledger for ledger in village.asked.ledgers if chains.founding(ledger)]
-        told = chain(
+        announced = chain(
             named[:1],
             sorted(counties)[: HEADS_MAX // 4],
             named,
@@ -556,7 +556,7 @@ class FilterServer(Component):
             (each for ledger in village.deciding for each in self._going_on(ledger)),
             (ledger for device in village.devices for ledger in chains.founded_by(device)),
         )
-        first = islice(dict.fromkeys(islice(told, HEADS_MAX**2)), HEADS_MAX)
+        first = islice(dict.fromkeys(islice(announced, HEADS_MAX**2)), HEADS_MAX)
         return [(each, 0 if each in counties else chains.height(each)) for each in sorted(first)]
 
     def _going_on(self, ledger: bytes) -> list[bytes]:

@@ -91,7 +91,7 @@ as answered. So many wait to be looked at, too; the walk finds the others."""
 LOOK_MS: Final = 50
 LOOK_PATIENTS: Final = 16
 """Looked at in one go: some milliseconds."""
-TELL_MS: Final = 1_000
+ANNOUNCE_MS: Final = 1_000
 """Between a change and a word to peers: a grant seldom comes alone."""
 RETELL_MS: Final = 60_000
 WALK_MS: Final = 250
@@ -170,7 +170,7 @@ class SharedLogs(Component):
         self._common_wall, self._county_ledgers = common_wall, county_ledgers
         self._filter_server = filter_server
         self._disk = disk
-        self._told: dict[bytes, dict[LogKey, int]] = {}
+        self._announced: dict[bytes, dict[LogKey, int]] = {}
         """By peer that leaves logs out: what it was told last."""
         self._opened: dict[bytes, _Opened] = {}
         self._opened_to: dict[str, set[bytes]] = {}
@@ -192,7 +192,7 @@ class SharedLogs(Component):
         """Steps of all walks so far."""
         self._list_at = Instant(0)
         self._look_at: Instant | None = None
-        self._tell_at: Instant | None = None
+        self._announce_at: Instant | None = None
         self._walk_at: Instant | None = None
 
     def __len__(self) -> int:
@@ -201,11 +201,13 @@ class SharedLogs(Component):
     @property
     def deadline(self) -> Instant | None:
         """When to go on; never while nobody leaves anything out."""
-        return earliest(self._look_at, self._tell_at, self._walk_at) if self._is_needed else None
+        return (
+            earliest(self._look_at, self._announce_at, self._walk_at) if self._is_needed else None
+        )
 
     @property
     def _is_needed(self) -> bool:
-        return bool(self._told) or self._changed is not None
+        return bool(self._announced) or self._changed is not None
 
     @property
     def _now(self) -> int:
@@ -213,28 +215,28 @@ class SharedLogs(Component):
 
     # --- what happens -----------------------------------------------------------------------
 
-    def leaves_out(self, effects: StepEffects, told: LeavesOut) -> None:
+    def leaves_out(self, effects: StepEffects, announced: LeavesOut) -> None:
         """A peer says what it follows."""
-        if told.peer is not None and (told.authors or told.peer in self._told):
-            self.begin(effects, told.peer)
+        if announced.peer is not None and (announced.authors or announced.peer in self._announced):
+            self.begin(effects, announced.peer)
 
     def begin(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` from now on which other logs concern it."""
         if self._filter_server().is_by_need(peer):
             return
-        self._told.setdefault(peer, {})
+        self._announced.setdefault(peer, {})
         self._walk_at = self._walk_at or effects.now
-        self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
+        self._announce_at = earliest(self._announce_at, Instant(effects.now + ANNOUNCE_MS))
 
     def end(self, effects: StepEffects, peer: bytes) -> None:
         """Tell ``peer`` of no further logs: it is sent single entries."""
-        if self._told.get(peer):
+        if self._announced.get(peer):
             effects.send(peer, opened_page({}), control=True)
         self.peer_down(effects, peer)
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Its next channel starts from nothing."""
-        self._told.pop(peer, None)
+        self._announced.pop(peer, None)
         if (
             not self._is_needed
         ):  # nothing is noted from here on, so the next peer needs a first walk
@@ -253,7 +255,9 @@ class SharedLogs(Component):
                 if seq == 0 or (entry and entry.kind in (_REVOKE, ADMIT)):  # the list of places
                     self._list_at, self._listed_keys = effects.now, {}
                     self._filter_server().list_soon(effects)
-                    self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
+                    self._announce_at = earliest(
+                        self._announce_at, Instant(effects.now + ANNOUNCE_MS)
+                    )
                 if entry is not None and entry.kind in _OF_KEYS and self._is_needed:
                     self._note(self._opened, is_awaited=False)
                 if entry is None or not entry.envelope.subject or not self._is_needed:
@@ -274,13 +278,13 @@ class SharedLogs(Component):
         self._note(list(self._opened), is_awaited=True)
         if self._changed is not None:
             self._changed |= dict.fromkeys(islice(self._opened, PATIENTS_MAX - len(self._changed)))
-        self._look_at = self._tell_at = effects.now
+        self._look_at = self._announce_at = effects.now
 
     def settle(self, effects: StepEffects) -> None:
         """Logs or a peer's marks have come: note which asks are answered, and pass that on."""
         for peer, marks in self._gossip.scopes.opened.items() if self._scope.limited else ():
             if self._scope.settle(effects, self._moved_devices.peer(peer), marks):
-                self._tell_at = effects.now
+                self._announce_at = effects.now
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Walk, look and tell, a little of each."""
@@ -292,12 +296,14 @@ class SharedLogs(Component):
             for patient in list(self._look)[:LOOK_PATIENTS]:
                 del self._look[patient]
                 if self._consider(patient):
-                    self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
+                    self._announce_at = earliest(
+                        self._announce_at, Instant(effects.now + ANNOUNCE_MS)
+                    )
             self._look_at = Instant(effects.now + LOOK_MS) if self._look else None
-        if effects.due(self._tell_at):
-            self._tell_at = Instant(effects.now + RETELL_MS)
-            if self._told:
-                self._tell_all(effects)
+        if effects.due(self._announce_at):
+            self._announce_at = Instant(effects.now + RETELL_MS)
+            if self._announced:
+                self._announce_all(effects)
             if effects.due(self._list_at):
                 self._list_at = Instant(effects.now + RETELL_MS)
                 self._filter_server().list_places(effects)
@@ -440,7 +446,7 @@ class SharedLogs(Component):
         if day.to_bytes(8) > (self._disk.get(Space.LOCAL, key) or b""):
             self._disk.stage(Space.LOCAL, key, day.to_bytes(8))
             effects.staged = True
-            self._tell_at = earliest(self._tell_at, Instant(effects.now + TELL_MS))
+            self._announce_at = earliest(self._announce_at, Instant(effects.now + ANNOUNCE_MS))
 
     def note_late_sources(self, effects: StepEffects) -> None:
         """Go on from the entries that were rested on before they came."""
@@ -638,12 +644,14 @@ class SharedLogs(Component):
 
     def told(self, peer: bytes) -> Iterable[LogKey]:
         """The logs of other places that ``peer`` was last told to follow."""
-        return self._told.get(peer, ())
+        return self._announced.get(peer, ())
 
     def owes_word(self, peer: bytes, now: Instant) -> bool:
         """Whether ``peer`` may be about to be told of further logs."""
-        is_soon = self._tell_at is not None and self._tell_at <= now + TELL_MS
-        return peer in self._told and (is_soon or self._walked < 256 or any(self._look.values()))
+        is_soon = self._announce_at is not None and self._announce_at <= now + ANNOUNCE_MS
+        return peer in self._announced and (
+            is_soon or self._walked < 256 or any(self._look.values())
+        )
 
     def marks(
         self,
@@ -710,15 +718,15 @@ class SharedLogs(Component):
             marks |= {log_key: mark for log_key in marks if self.home(log_key.author) == own}
         return marks
 
-    def _tell_all(self, effects: StepEffects) -> None:
+    def _announce_all(self, effects: StepEffects) -> None:
         """Tell each peer the logs that concern it, if they are not what it was told."""
         self.note_late_sources(effects)
         concerns = self.concerns()
         if self._walked < 256 or any(self._look.values()):
-            concerns.is_whole, self._tell_at = False, Instant(effects.now + TELL_MS)
+            concerns.is_whole, self._announce_at = False, Instant(effects.now + ANNOUNCE_MS)
         epochs = filter(None, map(self._chains.epoch, self._county_ledgers()))
         validators = {validator for epoch in epochs for validator in nodes_of(epoch)}
-        for peer, before in self._told.items():
+        for peer, before in self._announced.items():
             device = self._moved_devices.peer(peer)
             if device is None or not device.place:
                 continue
@@ -727,7 +735,7 @@ class SharedLogs(Component):
             # A page can be lost, so one that is not acted on is said again each minute.
             is_behind = (has(log_key) < self._logs.next_seq(log_key) for log_key in now)
             if now != before or (effects.due(self._list_at) and any(is_behind)):
-                self._told[peer] = now
+                self._announced[peer] = now
                 effects.send(peer, opened_page(now), control=True)
                 self._filter_server().show(effects, peer, now)
 

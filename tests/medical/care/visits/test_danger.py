@@ -66,7 +66,9 @@ def test_a_sign_that_counts_beside_a_value_is_named():
     value = "Pressure, upper 190 mmHg"
     assert danger(ADULT, "Strong headache", upper="190").words == (value, "Strong headache")
     readings = read_numbers({"upper": "190"}, months=ADULT, last={})
-    later = find_danger((), readings, months=ADULT, told_earlier=["Strong headache", "Confusion"])
+    later = find_danger(
+        (), readings, months=ADULT, reported_earlier=["Strong headache", "Confusion"]
+    )
     assert later.words == (value, "Strong headache")
 
 

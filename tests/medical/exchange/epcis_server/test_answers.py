@@ -353,7 +353,7 @@ async def test_a_pallet_that_an_event_only_names_is_gone_through_off_the_loop(
     found = await service.events(("EQ_bizStep=packing",))
     assert [len(each.about) for each in found.events] == [2, 2, 601]
     with monkeypatch.context() as few:
-        few.setattr(sys.modules[type(service).__module__], "CODES_TOLD_MAX", 4)
+        few.setattr(sys.modules[type(service).__module__], "CODES_REPORTED_MAX", 4)
         assert (await service.events(("EQ_bizStep=packing",))).more == 1
     searching, on_loop[:] = on_loop[:], []
     destroying = event(4, epcList=[pallet], bizStep="destroying", action="DELETE")

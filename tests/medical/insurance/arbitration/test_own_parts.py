@@ -49,7 +49,7 @@ def test_parties_and_arbiters_get_their_dispute_however_late_its_logs_come(
 
             assert await stage() == "panel"
             with monkeypatch.context() as slow:  # the seat comes long before what it rests on
-                slow.setattr(SharedLogs, "_tell_all", lambda logs, turn: None)
+                slow.setattr(SharedLogs, "_announce_all", lambda logs, turn: None)
                 await it.office.arbitration.seat(dispute, arbiters=tuple(it.people.values()))
                 await rest()
                 assert await stage() == ("votes" if by_need else "not_known")

@@ -100,7 +100,7 @@ async def test_what_waits_from_an_earlier_release_reaches_the_colleagues_shelf(l
     loose, today = east.medicines.loose, east.desk.days.this_day()
     waiting, _ = loose.rows(b"n" * 12, "gloves", (("L1", 30),), source=loose.store, day=today)
     put_rows(east.desk.disk, [waiting])  # version 0.7 stored no time, and wrote no note
-    await loose.tell_new_readers()
+    await loose.notify_new_readers()
     await laptops.sync(east, west)
     for left in (70, 65):
         for each in (east, west):

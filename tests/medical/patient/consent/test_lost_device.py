@@ -14,7 +14,7 @@ from raw_copy import PASSPHRASE
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY
 from p2pmed.medical.record.typed.resources import Demographics, Encounter, PatientName
-from p2pmed.node.home.recovery_words import read_words, spell_words, take_over, tell_words
+from p2pmed.node.home.recovery_words import read_words, show_recovery_words, spell_words, take_over
 from p2pmed.node.home.setup import init_home, self_enrol
 from p2pmed.node.node import open_node
 from p2pmed.node.operations import Arguments, operations
@@ -56,7 +56,7 @@ async def test_a_new_laptop_reads_what_the_lost_one_wrote(
     new laptop reads all categories, writes, and lets others read; the peer still reads nothing.
     """
     lost, peer = await opened_at("lost"), await opened_at("peer", place="shan/li")
-    words = tell_words(tmp_path / "lost", PASSPHRASE)
+    words = show_recovery_words(tmp_path / "lost", PASSPHRASE)
     patient = await register(lost)
     await lost.patients.add(HIV_TEST, patient=patient)
     await meet(lost, peer)
@@ -155,7 +155,7 @@ async def test_a_device_whose_words_nobody_wrote_down_says_so(
     name = {"family": "Li", "given": ["Na"]}
     assert not (await ask(node, "patient.register", **name))["recoverable"]
     assert not node.status()["recoverable"]
-    tell_words(tmp_path / "clinic", PASSPHRASE)
+    show_recovery_words(tmp_path / "clinic", PASSPHRASE)
     assert (await ask(node, "patient.register", **name))["recoverable"]
     assert node.status()["recoverable"]
 

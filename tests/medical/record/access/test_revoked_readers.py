@@ -15,7 +15,7 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.medical.patient.consent import service
 from p2pmed.medical.record.consent import current_epoch, rotation_due
 from p2pmed.medical.record.keys.keyring import Category
-from p2pmed.medical.record.scopes import seal_told
+from p2pmed.medical.record.scopes import seal_reader_note
 from p2pmed.testing import local_network
 from tests.medical.record.access.patients import add, observation, register
 from tests.node.test_county_model import ask
@@ -111,7 +111,9 @@ async def test_passed_on_access_gets_new_keys_of_no_more_than_its_giver_had(
     await meet(mu, tam, loi, kyi)
     await tam.consent.grant(patient, kyi.keys.box_public, categories=[Category.LABORATORY])
     monkeypatch.setattr(  # a changed program claims to have given everything
-        service, "seal_told", lambda to, **more: seal_told(dict.fromkeys(to, Category), **more)
+        service,
+        "seal_reader_note",
+        lambda to, **more: seal_reader_note(dict.fromkeys(to, Category), **more),
     )
     await tam.consent.grant(patient, loi.keys.box_public)
     await meet(mu, tam, loi, kyi)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-from p2pmed.app.web.pages.outcomes import told
+from p2pmed.app.web.pages.outcomes import outcome_lines
 from p2pmed.functions.answers import plain
 from p2pmed.medical.supply.coldchain import ColdHold, ColdItem
 from p2pmed.medical.supply.stockbook.formatters import stocked
@@ -120,7 +120,7 @@ async def test_a_recall_of_an_unknown_lot_names_the_lots_in_stock(
         assert receipt.request_notes.no_match.endswith("no lot Z8 of this item. It has: Ab-12, Z9")
     answer = await ask(clinic, "medicines.recall", medicine=NAME, lot="Z7", reason="other")
     _, operation = operation_named("medicines.recall", all_functions())
-    for lines in (operation.lines(answer), told(operation, answer)[1]):
+    for lines in (operation.lines(answer), outcome_lines(operation, answer)[1]):
         assert lines[0] == "CAREFUL: the stock book has no lot Z7 of this item. It has: Ab-12, Z9"
 
 

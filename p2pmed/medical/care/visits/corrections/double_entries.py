@@ -109,11 +109,11 @@ def _by_event(
 
 def _savings(node: VisitsContext, opened: OpenedChart) -> Iterator[_Saving]:
     items = {each.id: each for each in opened.items}
-    told = {event_in(e) for _, e in opened.records if e.get("resourceType") == "Condition"}
+    reported = {event_in(e) for _, e in opened.records if e.get("resourceType") == "Condition"}
     for (_, event), some in _by_event(node, opened).items():
         visit = next((each for _, each in some if each[1]["resourceType"] == "Encounter"), None)
         first = min((items[first].recorded_ms, first) for first, _ in some)
-        is_examined = bool(visit and (visit[1].get("reasonCode") or event in told))
+        is_examined = bool(visit and (visit[1].get("reasonCode") or event in reported))
         yield _Saving(
             first=first[1],
             day=occurred_day(some[0][1][1]),

@@ -520,8 +520,8 @@ class VisitCorrection:
 
     def _same_complaints(self, written: VisitRecords) -> set[bytes]:
         """The stored entries of restricted complaints that are not written again."""
-        telling, stored = self._draft.telling, self._inherited_complaints()
-        same = {at: each for at, each in stored if each.get("valueCodeableConcept") in telling}
+        revealing, stored = self._draft.telling, self._inherited_complaints()
+        same = {at: each for at, each in stored if each.get("valueCodeableConcept") in revealing}
         written.apart = not_among(written.apart, same.values())
         return {*same}
 

@@ -230,8 +230,10 @@ class Agenda:
         facts = list[Fact]()
         for item in items:
             if item.resource and not (item.retracted or item.superseded or item.refusal):
-                told = written_ms(node, item.id) or item.recorded_ms
-                read = partial(facts_of, record=item.id, told=told, mine=self.is_ours(item.author))
+                reported = written_ms(node, item.id) or item.recorded_ms
+                read = partial(
+                    facts_of, record=item.id, told=reported, mine=self.is_ours(item.author)
+                )
                 if item.kind == "Encounter":
                     read = partial(read, finished=finished_ms(node, item.id))
                 facts += await node.desk.by_size(len(item.resource), read, item.resource)
@@ -303,9 +305,9 @@ class Agenda:
                 pregnancy = (await node.charts.read(patient)).pregnancy
                 if pregnancy.is_overdue and pregnancy.begun and pregnancy.due:
                     since = (pregnancy.begun - EPOCH).days + 7 * OVERDUE_WEEKS
-                    told, day = node.desk.days.begins_ms(since), (pregnancy.due - EPOCH).days
+                    reported, day = node.desk.days.begins_ms(since), (pregnancy.due - EPOCH).days
                     due = Fact(
-                        what=FactKind.PLANNED, record=record, day=day, told=told, urgent=True
+                        what=FactKind.PLANNED, record=record, day=day, told=reported, urgent=True
                     )
                     if row := overdue_birth(due, self.facts([patient]).get(patient, ()), today):
                         found[patient] = row

@@ -123,10 +123,10 @@ class DayLists:
         shown = {name: several[:limit] for name, several in lists.items()}
         shown["missed"] = with_warnings(self._node, DAYS, shown["missed"])
         people = await self.people(who for several in shown.values() for who, _ in several)
-        told = {name: _listed(several, people) for name, several in shown.items()}
+        reported = {name: _listed(several, people) for name, several in shown.items()}
         people = {**await self._after_no(unseen, people), **people}
-        told["result"] = _listed(shown["result"], people)
-        lines = [line for several in told.values() for line in several]
+        reported["result"] = _listed(shown["result"], people)
+        lines = [line for several in reported.values() for line in several]
         if self._node.desk.reads_records():
             await self.announce(line.record for line in lines)
             await self._announce_items([each for each in unseen if each.patient in people])
@@ -134,23 +134,23 @@ class DayLists:
             await self._node.reader.reading(
                 lines=((line.patient, Category.GENERAL) for line in lines)
             )
-            for name in [each for each in told if each not in ("came", "sent", "ended")]:
-                told[name] = tuple(map(_without_findings, told[name]))
+            for name in [each for each in reported if each not in ("came", "sent", "ended")]:
+                reported[name] = tuple(map(_without_findings, reported[name]))
         return ClinicDay(
             day=day_text(today),
-            waiting=told["waiting"],
-            open=told["open"],
-            missed=told["missed"],
-            results=told["result"],
-            calls=told["call"],
-            asked=told["asked"],
-            confirm=told["confirm"],
-            came=told["came"],
-            sent=told["sent"],
-            ended=told["ended"],
-            apart=told["apart"],
-            clashes=told["clashes"],
-            twice=told["twice"],
+            waiting=reported["waiting"],
+            open=reported["open"],
+            missed=reported["missed"],
+            results=reported["result"],
+            calls=reported["call"],
+            asked=reported["asked"],
+            confirm=reported["confirm"],
+            came=reported["came"],
+            sent=reported["sent"],
+            ended=reported["ended"],
+            apart=reported["apart"],
+            clashes=reported["clashes"],
+            twice=reported["twice"],
             counts={PLURAL.get(name, name): len(several) for name, several in lists.items()}
             | {"results": count},
             unread=unread,
@@ -377,17 +377,17 @@ class DayLists:
         came, sent = list[Any](), list[Any]()
         for each in referrals._not_closed() if place else ():
             row, entry = each.row, self._node.find(each.id)
-            told = entry.envelope.hlc >> 16 if entry else 0
-            day = told // DAY_MS
+            reported = entry.envelope.hlc >> 16 if entry else 0
+            day = reported // DAY_MS
             late = today - day >= ANSWER_DAYS[row.urgency]
             if row.to == place and not row.accepted:
-                came.append((each.patient, _referral_row(each, day, told, row.place)))
+                came.append((each.patient, _referral_row(each, day, reported, row.place)))
             elif (
                 row.place in places_of(self._node.state(), place)
                 and late
                 and not referrals._count_answers(each)
             ):
-                sent.append((each.patient, _referral_row(each, day, told, row.to)))
+                sent.append((each.patient, _referral_row(each, day, reported, row.to)))
         return came, sent
 
     def _ended(self, seen: Set[str]) -> Iterator[tuple[bytes, Row]]:
@@ -433,9 +433,11 @@ def _result_row(unseen: Unseen, is_hidden: Callable[[str], bool]) -> Row:
     )
 
 
-def _referral_row(referral: Referral, day: int, told: int, text: str) -> Row:
+def _referral_row(referral: Referral, day: int, reported: int, text: str) -> Row:
     level = ("", "next", "first")[referral.row.urgency]
-    return Row(on=DayList.WAITING, record=referral.id, day=day, told=told, text=text, level=level)
+    return Row(
+        on=DayList.WAITING, record=referral.id, day=day, told=reported, text=text, level=level
+    )
 
 
 def _ended_row(referral: Referral, end: ReferralEnding, *, is_served: bool) -> Row:

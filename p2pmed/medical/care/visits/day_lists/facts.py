@@ -158,9 +158,9 @@ def has_facts(resource_type: str) -> bool:
     return resource_type in _READERS
 
 
-def _packed(told: dict[str, Any]) -> dict[str, Any]:
-    text = told.get("text", "")
-    return told | {"text": str(text), "parts": packed(text)}
+def _packed(result: dict[str, Any]) -> dict[str, Any]:
+    text = result.get("text", "")
+    return result | {"text": str(text), "parts": packed(text)}
 
 
 def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool, finished: int = 0) -> list[Fact]:
@@ -276,17 +276,18 @@ Read: TypeAlias = Iterator[tuple[FactKind, dict[str, Any]]]
 
 
 def _encounter(members: Members) -> Read:
-    told = {"at": _at(_inner(members, "period", "start")), **_reasons(members)}
+    reported = {"at": _at(_inner(members, "period", "start")), **_reasons(members)}
     if status_of(members) in ("arrived", "triaged", "in-progress"):
         staff = (
             _inner(e, "individual", "display") for e in json_objects(members.get("participant"))
         )
         yield (
             FactKind.ARRIVED,
-            told | {"code": text_or_empty(members.get("id")), "by": text_or_empty(next(staff, ""))},
+            reported
+            | {"code": text_or_empty(members.get("id")), "by": text_or_empty(next(staff, ""))},
         )
     elif status_of(members) == "finished":
-        yield FactKind.VISIT, told | {"visit": text_or_empty(members.get("id"))}
+        yield FactKind.VISIT, reported | {"visit": text_or_empty(members.get("id"))}
     yield from _pregnancy_end(members)
 
 
@@ -299,7 +300,9 @@ def _observation(members: Members) -> Read:
     for each in observations_in(members):
         if stands_in_summary(each) and not is_of_another(each):  # a baby's weight is not hers
             day = _day(occurred_day(each))
-            yield from ((what, told | {"day": day}) for what, told in _one_observation(each))
+            yield from (
+                (what, reported | {"day": day}) for what, reported in _one_observation(each)
+            )
 
 
 def _one_observation(members: Members) -> Read:
@@ -321,10 +324,10 @@ def _one_observation(members: Members) -> Read:
     text = number.text if number else text_or_empty(members.get("valueString"))
     for known in filter(None, map(by_code.get, measured_codes(members) if text else ())):
         value = _comparable(members, known)
-        told: dict[str, Any] = {"at": _at(time_of(members)), "code": known.name, "text": text}
-        told["value"] = value
-        told["meal"] = meal_in(members) if known.name == "sugar" else None
-        yield FactKind.MEASURED, told | {"doubted": status_of(members) == "preliminary"}
+        result: dict[str, Any] = {"at": _at(time_of(members)), "code": known.name, "text": text}
+        result["value"] = value
+        result["meal"] = meal_in(members) if known.name == "sugar" else None
+        yield FactKind.MEASURED, result | {"doubted": status_of(members) == "preliminary"}
 
 
 def _comparable(members: Members, known: Measurement) -> Decimal | None:
@@ -364,9 +367,9 @@ def _flag(members: Members) -> Read:
     codes = {code for each in json_objects(members.get("category")) for code in codes_in(each)}
     if status_of(members) == "active" and "safety" in codes:
         level = next(own_codes(members), "first")
-        told = {"at": _at(_inner(members, "period", "start")), "code": level}
+        reported = {"at": _at(_inner(members, "period", "start")), "code": level}
         visit = text_or_empty(_inner(members, "encounter", "reference")).rpartition("/")[2]
-        yield FactKind.DANGER, told | {"text": flag_words(members), "visit": visit}
+        yield FactKind.DANGER, reported | {"text": flag_words(members), "visit": visit}
 
 
 def _task(members: Members) -> Read:
@@ -402,8 +405,8 @@ def _medicine(members: Members) -> Read:
     if supply := supply_in(members, MedicineResolver({}, shipped_catalogue())):
         product, dose, days = supply
         at = _at(members.get("whenHandedOver") or members.get("effectiveDateTime"))
-        told = {"code": f"{product.base}|{product.form}", "text": dose, "product": product}
-        yield FactKind.SUPPLY, told | {"until": days, "at": at, "private": True}
+        reported = {"code": f"{product.base}|{product.form}", "text": dose, "product": product}
+        yield FactKind.SUPPLY, reported | {"until": days, "at": at, "private": True}
 
 
 def _patient(members: Members) -> Read:

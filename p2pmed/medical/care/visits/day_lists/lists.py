@@ -120,10 +120,10 @@ def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     yield from _asked(facts)
     calls = _of(facts, FactKind.CALLED)
     died = _of(facts, FactKind.DIED)
-    told = calls[0] if calls and calls[0].code == "died" else None
-    if told is not None and not died:
-        yield Row(on=DayList.CONFIRM, record=told.record, day=told.day, told=told.told)
-    if died or told is not None:
+    reported = calls[0] if calls and calls[0].code == "died" else None
+    if reported is not None and not died:
+        yield Row(on=DayList.CONFIRM, record=reported.record, day=reported.day, told=reported.told)
+    if died or reported is not None:
         return
     yield from _waiting(facts, today)
     yield from [*_missed(facts, today)] or _ran_out(facts, today)
@@ -383,13 +383,13 @@ def _overdue(plan: Fact, facts: Sequence[Fact], today: int) -> Iterator[Row]:
 
 def _due(plan: Fact, last: dict[str, Fact]) -> str:
     """Why the person should have come, and what was measured last."""
-    needs, told = plan.code.split(), ""
+    needs, reported = plan.code.split(), ""
     if plan.private:
         return _shown(plan)
     upper, lower = (last.get(name) for name in ("upper", "lower"))
     together = upper and lower and (upper.day, upper.at) == (lower.day, lower.at)
     if "upper" in needs and upper and lower and together:
-        told = say("last {0}", f"{upper.text.split()[0]}/{lower.text.split()[0]}")
+        reported = say("last {0}", f"{upper.text.split()[0]}/{lower.text.split()[0]}")
     elif found := next((last[name] for name in needs if name in last), None):
-        told = say("last {0}", found.said)
-    return join_parts(", ", (say_as("complaint", _shown(plan)), told))
+        reported = say("last {0}", found.said)
+    return join_parts(", ", (say_as("complaint", _shown(plan)), reported))

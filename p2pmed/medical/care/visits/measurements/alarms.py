@@ -252,10 +252,12 @@ class _DayOfAlarms:
         tests = [result_in(catalogue, each) for each in observations]
         for members, test in zip(observations, tests, strict=True):
             readings += fhir.readings_of(members) or measured_by(catalogue, [test])
-        told = (text_or_empty(e.get("valueString")) for e in observations if SIGN in own_codes(e))
+        reported = (
+            text_or_empty(e.get("valueString")) for e in observations if SIGN in own_codes(e)
+        )
         expects = self._pregnancy.alarms or PREGNANT in now.told
         results = signs_of(catalogue, tests, is_grave, now.age, pregnant=expects)
-        return _Observed((*readings,), (*told,), (*results,))
+        return _Observed((*readings,), (*reported,), (*results,))
 
     def _reasons(self, visit: str) -> tuple[str, ...]:
         concepts = json_objects(self._visits.get(visit, {}).get("reasonCode"))

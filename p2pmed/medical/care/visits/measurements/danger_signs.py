@@ -145,7 +145,7 @@ def find_danger(
     months: Age | int | None,
     pregnant: bool = False,
     earlier: Mapping[str, Decimal] | None = None,
-    told_earlier: Iterable[str] = (),
+    reported_earlier: Iterable[str] = (),
     growth: GrowthTables | None = None,
     gender: str = "",
     at_home: bool = False,
@@ -153,20 +153,20 @@ def find_danger(
     """What puts somebody before others.
 
     ``seen`` are signs in the words of ``signs_for``; other words count as such: who saw something
-    must be heard. ``earlier`` are values of the same day, by measurement; of ``told_earlier``, the
-    signs of that day, those count that need a value beside them.
+    must be heard. ``earlier`` are values of the same day, by measurement; of ``reported_earlier``,
+    the signs of that day, those count that need a value beside them.
     """
     age, known = Age.of(months), signs_for(months, pregnant=pregnant, unasked=True)
     counted = any(each.name == "breaths" and each.value is not None for each in measured)
-    told = {
+    reported = {
         words: known.get(words, Level.FIRST)
         for words in seen
         if words.strip() and not (counted and words == BREATHES_FAST)
     }
-    for words in told_earlier:
+    for words in reported_earlier:
         if words == CHEST_PAIN or known.get(words) == Level.WITH:
-            told.setdefault(words, Level.WITH)
-    found: dict[str, Level] = {words: level for words, level in told.items() if level != "with"}
+            reported.setdefault(words, Level.WITH)
+    found: dict[str, Level] = {words: level for words, level in reported.items() if level != "with"}
     again: dict[str, None] = {}
     for reading, alarm, certain in _alarms(measured, age, pregnant, at_home):
         before = (earlier or {}).get(alarm.name)
@@ -177,7 +177,7 @@ def find_danger(
                 again[_how_old(alarm.who, what)] = None
             if age.is_known:  # a small child in any case: it stays on the list meanwhile
                 found.setdefault(what, Level.NEXT)
-        elif still and (told or not alarm.sign):
+        elif still and (reported or not alarm.sign):
             found[what] = Level.FIRST if found.get(what) == Level.FIRST else alarm.level
         elif alarm.again:
             again[alarm.again] = None
@@ -189,7 +189,7 @@ def find_danger(
     if z is not None and (abs(z) > DOUBTED_SD or SEVERE_SD <= z < MODERATE_SD):
         again[REMEASURE if abs(z) > DOUBTED_SD else MODERATE] = None
     worst = Level.FIRST if Level.FIRST in found.values() else Level.NEXT
-    every = (*found, *(words for words in told if words not in found)) if found else ()
+    every = (*found, *(words for words in reported if words not in found)) if found else ()
     return Danger(level=worst if found else None, words=every, again=tuple(again), z_score=z)
 
 
@@ -229,15 +229,15 @@ def _values(
 
 
 def _alarms(
-    measured: Sequence[MeasuredValue], told: Age, pregnant: bool, at_home: bool
+    measured: Sequence[MeasuredValue], reported: Age, pregnant: bool, at_home: bool
 ) -> Iterator[tuple[MeasuredValue, Alarm, bool]]:
     """Values that count, each with the line of the table that says so, and whether it is certain:
     a small child's line is if some line counts at every age that the patient can have.
     """
-    for reading, name, value in _values(measured, told, at_home):
+    for reading, name, value in _values(measured, reported, at_home):
         # Every adult's pulse and pressure would be a baby's danger sign.
-        is_adult = not told.is_known and (pregnant or name in ("pulse", "upper", "lower"))
-        age = Age(youngest=ADULT_MONTHS) if is_adult else told
+        is_adult = not reported.is_known and (pregnant or name in ("pulse", "upper", "lower"))
+        age = Age(youngest=ADULT_MONTHS) if is_adult else reported
         groups = groups_of(age, pregnant=pregnant)
         lines = [
             (alarm, alarm.months or YOUNG.get(alarm.who))

@@ -76,7 +76,7 @@ def danger_of(
         months=now.age,
         pregnant=ticked or pregnancy.alarms,
         earlier=now.earlier,
-        told_earlier=(*now.told, *now.came_for),
+        reported_earlier=(*now.told, *now.came_for),
         growth=now.growth,
         gender=now.person.gender,
     )

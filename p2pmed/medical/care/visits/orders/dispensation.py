@@ -279,17 +279,17 @@ async def _foreseen(
         ending = [raw for each in going for raw in ends[each.instead]]
         if answers.happened or (answers.seen is None and not (going or mixed)):
             return ending, []
-        told = await node.medicines.judge(
+        reported = await node.medicines.judge(
             about.patient,
             products,
             extra=(*findings, *ending),
             opened=wanted.opened,
             returned=wanted.returned,
         )
-        failing = [each for each in told if not answers.pass_for(each)]
-        early = [e for e in told if not _was_shown(e, answers)]
+        failing = [each for each in reported if not answers.pass_for(each)]
+        early = [e for e in reported if not _was_shown(e, answers)]
         early += [e for e in failing if e.ordered.infusion in mixed and e not in early]
-        early, held = with_whole_infusions(early, told), with_whole_infusions(failing, told)
+        early, held = with_whole_infusions(early, reported), with_whole_infusions(failing, reported)
         passing = [each for each in going if not _is_among(each, (*early, *held))]
         if passing == going:
             return ending, early

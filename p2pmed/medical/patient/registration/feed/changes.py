@@ -96,7 +96,7 @@ class _Cause(NamedTuple):
     kind: str
     subject: bytes
     entry: Entry | None = None
-    must_tell: bool = False
+    must_report: bool = False
     """Whether to give an event also if nothing shows that the patient was ever open here."""
     since: date | None = None
     """Nothing but the date has changed, which was this one before."""
@@ -196,8 +196,8 @@ class ChangeFeed(Stream[FeedEvent]):
     async def _finish_round(self) -> PatientChanged | None:
         """The next event of the round that is under way."""
         while True:
-            for patient, must_tell in list(self._due.items()):
-                event = await self._changed(patient, must_tell)
+            for patient, must_report in list(self._due.items()):
+                event = await self._changed(patient, must_report)
                 del self._due[patient]
                 if event is not None:
                     self._has_rows, self._unsaved = True, STEPS_UNSAVED_MAX
@@ -206,7 +206,7 @@ class ChangeFeed(Stream[FeedEvent]):
             if cause is None:
                 return None
             if cause is not _NOTHING:
-                self._due = dict.fromkeys(await self._concerned(cause), cause.must_tell)
+                self._due = dict.fromkeys(await self._concerned(cause), cause.must_report)
             self._cause, self._unsaved = None, self._unsaved + 1
             if not self._unsaved % STEPS_AT_ONCE:
                 await self._node.desk.give_way()
@@ -227,13 +227,13 @@ class ChangeFeed(Stream[FeedEvent]):
     def _sweep_all(self, since: date | None = None) -> None:
         self._swept, self._since = b"", since
 
-    async def _changed(self, patient: bytes, must_tell: bool) -> PatientChanged | None:
+    async def _changed(self, patient: bytes, must_report: bool) -> PatientChanged | None:
         """Read a patient, unless this round has; ``None`` if there is nothing new to tell."""
-        if patient in self._read and (self._read[patient] or not must_tell):
+        if patient in self._read and (self._read[patient] or not must_report):
             return None
         desk, now = self._node.desk, self._node.desk.now_ms()
         with self._node.reader.once():
-            event = await self._unbroken(partial(self._records.of, patient, even_empty=must_tell))
+            event = await self._unbroken(partial(self._records.of, patient, even_empty=must_report))
         if event is None:
             self._read[patient] = False
             return None
@@ -299,7 +299,7 @@ class ChangeFeed(Stream[FeedEvent]):
             for entry in desk.logs.entries(log, self._provisional[log], end):
                 self._provisional[log] = desk.logs.seq_in(log, entry) + 1
                 # A grant or a registration that is refused in the end leaves no trace in the state.
-                yield _cause_of(entry, must_tell=not desk.verdict_of(entry).applied)
+                yield _cause_of(entry, must_report=not desk.verdict_of(entry).applied)
             if end >= desk.logs.next_seq(log):
                 del self._provisional[log]
 
@@ -311,7 +311,7 @@ class ChangeFeed(Stream[FeedEvent]):
                 return
             self._revisions += 1
             kind, subject = found
-            yield _Cause(kind, subject, must_tell=not kind)
+            yield _Cause(kind, subject, must_report=not kind)
 
     def _outside_logs(self, entries: Iterable[Entry]) -> Iterator[_Cause]:
         by_name = {entry.id[:6]: entry for entry in entries}
@@ -340,9 +340,9 @@ class ChangeFeed(Stream[FeedEvent]):
             self._swept = None
 
 
-def _cause_of(entry: Entry, *, must_tell: bool = False) -> _Cause:
-    must_tell |= entry.kind == "record.shred"
-    return _Cause(entry.kind, entry.envelope.subject, entry, must_tell)
+def _cause_of(entry: Entry, *, must_report: bool = False) -> _Cause:
+    must_report |= entry.kind == "record.shred"
+    return _Cause(entry.kind, entry.envelope.subject, entry, must_report)
 
 
 def _days_in(trust: bytes) -> tuple[date | None, date | None]:

@@ -89,9 +89,9 @@ def check_allergies(
     is_unasked = not known.asked and bool(own or order.is_direct or order.is_vaccine)
     why = (unread(known) or [f"nobody has asked. {ASK}"])[-1]
     # Whatever its code is, "rash from amoxicillin" may be an allergy: it is never clear.
-    is_named = not found and may_tell_allergy(known.own_words, product, resolver, tables)
+    is_named = not found and may_mention_allergy(known.own_words, product, resolver, tables)
     named = [gap("allergies", IN_A_DIAGNOSIS)] if is_named else []
-    if not (found or named) and may_tell_allergy(known.free_words, product, resolver, tables):
+    if not (found or named) and may_mention_allergy(known.free_words, product, resolver, tables):
         uncovered = IN_THE_RECORD
     return Look(
         [
@@ -135,7 +135,9 @@ def _tested(
 ) -> Iterator[SafetyFinding]:
     """Ask about an uncoded result that names the medicine or a relative, as a skin test does."""
     for words in known.unsettled:
-        if stands_in(product.name, words) or may_tell_allergy([words], product, resolver, tables):
+        if stands_in(product.name, words) or may_mention_allergy(
+            [words], product, resolver, tables
+        ):
             text, bare = (
                 say("{0}: this test names the medicine or its group. Read it first.", e)
                 for e in (words[:120], AN_ENTRY)
@@ -143,7 +145,7 @@ def _tested(
             yield SafetyFinding(level=FindingLevel.ASK, text=text, unquoted=bare)
 
 
-def may_tell_allergy(
+def may_mention_allergy(
     texts: Sequence[str], product: ProductCode, resolver: MedicineResolver, tables: RuleBook
 ) -> bool:
     """Whether an allergy to a substance that the texts name would speak against a medicine."""
@@ -169,9 +171,11 @@ def _against(
 ) -> SafetyFinding | None:
     """What ``tables`` say of an allergy and a medicine, or else their whole names."""
     if allergy.is_event:
-        told = replace(allergy, is_event=False)
-        bare = _against(replace(told, reaction=say("a serious reaction")), barred, product, tables)
-        found = _against(told, barred, product, tables)
+        reported = replace(allergy, is_event=False)
+        bare = _against(
+            replace(reported, reaction=say("a serious reaction")), barred, product, tables
+        )
+        found = _against(reported, barred, product, tables)
         return replace(found, unquoted=bare.text) if found and bare else None
     same = FindingLevel.ASK if allergy.mild else FindingLevel.STOP
     if product.only_mentions(barred.suspects):

@@ -47,8 +47,8 @@ def course_faults(
             yield _too_long(rule, name), _is_binding(rule)
             break
         if 0 < (days := known.days_since.get(rule.of, 0)) < rule.days_between:
-            told = medicine_word(rule.of), days, rule.days_between
-            text = say("Days since {0} was last given: {1}. Usually it is at least {2}.", *told)
+            reported = medicine_word(rule.of), days, rule.days_between
+            text = say("Days since {0} was last given: {1}. Usually it is at least {2}.", *reported)
             yield text, False
             break
     if often := next((e for e in rules if 0 < e.most_times < regimen.times), None):

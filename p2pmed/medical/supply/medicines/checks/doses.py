@@ -593,11 +593,11 @@ def _too_little(
     least = max((each.least_day_per_kg for each in rules), default=0) * known.weight.value / 1_000
     if daily * 2 >= least:
         return []
-    told = _a_day(daily, unit), _for_whom(known), rounded(least / 1_000), unit
+    reported = _a_day(daily, unit), _for_whom(known), rounded(least / 1_000), unit
     return [
         SafetyFinding(
             level=FindingLevel.ASK,
-            text=say("{0} is less than half of the least{1}: {2} {3}.", *told),
+            text=say("{0} is less than half of the least{1}: {2} {3}.", *reported),
         )
     ]
 
@@ -621,19 +621,19 @@ def _in_all(
     total = much + sum(each for _, each in more if each)
     if most is None or total <= most:
         return []
-    told = (
+    reported = (
         "; ".join(dict.fromkeys(name for name, _ in more))[:120],
         rounded(total / 1_000),
         _for_whom(known),
         rounded(most / 1_000),
     )
     text = (
-        say("With {0} it comes to {1} mg a day. The most{2} is {3} mg.", *told)
+        say("With {0} it comes to {1} mg a day. The most{2} is {3} mg.", *reported)
         if unit == "mg"
-        else say("With {0} it comes to {1} units a day. The most{2} is {3} units.", *told)
+        else say("With {0} it comes to {1} units a day. The most{2} is {3} units.", *reported)
     )
     return [
-        SafetyFinding(level=FindingLevel.ASK, text=text, basis=(told[0], str(total), str(most)))
+        SafetyFinding(level=FindingLevel.ASK, text=text, basis=(reported[0], str(total), str(most)))
     ]
 
 

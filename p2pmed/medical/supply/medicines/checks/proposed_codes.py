@@ -5,7 +5,7 @@ from __future__ import annotations
 from p2pmed.medical.catalogue.medicines import ProductCode
 from p2pmed.medical.catalogue.proposals import allergies_named
 from p2pmed.medical.catalogue.topics import may_be_any_test, may_mean
-from p2pmed.medical.supply.medicines.checks.allergies import check_allergies, may_tell_allergy
+from p2pmed.medical.supply.medicines.checks.allergies import check_allergies, may_mention_allergy
 from p2pmed.medical.supply.medicines.checks.findings import (
     AN_ENTRY,
     SafetyFinding,
@@ -81,7 +81,7 @@ def _may_be_reaction(
         return False
     if allergies_named(words) or not codes.is_in_tables(product):
         return True
-    return may_tell_allergy([words], product, codes, rules.book)
+    return may_mention_allergy([words], product, codes, rules.book)
 
 
 def _unconfirmed(text: str) -> str:

@@ -42,8 +42,8 @@ async def recall_lot(desk: Desk, code: str, lot: str, reason: str, *, lifted: bo
     body = validated_body(lambda: MedicineRecall(code, typed_code(lot), reason, lifted))
     if not lifted and (call := running_call()) and (warning := _unknown_lot(desk, body)):
         call.notes["no_match"] = join_sentences("; ", [warning, *_in_doubt(desk, body)])
-    told = [] if lifted else _what_it_is(desk, code)
-    return (await desk.submit_all([*told, body]))[-1] if told else await desk.submit(body)
+    reported = [] if lifted else _what_it_is(desk, code)
+    return (await desk.submit_all([*reported, body]))[-1] if reported else await desk.submit(body)
 
 
 def is_a_name(text: str) -> bool:

@@ -64,15 +64,15 @@ from p2pmed.medical.supply.stockbook.packs import name_item
 from p2pmed.medical.supply.stockbook.patients import (
     had_before,
     patient_of,
-    tell_place,
-    told_patient,
+    seal_for_place,
+    sealed_patient,
 )
 from p2pmed.medical.supply.stockbook.rules import COUNTS, MOVED, BookRow, goods_key
 from p2pmed.medical.supply.stockbook.shelf_notes import (
     notes_for,
+    notify_new_readers,
     read_notes,
     read_some_notes,
-    tell_new_readers,
 )
 from p2pmed.medical.supply.stockbook.undeducted_medicines import SUPPLIED
 from p2pmed.medical.supply.stockbook.views import bookings, entries_of_lot, entries_since
@@ -185,11 +185,11 @@ class LooseGoods:
         lots = tuple(each for each in lots if each[1])
         parts = (LotPart(lot, count, last_count(state, source, item, lot)) for lot, count in lots)
         is_told = patient and desk.readers_at(facility_of(source.place))
-        told = tell_place(desk, patient, source.place) if is_told else ()
+        reported = seal_for_place(desk, patient, source.place) if is_told else ()
         # A count that is known here came first, even if its computer's clock is ahead.
         counts = filter(None, (newest_count(state, source, item, lot) for lot, _ in lots))
         now = max((desk.now_ms() << 16, *(each.moment + 1 for each in counts)))
-        row = Dispensing(day, item, source, tuple(parts), told)
+        row = Dispensing(day, item, source, tuple(parts), reported)
         return [
             (UNBOOKED.prefix + number, codec.encode(row)),
             (HANDED.prefix + number, codec.encode(HandedAt(moment or now, desk.key))),
@@ -246,7 +246,7 @@ class LooseGoods:
             )
         )
         gifts = [move.gift for move in moves if move.gift]
-        patient = told_patient(desk, row.told, desk.key) if gifts else None
+        patient = sealed_patient(desk, row.told, desk.key) if gifts else None
         first = patient is not None and not had_before(desk, patient, gifts, place)
         return StockMove(day=row.day, moves=moves, told=row.told, first=first)
 
@@ -260,7 +260,7 @@ class LooseGoods:
         read_some_notes(self._node)
         for _, row in dispensings(desk):
             for part in (each for each in row.parts if is_recalled(row.item, each.lot)):
-                if patient := told_patient(desk, row.told, desk.key):
+                if patient := sealed_patient(desk, row.told, desk.key):
                     yield patient, row.item, part.lot
         given = (
             each for each in balances_at(desk.state(), place) if each.end.kind is EndKind.PATIENT
@@ -297,7 +297,7 @@ class LooseGoods:
         read_some_notes(self._node)
         lots = [e.lot for e in shelves_now(desk, place, item=product.code) if e.opened]
         waiting = (
-            told_patient(desk, row.told, desk.key)
+            sealed_patient(desk, row.told, desk.key)
             for _, row in dispensings(desk, product.code)
             if row.day == today and any(each.lot in lots for each in row.parts)
         )
@@ -335,9 +335,9 @@ class LooseGoods:
             return 0
         return max(occurred_ms(at, "at") if at[10:] else days.clock_ms(day, 12 * 60), 1) << 16
 
-    async def tell_new_readers(self) -> None:
-        """See ``shelf_notes.tell_new_readers``."""
-        await tell_new_readers(self._node)
+    async def notify_new_readers(self) -> None:
+        """See ``shelf_notes.notify_new_readers``."""
+        await notify_new_readers(self._node)
 
     async def settle(self, item: str) -> None:
         """See ``upkeep.settle``."""

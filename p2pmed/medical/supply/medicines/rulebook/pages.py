@@ -9,7 +9,7 @@ from aiohttp import web
 from p2pmed.medical.pages.downloads import download
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
-from p2pmed.medical.pages.storeroom import ButtonResult, button_result, tell
+from p2pmed.medical.pages.storeroom import ButtonResult, button_result, show_result
 from p2pmed.medical.supply.medicines import formatters
 
 SHOWN_MAX: Final = 50
@@ -56,4 +56,4 @@ async def _confirm(page: FormPage) -> None:
     ticked = [(name, seal) for name, seal in page.typed.items() if name.startswith(_TICKED)]
     rules = tuple(f"{name.removeprefix(_TICKED)}@{seal}" for name, seal in ticked)
     done = await page.node.medicines.confirm_rules(page.typed["by"], rules=rules)
-    tell(page, button_result(done, formatters.rules_loaded))
+    show_result(page, button_result(done, formatters.rules_loaded))

@@ -225,7 +225,7 @@ class ProductStep:
         table, choices = self._table, self._choices
         choices.labels = {**choices.labels, **LABELS}
         kinds = self._kinds(rows)
-        self._tell_apart(kinds)
+        self._distinguish(kinds)
         self._ask_what_is_counted(kinds)
         self._ask_about_forms(kinds)
         kinds = [part for each in kinds for part in self._by_lot(each)]
@@ -283,7 +283,7 @@ class ProductStep:
         said = f"{said} {line.word}".strip() if said[-1:].isdecimal() else said
         return join_sentences(" = ", (said, line.amount(units)))
 
-    def _tell_apart(self, lines: Sequence[LineKind]) -> None:
+    def _distinguish(self, lines: Sequence[LineKind]) -> None:
         """Lines of one name are several products if they have other strengths or sizes."""
         by_name = defaultdict[tuple[frozenset[str], str], list[LineKind]](list)
         for each in lines:
