@@ -35,11 +35,12 @@ EVERYBODY: Final = "255.255.255.255"
 class BeaconSockets:
     """The UDP sockets that send and receive discovery beacons on every network interface.
 
-    ``on_heard(raw, host, reply_port)`` is called in the loop; the port is 0 where no reply is due.
+    ``on_received(raw, host, reply_port)`` is called in the loop; the port is 0 where no reply is
+    due.
     """
 
-    def __init__(self, on_heard: Callable[[bytes, str, int], None]) -> None:
-        self._on_heard = on_heard
+    def __init__(self, on_received: Callable[[bytes, str, int], None]) -> None:
+        self._on_received = on_received
         self._interfaces: tuple[Interface, ...] = ()
         self._ears: dict[socket.socket, Callable[[], object]] = {}
         self._senders: dict[str, tuple[socket.socket, Callable[[], object]]] = {}
@@ -123,7 +124,7 @@ class BeaconSockets:
             except OSError:  # nothing more, or an error of an earlier send on some systems
                 return
             is_due = ear.family == socket.AF_INET and not is_reply and name[1] != PORT
-            self._on_heard(raw, spell_host(name), name[1] if is_due else 0)
+            self._on_received(raw, spell_host(name), name[1] if is_due else 0)
 
 
 def _ear(family: socket.AddressFamily) -> socket.socket:

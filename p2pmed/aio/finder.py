@@ -357,7 +357,7 @@ class Finder:
 
     def _on_datagram(self, raw: bytes, host: str, reply_port: int) -> None:
         if len(raw) == beacon.BEACON_BYTES:
-            self._tell(beacon.BeaconHeard(raw, host, reply_port))
+            self._tell(beacon.BeaconReceived(raw, host, reply_port))
 
     def _on_beacon(self, effect: beacon.BeaconingEffect) -> None:
         match effect:

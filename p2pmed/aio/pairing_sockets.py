@@ -103,10 +103,10 @@ async def issuers(host: str, *, nearby: bool) -> AsyncIterator[dict[bytes, tuple
 
 
 async def _multicast(
-    host: str, port: int, nearby: bool, heard: Callable[[list[str], int, bytes], None]
+    host: str, port: int, nearby: bool, received: Callable[[list[str], int, bytes], None]
 ) -> None:
     start = SystemEntropy().token(START_BYTES)
-    mdns = Mdns(network_tag=TAG, port=port, start=start, on_hint=heard, rng=system_rng())
+    mdns = Mdns(network_tag=TAG, port=port, start=start, on_hint=received, rng=system_rng())
     running = asyncio.create_task(mdns.run())
     try:
         while True:

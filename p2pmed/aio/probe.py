@@ -35,7 +35,7 @@ GROUP: Final = "224.0.0.251"
 """mDNS's own group (RFC 6762), on a port of our own: no responder is disturbed."""
 ECHO_S: Final = 0.5
 RESOLVE_MS: Final = 1_000
-HEARD_MAX: Final = 64
+RECEIVED_MAX: Final = 64
 CONNECT_S: Final = 3.5
 """The kernel gives up asking for a machine's address after about three seconds."""
 ARP_TABLE: Final = Path("/proc/net/arp")
@@ -44,7 +44,7 @@ ARP_LOOK_S: Final = 0.25
 ARP_LOOKS: Final = 26
 
 
-class Heard(Value):
+class AnnouncingNode(Value):
     """One node that announces itself."""
 
     tag: str
@@ -68,7 +68,7 @@ def port_taken(host: str, port: int) -> str:
     return ""
 
 
-def hears_own_multicast(address: str) -> str:
+def receives_own_multicast(address: str) -> str:
     """Why what is sent to the group on ``address`` does not come back; empty if it does.
 
     Blocks for half a second at most.
@@ -96,24 +96,24 @@ def hears_own_multicast(address: str) -> str:
 
 async def listen_for_nodes(
     interfaces: Sequence[Interface], *, tag: str, port: int, seconds: float
-) -> list[Heard]:
+) -> list[AnnouncingNode]:
     """Who announces itself within ``seconds``, on either channel; nobody where both fail.
 
     A beacon of the network ``tag`` is sent, so that the others answer; it names ``port``.
     """
-    found: dict[bytes, Heard] = {}
+    found: dict[bytes, AnnouncingNode] = {}
 
-    def note(heard: Heard) -> None:
-        known = found.get(heard.start)
+    def note(received: AnnouncingNode) -> None:
+        known = found.get(received.start)
         if known is not None:
-            heard = replace(
-                heard,
-                addresses=tuple(dict.fromkeys([*known.addresses, *heard.addresses])),
-                by_mdns=known.by_mdns or heard.by_mdns,
-                by_beacon=known.by_beacon or heard.by_beacon,
+            received = replace(
+                received,
+                addresses=tuple(dict.fromkeys([*known.addresses, *received.addresses])),
+                by_mdns=known.by_mdns or received.by_mdns,
+                by_beacon=known.by_beacon or received.by_beacon,
             )
-        if known is not None or len(found) < HEARD_MAX:
-            found[heard.start] = heard
+        if known is not None or len(found) < RECEIVED_MAX:
+            found[received.start] = received
 
     me = secrets.token_bytes(START_BYTES)
 
@@ -121,29 +121,29 @@ async def listen_for_nodes(
         theirs = beacon_tag(raw)
         read = read_beacon(raw, theirs) if theirs else None
         if read is not None and read[0] != me:
-            note(Heard(theirs, (host,), read[1], read[0], by_beacon=True))
+            note(AnnouncingNode(theirs, (host,), read[1], read[0], by_beacon=True))
 
     sockets = BeaconSockets(on_beacon)
     sockets.open()
     try:
         sockets.follow(interfaces)
         sockets.send(write_beacon(tag, me, port))
-        for heard in await _browse([ip for link in interfaces for ip, _ in link.ipv4], seconds):
-            note(heard)
+        for received in await _browse([ip for link in interfaces for ip, _ in link.ipv4], seconds):
+            note(received)
     finally:
         sockets.close()
     return sorted(found.values(), key=lambda node: (node.addresses, node.port))
 
 
-async def _browse(addresses: list[str], seconds: float) -> list[Heard]:
+async def _browse(addresses: list[str], seconds: float) -> list[AnnouncingNode]:
     """Who is told of by mDNS."""
     names: dict[str, None] = {}
 
     def note(zeroconf: object, service_type: str, name: str, state_change: object) -> None:
-        if len(names) < HEARD_MAX:
+        if len(names) < RECEIVED_MAX:
             names[name] = None
 
-    heard: list[Heard] = []
+    received: list[AnnouncingNode] = []
     began = asyncio.get_running_loop().time()
     with contextlib.suppress(Exception):  # whatever multicast throws, nobody was heard
         quiet = AsyncZeroconf(interfaces=addresses, ip_version=IPVersion.V4Only)
@@ -157,11 +157,11 @@ async def _browse(addresses: list[str], seconds: float) -> list[Heard]:
                     hosts = tuple(sorted(info.parsed_addresses(IPVersion.V4Only)))
                     tag = read_txt(info.properties) or ""
                     start = process_of(name) or name.encode()
-                    heard.append(Heard(tag, hosts, info.port or 0, start, by_mdns=True))
+                    received.append(AnnouncingNode(tag, hosts, info.port or 0, start, by_mdns=True))
         finally:
             await quiet.async_close()
     await asyncio.sleep(began + seconds - asyncio.get_running_loop().time())  # the beacons' time
-    return heard
+    return received
 
 
 async def probe_address(

@@ -100,8 +100,8 @@ async def _delays(mesh: Village, size: SuiteSize) -> list[float]:
     begun = {(author, seq): at for author, seq, at in dripped["begun"]}
     return [
         (at - begun[author, seq]) * 1_000
-        for heard in (await mesh.ask_all("heard"))[1:]
-        for author, seq, at in heard["arrivals"]
+        for received in (await mesh.ask_all("heard"))[1:]
+        for author, seq, at in received["arrivals"]
         if (author, seq) in begun
     ]
 

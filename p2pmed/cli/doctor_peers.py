@@ -66,14 +66,14 @@ class Patient(Mutable):
 
 def check_multicast(patient: Patient) -> Iterator[Line]:
     """Whether this machine can multicast at all."""
-    from p2pmed.aio.probe import hears_own_multicast
+    from p2pmed.aio.probe import receives_own_multicast
 
     if not patient.config.discovery:
         do = "peers must be typed in p2pmed.toml, or with: p2pmed dial"
         yield Line("multicast", OK, "not used (discovery = false in p2pmed.toml)", do)
         return
     for address in [ip for link in _interfaces(patient) for ip, _ in link.ipv4]:
-        if why := hears_own_multicast(address):
+        if why := receives_own_multicast(address):
             do = "neighbours are found by the beacon at best; or type their addresses: p2pmed dial"
             yield Line("multicast", WARN, f"{address}: {why}", do)
         else:
@@ -83,7 +83,7 @@ def check_multicast(patient: Patient) -> Iterator[Line]:
 def check_peers(patient: Patient) -> Iterator[Line]:
     """Who is there, who is not, and why."""
     result = patient.told
-    heard = _listen(patient) if patient.config.discovery and patient.network else []
+    received = _listen(patient) if patient.config.discovery and patient.network else []
     rows = result["peers"]
     if rows:
         yield Line("peers", OK, f"{len(rows)} connected: {', '.join(names_of(rows)[:8])}")
@@ -91,12 +91,12 @@ def check_peers(patient: Patient) -> Iterator[Line]:
         Line("peers", WARN, alarm_text(alarm), "see p2pmed peers") for alarm in result["alarms"]
     )
     yield from _credentials(result, time.time_ns() // 1_000_000)
-    yield from _filtered(heard, has_ipv4=any(link.ipv4 for link in _interfaces(patient)))
-    yield from _strangers(patient, heard, alone=not rows)
-    asked = {f"{address}:{node.port}" for node in heard for address in node.addresses}
-    addresses = _doubtful(patient, result, _ours(patient, heard))
+    yield from _filtered(received, has_ipv4=any(link.ipv4 for link in _interfaces(patient)))
+    yield from _strangers(patient, received, alone=not rows)
+    asked = {f"{address}:{node.port}" for node in received for address in node.addresses}
+    addresses = _doubtful(patient, result, _ours(patient, received))
     yield from _probe(patient, addresses[:PROBES_MAX], frozenset(asked))
-    if not rows and not heard and not addresses:
+    if not rows and not received and not addresses:
         yield from _nobody(patient)
 
 
@@ -135,18 +135,20 @@ def _listen(patient: Patient) -> list[Any]:
         return []
     own = {address for link in interfaces for address in link.addresses}
     port = _port(patient)
-    heard = run_async(
+    received = run_async(
         listen_for_nodes(
             interfaces, tag=network_tag(patient.network), port=port or 1, seconds=LISTEN_S
         )
     )
-    return [n for n in heard if not (patient.running and n.port == port and own & {*n.addresses})]
+    return [
+        n for n in received if not (patient.running and n.port == port and own & {*n.addresses})
+    ]
 
 
-def _ours(patient: Patient, heard: list[Any]) -> list[Any]:
+def _ours(patient: Patient, received: list[Any]) -> list[Any]:
     from p2pmed.discovery.records import network_tag
 
-    return [node for node in heard if node.tag == network_tag(patient.network)]
+    return [node for node in received if node.tag == network_tag(patient.network)]
 
 
 # --- what is known without a probe ------------------------------------------------------------
@@ -166,15 +168,15 @@ def _credentials(result: Mapping[str, Any], now_ms: int) -> Iterator[Line]:
             yield Line("peers", WARN, says, "it must ask the authority for a new one")
 
 
-def _filtered(heard: list[Any], *, has_ipv4: bool = True) -> Iterator[Line]:
+def _filtered(received: list[Any], *, has_ipv4: bool = True) -> Iterator[Line]:
     """Whether beacons pass where mDNS does not; it is listened for on IPv4 only."""
-    if has_ipv4 and heard and not any(node.by_mdns for node in heard):
+    if has_ipv4 and received and not any(node.by_mdns for node in received):
         says = "the network drops multicast DNS; nodes here find each other by the beacon"
         yield Line("multicast", WARN, says, "nothing need be done; UDP 7420 must stay open")
 
 
-def _strangers(patient: Patient, heard: list[Any], *, alone: bool) -> Iterator[Line]:
-    others = len(heard) - len(_ours(patient, heard))
+def _strangers(patient: Patient, received: list[Any], *, alone: bool) -> Iterator[Line]:
+    others = len(received) - len(_ours(patient, received))
     if others and alone:
         do = "two nodes meet only if one authority enrolled both"
         yield Line(
@@ -221,11 +223,11 @@ def _spelled(address: str) -> str:
     return read_endpoint(address, default_port=DEFAULT_PORT).text
 
 
-def _doubtful(patient: Patient, result: Mapping[str, Any], heard: list[Any]) -> list[str]:
+def _doubtful(patient: Patient, result: Mapping[str, Any], received: list[Any]) -> list[str]:
     """Addresses worth a line, the asked ones first, and one for each device."""
     from p2pmed.discovery.records import format_address
 
-    announced = [[format_address(host, node.port) for host in node.addresses] for node in heard]
+    announced = [[format_address(host, node.port) for host in node.addresses] for node in received]
     missing = [
         row["address"]
         for row in result["trying"]
@@ -244,8 +246,8 @@ def _other_addresses(result: Mapping[str, Any]) -> list[str]:
     return [each for row in result["trying"] for each in row.get("also", "").split()]
 
 
-def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Iterator[Line]:
-    """What is between this machine and each of ``addresses``; ``heard`` announce themselves."""
+def _probe(patient: Patient, addresses: list[str], received: frozenset[str]) -> Iterator[Line]:
+    """What is between this machine and each of ``addresses``; ``received`` announce themselves."""
     import asyncio
 
     from p2pmed.discovery.diagnosis import Cause, diagnose
@@ -255,7 +257,7 @@ def _probe(patient: Patient, addresses: list[str], heard: frozenset[str]) -> Ite
 
     rows = {row["address"]: row for row in patient.told["trying"]}
     for found in run_async(probe_all()) if addresses else ():
-        diagnosis = diagnose(_dialled(patient, replace(found, heard=found.address in heard)))
+        diagnosis = diagnose(_dialled(patient, replace(found, heard=found.address in received)))
         level = OK if diagnosis.cause is Cause.NONE else WARN
         row = rows.get(found.address, {})
         who = f" ({row['name']})" if row.get("name") else ""

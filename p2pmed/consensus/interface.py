@@ -133,7 +133,7 @@ class Receive(Value):
     message: bytes
 
 
-class Heard(Value):
+class ValidatorAlive(Value):
     """The validator in seat ``sender`` is alive: any authenticated frame came from it."""
 
     sender: int
@@ -183,7 +183,7 @@ class Compact(Value):
 
 ConsensusEvent: TypeAlias = (
     Receive
-    | Heard
+    | ValidatorAlive
     | Work
     | Certified
     | Read

@@ -176,10 +176,10 @@ class Member:
     @property
     def has_quorum(self) -> bool:
         """Whether a quorum of ``members`` was heard within about 20 heartbeats; a hint only."""
-        heard = (
+        received = (
             each == self.index or self._peers.is_active(each) for each in self._rosters.members
         )
-        return sum(heard) >= self._rosters.epochs[-1].quorum
+        return sum(received) >= self._rosters.epochs[-1].quorum
 
     @property
     def members(self) -> dict[int, bytes]:
@@ -368,7 +368,7 @@ class Member:
             return self._run(now)
         self._dispatch(sender, decoded, self._scaled(now))
         if sender in driver.seats:
-            driver.events.append(core.Heard(driver.seats[sender]))
+            driver.events.append(core.ValidatorAlive(driver.seats[sender]))
         return self._run(now)
 
     def tick(self, now: int) -> Ready:

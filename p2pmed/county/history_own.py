@@ -54,7 +54,7 @@ class OwnHistory:
         self._opening = node.inner.core.registry.opening | {"patient.link"}
         self._stays: dict[bytes, bool] = {}
         """By subject, for one look: most entries of a log are about the same few."""
-        self._heard: set[bytes] = set()
+        self._received: set[bytes] = set()
         """Patients whose record was opened to somebody since the last look."""
         self._due: dict[bytes, bool] = {}
         """Own patients that are not ``WHOLE``, and whether all entries that name them are here."""
@@ -62,7 +62,7 @@ class OwnHistory:
 
     def heard(self, stored: Sequence[Entry]) -> None:
         """Entries became durable at the seat."""
-        self._heard.update(e.envelope.subject for e in stored if e.kind in self._opening)
+        self._received.update(e.envelope.subject for e in stored if e.kind in self._opening)
 
     def keeps(self, entry: Entry) -> bool:
         """Whether the work of this seat's place may need ``entry``, which has left the window."""
@@ -114,11 +114,11 @@ class OwnHistory:
         if time.monotonic() >= self._walk_at:
             for first in range(256):
                 own = self._opened(bytes([first]))
-                self._heard.update(each for each in own if not self._has(WHOLE + each))
+                self._received.update(each for each in own if not self._has(WHOLE + each))
                 await asyncio.sleep(0)
             self._walk_at = time.monotonic() + WALK_S
-        while self._heard:
-            self._note(self._heard.pop())
+        while self._received:
+            self._note(self._received.pop())
             await asyncio.sleep(0)
         for patient, has_named in list(self._due.items()):
             self._due[patient] = has_named or await self._fetch(patient)

@@ -81,7 +81,7 @@ def beacon_tag(raw: bytes) -> str:
 # --- events and effects ---------------------------------------------------------------------
 
 
-class BeaconHeard(Value):
+class BeaconReceived(Value):
     """A datagram came from ``host``."""
 
     raw: bytes
@@ -100,7 +100,7 @@ class Stirred(Value):
     """The node started or woke, or its interfaces changed."""
 
 
-BeaconingEvent: TypeAlias = BeaconHeard | PeersCounted | Stirred | DeadlineReached
+BeaconingEvent: TypeAlias = BeaconReceived | PeersCounted | Stirred | DeadlineReached
 
 
 class SendBeacon(Value):
@@ -158,8 +158,8 @@ class Beaconing:
     def step(self, event: BeaconingEvent, now: Instant) -> Sequence[BeaconingEffect]:
         """Take one event; return effects, to be carried out in this order."""
         effects: list[BeaconingEffect] = []
-        if isinstance(event, BeaconHeard):
-            self._on_heard(event, now, effects)
+        if isinstance(event, BeaconReceived):
+            self._on_received(event, now, effects)
         elif isinstance(event, PeersCounted):
             if event.count < self._peers:  # somebody is lost: be found again soon
                 self._send_by(Instant(now + PACE_MS))
@@ -183,8 +183,10 @@ class Beaconing:
         soonest = at if self._sent_at is None else max(at, self._sent_at + REST_MS)
         self._next_at = Instant(min(self._next_at, soonest))
 
-    def _on_heard(self, heard: BeaconHeard, now: Instant, effects: list[BeaconingEffect]) -> None:
-        read = read_beacon(heard.raw, self._tag)
+    def _on_received(
+        self, received: BeaconReceived, now: Instant, effects: list[BeaconingEffect]
+    ) -> None:
+        read = read_beacon(received.raw, self._tag)
         if read is None or read[0] == self._start:
             return
         start, port = read
@@ -193,6 +195,6 @@ class Beaconing:
             return
         if seen is Seen.NEW:
             self._send_by(Instant(now + self._rng.randint(0, ANSWER_MS_MAX)))
-        effects.append(Sighted(heard.host, port, start))
-        if heard.reply_port:
-            effects.append(ReplyToBeacon(self._raw, heard.host, heard.reply_port, start))
+        effects.append(Sighted(received.host, port, start))
+        if received.reply_port:
+            effects.append(ReplyToBeacon(self._raw, received.host, received.reply_port, start))

@@ -313,15 +313,15 @@ RULES: Final[tuple[Rule, ...]] = (
 """The first that applies is the cause."""
 
 
-UNHEARD: Final = {"unreachable": "nobody answers", "timeout": "nobody answers in time"}
+SILENCE_REASONS: Final = {"unreachable": "nobody answers", "timeout": "nobody answers in time"}
 """What the carrier says where no handshake began."""
 
 
 def last_try(handshake: str, cause: str = "") -> str:
     """What came of a dial in vain, for a list of peers that were not probed."""
     shown = Cause(cause) if cause else None
-    if handshake in UNHEARD and shown in (None, Cause.NO_LINE):
-        return UNHEARD[handshake]
+    if handshake in SILENCE_REASONS and shown in (None, Cause.NO_LINE):
+        return SILENCE_REASONS[handshake]
     return diagnose(Probe(address="", handshake=handshake, cause=shown)).says
 
 
@@ -330,7 +330,10 @@ def diagnose(probe: Probe) -> Diagnosis:
     for applies, cause, says, do in RULES:
         if applies(probe):
             return Diagnosis(cause, says, do)
-    if probe.cause is Cause.TURNED_AWAY and probe.handshake in (*UNHEARD, "connection lost"):
+    if probe.cause is Cause.TURNED_AWAY and probe.handshake in (
+        *SILENCE_REASONS,
+        "connection lost",
+    ):
         says = "the connection opens and is closed at once, there or on the way"
         return Diagnosis(
             Cause.FAILED, says, "check any proxy or tunnel, and that the node there runs"

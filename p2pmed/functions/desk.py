@@ -146,7 +146,7 @@ class Asks(Protocol):
     def has_own_gap(self) -> bool:
         """Whether entries of a lost or restored computer of this place may be missing."""
 
-    def unheard_since(self, place: str, moment_ms: int) -> tuple[str, ...]:
+    def silent_since(self, place: str, moment_ms: int) -> tuple[str, ...]:
         """Name a facility's other computers whose entries up to a moment may not all be here."""
 
     def with_own_gaps(self, dated: AsOf, thing: Thing) -> AsOf:

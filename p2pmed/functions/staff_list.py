@@ -167,8 +167,8 @@ class StaffList:
 
     def in_force(self, name: str) -> list[Decision]:
         """The decisions about a person that count and that nothing has replaced, oldest first."""
-        about, unheard = self._about.get(person_of(name), {}), self.unheard(name)
-        about = {key: each for key, each in about.items() if each not in unheard}
+        about, silent = self._about.get(person_of(name), {}), self.unheard(name)
+        about = {key: each for key, each in about.items() if each not in silent}
         replaced = {key for each in about.values() for key in each.replaces} | _outdated(about)
         found = sorted((each.at, key) for key, each in about.items() if key not in replaced)
         return [about[key] for _, key in found]
@@ -181,13 +181,13 @@ class StaffList:
         about = self._about.get(person_of(name), {})
         found, settled = list[Decision](), set[bytes]()
         for key, each in sorted(about.items(), key=lambda pair: (-pair[1].at, pair[0])):
-            if key not in settled and self._is_unheard(key, each):
+            if key not in settled and self._is_silent(key, each):
                 found.append(each)
             else:
                 settled.update(each.replaces)
         return found if len(found) < len(about) else []
 
-    def _is_unheard(self, key: bytes, decision: Decision) -> bool:
+    def _is_silent(self, key: bytes, decision: Decision) -> bool:
         if decision.origin is not Basis.DECIDED:
             return False
         hers = self._about.get(person_of(decision.by), {}).values()

@@ -55,22 +55,22 @@ class Upkeep:
         now = asyncio.get_running_loop().time
         latest = now()
         while True:
-            heard = self._node.heard
+            change_event = self._node.heard
             if self._stirred or now() >= latest:
                 self._stirred = False
                 await self._node.catch_up()
                 yield
                 latest = now() + LOOK_S_MAX
-            if not await self._lull(heard, pause_s):
+            if not await self._lull(change_event, pause_s):
                 return
 
-    async def _lull(self, heard: asyncio.Event, pause_s: float) -> bool:
+    async def _lull(self, change_event: asyncio.Event, pause_s: float) -> bool:
         """Wait for news, then for a pause in it; ``False`` if the node was closed."""
-        if not await self._node.news(heard):
+        if not await self._node.news(change_event):
             return False
         now = asyncio.get_running_loop().time
         latest = now() + BUSY_S_MAX
-        while heard.is_set() and now() < latest:
-            heard = self._node.heard
+        while change_event.is_set() and now() < latest:
+            change_event = self._node.heard
             await asyncio.sleep(pause_s)
         return True

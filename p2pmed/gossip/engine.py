@@ -252,7 +252,7 @@ class GossipEngine:
         if live := self._members.get(peer):
             live.is_far = True
 
-    def note_heard(self, peer: bytes, now: Instant) -> None:
+    def note_received(self, peer: bytes, now: Instant) -> None:
         """A message of ``peer`` that is no gossip has come, which on a far line is often all."""
         if self.is_far(peer):
             self._members.heard(peer, now)

@@ -26,7 +26,7 @@ WALK_HOPS: Final = 6
 SHUFFLE_CONTACTS_MAX: Final = 8
 """The sender, three neighbours and four others (HyParView, section 5.1)."""
 
-HEARD_MS_MAX: Final = 3_600_000
+SILENCE_MS_MAX: Final = 3_600_000
 
 Address = Annotated[str, msgspec.Meta(max_length=ADDRESS_CHARS_MAX)]
 Port = Annotated[int, msgspec.Meta(ge=0, le=65_535)]
@@ -131,7 +131,7 @@ class Probe(Wire, tag=59):
     """Do you hear ``peer``? Or, with ``heard_ms``, the answer."""
 
     peer: Bytes32
-    heard_ms: Annotated[int, msgspec.Meta(ge=-2, le=HEARD_MS_MAX)]
+    heard_ms: Annotated[int, msgspec.Meta(ge=-2, le=SILENCE_MS_MAX)]
     """How long ago; -1: not connected; -2: this is the question."""
 
 

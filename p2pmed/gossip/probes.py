@@ -18,7 +18,7 @@ from typing import Final
 
 from p2pmed.engine import Instant, Rng
 from p2pmed.gossip.events import SendMessage
-from p2pmed.gossip.overlay_messages import HEARD_MS_MAX, Probe
+from p2pmed.gossip.overlay_messages import SILENCE_MS_MAX, Probe
 from p2pmed.limits import CELL_MAX, PEER_SILENT_MS
 from p2pmed.values import Mutable
 
@@ -26,7 +26,7 @@ PROBES: Final = 3
 """Others asked."""
 SUSPECT_STRETCH: Final = 6
 QUESTION: Final = -2
-UNHEARD: Final = -1
+NEVER_SEEN: Final = -1
 
 _SHORTEST: Final = ((10, 4_000), (32, 6_000), (CELL_MAX, 7_200))
 """4 s times the decimal logarithm of the cell's size, at least 1."""
@@ -109,4 +109,4 @@ class Probes:
 
 def answer(peer: bytes, heard_ms: int | None) -> Probe:
     """What we say of ``peer``; ``None``: it is not connected."""
-    return Probe(peer, UNHEARD if heard_ms is None else min(heard_ms, HEARD_MS_MAX))
+    return Probe(peer, NEVER_SEEN if heard_ms is None else min(heard_ms, SILENCE_MS_MAX))

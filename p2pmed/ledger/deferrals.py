@@ -90,7 +90,7 @@ class Patience:
         self,
         logs: AuthorLogs,
         now: Callable[[], Instant] | None = None,
-        heard: Callable[[LogKey], int] = lambda log_key: 0,
+        received: Callable[[LogKey], int] = lambda log_key: 0,
         halfway: Callable[[Entry], bool] = lambda entry: False,
         lacks_verdict: Callable[[Entry], bool] = lambda entry: False,
     ) -> None:
@@ -99,7 +99,7 @@ class Patience:
         self.lacks_verdict = lacks_verdict
         """Whether an entry's verdict in another ledger counts here, and is not known yet."""
         self._now = now
-        self._heard = heard
+        self._received = received
         self._waits: dict[bytes, _Wait] = {}
         """By entry: of a log the first that waits, so there are not many more than logs."""
         self._vain: dict[bytes, tuple[int, Instant]] = {}
@@ -230,5 +230,5 @@ class Patience:
         return max(0, charged - (now - at) // VAIN_SHARE)
 
     def _is_more_coming(self) -> bool:
-        behind = (not e.frozen and self._heard(e.key) > e.next_seq for e in self._logs)
+        behind = (not e.frozen and self._received(e.key) > e.next_seq for e in self._logs)
         return self._logs.copies.are_coming or any(behind)

@@ -144,13 +144,13 @@ class MedicalMachine:
             return _REFUSED[Rejection.AUTHOR_UNKNOWN]
         if before_revocation and member.revoked:
             member = replace(member, revoked=False)
-        unheard = _unheard(kind, member, entry, view, context)
-        if unheard is Rejection.AUTHOR_EXPIRED and self._renews:
-            unheard = self._unheard_renewed(kind, member, entry, view, context)
+        silent = _why_ignored(kind, member, entry, view, context)
+        if silent is Rejection.AUTHOR_EXPIRED and self._renews:
+            silent = self._why_renewed_is_ignored(kind, member, entry, view, context)
         if member.revoked and _may_lapse(kind) and is_turned_away(view, entry.author):
             note_lapsed(view, entry, context)
-        if unheard is not None:
-            return _REFUSED[unheard]
+        if silent is not None:
+            return _REFUSED[silent]
         action = Act(body=body, entry=entry, member=member, context=context, edition=self.edition)
         no = refuse_unqualified(kind, action, view) or self._execute(kind, action, view)
         if no is None:
@@ -180,15 +180,15 @@ class MedicalMachine:
         is_misfit = is_older and self.registry.find(enclosed_types.OUTER, 1) is not None
         return Rejection.MALFORMED if is_misfit else Rejection.UNKNOWN_TYPE
 
-    def _unheard_renewed(
+    def _why_renewed_is_ignored(
         self, kind: Kind[Any], member: Member, entry: Entry, view: View, context: BlockContext
     ) -> Rejection | None:
-        """As ``_unheard``, with renewals; an act that only lacks one is kept for it."""
+        """As ``_why_ignored``, with renewals; an act that only lacks one is kept for it."""
         renewed = replace(member, not_after=valid_until(view, entry.author, member))
-        unheard = _unheard(kind, renewed, entry, view, context)
-        if unheard is Rejection.AUTHOR_EXPIRED and _may_lapse(kind):
+        silent = _why_ignored(kind, renewed, entry, view, context)
+        if silent is Rejection.AUTHOR_EXPIRED and _may_lapse(kind):
             note_lapsed(view, entry, context)
-        return unheard
+        return silent
 
     def _author(self, entry: Entry, body: Wire, view: View) -> Member | None:
         """Who speaks: from the credential in a log's first entry, else from the state."""
@@ -234,7 +234,7 @@ def _may_lapse(kind: Kind[Any]) -> bool:
     return not kind.local and kind.name not in _OF_LEDGERS
 
 
-def _unheard(
+def _why_ignored(
     kind: Kind[Any], member: Member, entry: Entry, view: View, context: BlockContext
 ) -> Rejection | None:
     """Why this author is not heard, in the order of rank."""

@@ -30,7 +30,7 @@ MISDATED: Final = frozenset({"clocks_apart", "clock_behind", "ledger_ahead"})
 """Findings by which a device says that its own dates may be wrong."""
 
 
-class DeviceHeard(Wire):
+class DeviceLastSeen(Wire):
     """One device's sync status: the time up to which the county's server has all of its data."""
 
     device: Bytes32
@@ -45,7 +45,9 @@ class CountyNews(Wire):
     Its type is ``county.news``.
     """
 
-    devices: Annotated[tuple[DeviceHeard, ...], msgspec.Meta(min_length=1, max_length=DEVICES_MAX)]
+    devices: Annotated[
+        tuple[DeviceLastSeen, ...], msgspec.Meta(min_length=1, max_length=DEVICES_MAX)
+    ]
 
 
 class NewsRow(Wire):

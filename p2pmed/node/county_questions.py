@@ -357,7 +357,7 @@ class Asking:
         """Whose word it is that this node knows about ``thing``, and of which date."""
         return self.with_absent(self._as_of_places(thing))
 
-    def unheard_since(self, place: str, moment_ms: int) -> tuple[str, ...]:
+    def silent_since(self, place: str, moment_ms: int) -> tuple[str, ...]:
         """Name a facility's other computers whose entries up to a moment may not all be here."""
         found = self._news.absent_at(place, moment_ms)
         return tuple(name for heard_ms, name in found if heard_ms < moment_ms)

@@ -172,7 +172,7 @@ class Node(Reading, Orders):
         for application in applications:
             application.attach(self)
         check_timeline_types(functions, {each.name for each in inner.core.registry}.__contains__)
-        inner.news.peer_said = self._hear_peer
+        inner.news.peer_said = self._on_peer
         inner.news.stored += (
             *services.hooks("hears", services.built_in),
             *map(contained, services.hooks("hears", functions)),
@@ -370,7 +370,7 @@ class Node(Reading, Orders):
 
         return PeerQuestion(self._question_post, name, asked, answered)
 
-    def _hear_peer(self, peer: bytes, message: object) -> None:
+    def _on_peer(self, peer: bytes, message: object) -> None:
         self._question_post.hear(peer, message)
 
     @cached_property

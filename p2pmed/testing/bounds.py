@@ -60,7 +60,7 @@ from p2pmed.limits import (
     REFS_MAX,
     VALIDATORS_MAX,
 )
-from p2pmed.medical.runtime.erasure import HEARD_MAX
+from p2pmed.medical.runtime.erasure import RECEIVED_MAX
 from p2pmed.mesh.copies import TAKEN_MAX
 from p2pmed.mesh.machine import MEMBERS_CACHED_MAX
 from p2pmed.mesh.membership import CHAINS_CACHED_MAX
@@ -144,7 +144,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.logs.forks.Forks _answered
         replica.county_sync.whole_logs.extracts.ExtractServer _asks
         replica.county_sync.whole_logs.filters.FilterServer _villages
-        replica.county_sync.whole_logs.filters.FilterClient _asked _is_listing _unheard neighbours
+        replica.county_sync.whole_logs.filters.FilterClient _asked _is_listing _silent_peers neighbours
         replica.county_sync.copies.copy_client.CopyClient _sources
         replica.county_sync.copies.copy_keeper.CopyKeeper _passed_over
         replica.county_sync.copies.copy_server.CopyServer _asks
@@ -220,7 +220,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         """
         consensus.bft.first_vote.Greeting _answers
         consensus.bft.news.Limit _next
-        consensus.bft.pacemaker.Pacemaker _heard _missed
+        consensus.bft.pacemaker.Pacemaker _last_seen _missed
         consensus.bft.reads.Reads _heights
         consensus.bft.tally.Tally _counts[]
         consensus.raft.election.Election _votes
@@ -464,7 +464,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (AWAITED_MAX, "replica.maintenance.scrubber.Scrubbing _awaited"),
     (6 * LEDGERS_MAX, "replica.maintenance.scrubber.Scrubbing _parts"),
     (PEERS_MAX + 1, "replica.membership.validators.Validators _announced_at"),
-    (HEARD_MAX, "medical.runtime.erasure.Shredding _erased _heard _heard[] _sweeps _put_off"),
+    (
+        RECEIVED_MAX,
+        "medical.runtime.erasure.Shredding _erased _confirmations _confirmations[] _sweeps _put_off",
+    ),
     (subjects.KNOWN_MAX, "replica.logs.subject_index.Subjects _parts"),
     (urgent_entries.AHEAD_MAX, "replica.county_sync.urgent_entries.Urgent _ahead"),
     (urgent_entries.KNOWN_MAX, "replica.county_sync.urgent_entries.Urgent _given[] _known"),

@@ -187,7 +187,7 @@ class Parts:
         decisions = (DiscrepancyResolve(each, Ruling.BOTH_STAND, "looked-at") for each in found)
         bodies = (Recall(gtin=GTIN, lot="R", reason="contaminated"), stolen, *decisions)
         self._sent = [self.write(county, body) for body in bodies]
-        self._reaches("the county's words did not come", lambda: self._has_heard(found))
+        self._reaches("the county's words did not come", lambda: self._has_received(found))
         if self._twice:
             self._reaches("a contradiction is not known", self._knows_of_the_pack)
         self._reaches("the insurer's decisions did not come", self.has_decisions)
@@ -230,7 +230,7 @@ class Parts:
                         what = f"{node.name}: {entry.kind} is anchored at no seat"
                         self.simulation.violated("anchored is true", what)
 
-    def _has_heard(self, discrepancies: list[bytes]) -> bool:
+    def _has_received(self, discrepancies: list[bytes]) -> bool:
         replies = [self.simulation.replies.get(request) for request in self._sent]
         for node in self.devices:
             chain = node.mesh.chain

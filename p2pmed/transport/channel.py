@@ -202,7 +202,7 @@ class Channel:
         self._binding = b""
         self._peer: bytes | None = None
         self._alive_due = False
-        self._heard_at = self._said_at = self._rekeyed_at = now
+        self._received_at = self._said_at = self._rekeyed_at = now
         self._frames_sent = self._frames_received = 0
         self._alive_ms, self._silent_ms = ALIVE_MS, PEER_SILENT_MS
         self._round_trip_ms = 0
@@ -245,7 +245,7 @@ class Channel:
     @property
     def heard_at(self) -> Instant:
         """When the last valid frame came."""
-        return self._heard_at
+        return self._received_at
 
     @property
     def pending(self) -> bool:
@@ -259,7 +259,7 @@ class Channel:
         """The end of the handshake's time, then the next sign of life, ours or the peer's."""
         if self._state is not _OPEN:
             return None if self._state is _CLOSED else self._handshake_until
-        silent, alive = self._heard_at + self._silent_ms, self._said_at + self._alive_ms
+        silent, alive = self._received_at + self._silent_ms, self._said_at + self._alive_ms
         return Instant(silent if self._alive_due or silent < alive else alive)
 
     def fits(self, size: int, *, control: bool, idle: bool = False) -> bool:
@@ -351,7 +351,7 @@ class Channel:
             if now >= self._handshake_until:
                 raise Refused("handshake timeout")
             return
-        if now - self._heard_at >= self._silent_ms:
+        if now - self._received_at >= self._silent_ms:
             raise Refused("silent")
         if now - self._said_at >= self._alive_ms:
             self._alive_due = True
@@ -453,7 +453,7 @@ class Channel:
         self._move(Move.PROOF)
         self._out.pack()
         self._message_bytes_max = min(FRAME_BYTES_MAX, hello.limits.message_bytes)
-        self._heard_at = self._said_at = self._rekeyed_at = now
+        self._received_at = self._said_at = self._rekeyed_at = now
         self._silent_ms += TRIPS_WAITED * 1_000 * (self._round_trip_ms // 1_000)
         effects.append(Established(hello.device, hello.chain, hello))
 
@@ -472,7 +472,7 @@ class Channel:
             raise RemoteProtocolError("a key used for too long")
         plaintext = self._receive.decrypt(b"", frame)
         self._frames_received += 1
-        self._heard_at = now
+        self._received_at = now
         for chunk in parse_chunks(plaintext):  # ``Move.FRAME`` leaves it open
             if chunk.kind < QUEUE_KINDS:
                 more = chunk.kind & MORE

@@ -7,7 +7,7 @@ import socket
 import time
 from pathlib import Path
 
-from p2pmed.aio.probe import Heard
+from p2pmed.aio.probe import AnnouncingNode
 from p2pmed.app.admin.peer_formatters import names_of
 from p2pmed.cli import doctor_peers as seeing
 from p2pmed.cli.doctor_peers import Patient
@@ -45,8 +45,8 @@ def test_two_peers_of_one_name_are_told_apart() -> None:
 
 def test_only_beacons_heard_means_that_multicast_is_filtered() -> None:
     """One node heard by mDNS is enough to say that it passes."""
-    beacon = Heard("00" * 8, ("10.0.0.7",), 7420, b"p", by_beacon=True)
-    both = Heard("00" * 8, ("10.0.0.8",), 7420, b"q", by_beacon=True, by_mdns=True)
+    beacon = AnnouncingNode("00" * 8, ("10.0.0.7",), 7420, b"p", by_beacon=True)
+    both = AnnouncingNode("00" * 8, ("10.0.0.8",), 7420, b"q", by_beacon=True, by_mdns=True)
     assert [line.check for line in seeing._filtered([beacon])] == ["multicast"]
     assert not list(seeing._filtered([beacon, both]))
     assert not list(seeing._filtered([]))

@@ -37,12 +37,12 @@ from p2pmed.consensus.interface import (
     Decide,
     Evidence,
     Header,
-    Heard,
     ReadAt,
     ReadFailed,
     Receive,
     SendTo,
     Store,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -335,7 +335,7 @@ class Node:
         self.step(Receive(sender=sender, message=message))
 
     def heard(self, sender: int) -> None:
-        self.step(Heard(sender=sender))
+        self.step(ValidatorAlive(sender=sender))
 
     def learn(self, item: int) -> None:
         """A body came by gossip; it is stored even while the engine is down."""

@@ -14,9 +14,9 @@ from p2pmed.discovery.beacon import (
     PACE_MS,
     PACE_MS_MAX,
     REST_MS,
-    BeaconHeard,
     Beaconing,
     BeaconingEvent,
+    BeaconReceived,
     PeersCounted,
     ReplyToBeacon,
     SendBeacon,
@@ -61,7 +61,7 @@ class Node:
         return sighted
 
     def hear(self, start: bytes, host: str = "10.0.0.7") -> list[Sighted]:
-        return self.step(BeaconHeard(write_beacon(TAG, start, 7421), host))
+        return self.step(BeaconReceived(write_beacon(TAG, start, 7421), host))
 
     def run(self, until_ms: int) -> None:
         while self.core.deadline <= until_ms:
@@ -93,7 +93,7 @@ def test_what_a_later_node_says_more_is_not_looked_at() -> None:
 @given(st.binary(max_size=80))
 def test_no_datagram_makes_the_core_raise(raw: bytes) -> None:
     """Whatever a stranger sends is a sighting or nothing."""
-    Node().step(BeaconHeard(raw, "10.0.0.7"))
+    Node().step(BeaconReceived(raw, "10.0.0.7"))
 
 
 def test_a_node_shouts_at_once_and_again_after_a_second() -> None:
@@ -187,7 +187,7 @@ def test_a_broadcast_gets_one_reply_for_each_hint() -> None:
     """A reply, which names no port, gets none."""
     node, raw = Node(), write_beacon(TAG, b"newcomer", 7421)
     reply = ReplyToBeacon(write_beacon(TAG, OWN, 7420), "10.0.0.7", 50_000, b"newcomer")
-    assert node.step(BeaconHeard(raw, "10.0.0.7", 50_000))[1:] == [reply]
-    assert node.step(BeaconHeard(raw, "10.0.0.7", 50_000)) == []
+    assert node.step(BeaconReceived(raw, "10.0.0.7", 50_000))[1:] == [reply]
+    assert node.step(BeaconReceived(raw, "10.0.0.7", 50_000)) == []
     node.now += HINT_REST_MS
-    assert node.step(BeaconHeard(raw, "10.0.0.7"))[1:] == []
+    assert node.step(BeaconReceived(raw, "10.0.0.7"))[1:] == []

@@ -13,8 +13,8 @@ from p2pmed.gossip.admission import cost
 from p2pmed.gossip.messages import LogRange
 from p2pmed.gossip.overlay_messages import (
     ADDRESS_CHARS_MAX,
-    HEARD_MS_MAX,
     SHUFFLE_CONTACTS_MAX,
+    SILENCE_MS_MAX,
     WALK_HOPS,
     Cell,
     Contact,
@@ -88,7 +88,7 @@ HOSTILE: dict[str, Any] = {
     "a shuffle without end": [56, 1, [], WALK_HOPS + 1],
     "a number for a truth": [58, 1, False],
     "a probe of the future": [59, A, -3],
-    "a probe of long ago": [59, A, HEARD_MS_MAX + 1],
+    "a probe of long ago": [59, A, SILENCE_MS_MAX + 1],
 }
 
 

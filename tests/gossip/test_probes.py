@@ -8,8 +8,8 @@ import pytest
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.events import SendMessage
-from p2pmed.gossip.overlay_messages import HEARD_MS_MAX, Probe
-from p2pmed.gossip.probes import QUESTION, UNHEARD, Probes, answer, suspect_ms
+from p2pmed.gossip.overlay_messages import SILENCE_MS_MAX, Probe
+from p2pmed.gossip.probes import NEVER_SEEN, QUESTION, Probes, answer, suspect_ms
 from p2pmed.limits import PEER_SILENT_MS
 
 from .test_gossip_engine import Net, Node
@@ -78,8 +78,8 @@ def test_a_word_of_the_peer_ends_the_suspicion() -> None:
 
 def test_answers_stay_within_their_bounds() -> None:
     """A peer that was silent for a day is told as an hour."""
-    assert answer(GONE, 86_400_000).heard_ms == HEARD_MS_MAX
-    assert answer(GONE, None).heard_ms == UNHEARD
+    assert answer(GONE, 86_400_000).heard_ms == SILENCE_MS_MAX
+    assert answer(GONE, None).heard_ms == NEVER_SEEN
 
 
 @pytest.mark.parametrize(("deaf", "waits_ms"), [(1, 0), (4, 4_000)])

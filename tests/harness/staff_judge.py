@@ -75,12 +75,12 @@ class Laptop:
         about = [each for each in self.known if each.name == name and each.kind != "account"]
         counting = []
         for each in sorted(about, key=lambda fact: -fact.number):
-            if any(each in later.seen for later in counting) or not self._is_unheard(each):
+            if any(each in later.seen for later in counting) or not self._is_silent(each):
                 counting.append(each)
         about = counting or about
         return [one for one in about if not any(one in other.seen for other in about)]
 
-    def _is_unheard(self, fact):
+    def _is_silent(self, fact):
         """Whoever took its author's management away did not know of it."""
         hers = [each for each in self.known if each.name == fact.by and each is not fact]
         return any(

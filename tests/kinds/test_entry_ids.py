@@ -16,7 +16,7 @@ AccessDelegate.grantee_key AccessDelegate.sign_key AccessGrant.grantee_key
 AccessRequest.requester_key ArbiterOffer.box AttachmentDrop.added_by Attestation.insurer
 CardIssue.card_key CardRequest.requester_key CaseOpen.counts CaseOpen.reviewers
 CertificateNotice.device Commission.maker Countersignature.signer CountyAsk.signer
-CredentialAdmit.device CredentialLost.device DeviceHeard.device DeviceSucceed.device
+CredentialAdmit.device CredentialLost.device DeviceLastSeen.device DeviceSucceed.device
 DeviceSucceed.successor EmergencyKey.public EvidenceSettle.device FacilityAdmit.device
 FacilityExpel.device FacilityKeep.leaving FacilityKeep.lost FacilityKeep.staying FacilityKey.public
 FacilityPoint.device FacilityWraps.public FraudNote.to Head.author Holder.person Holding.sign_key

@@ -7,7 +7,7 @@ import pytest
 from p2pmed.app.drives import exchange, questions, sealed_questions
 from p2pmed.errors import DecodeError
 from p2pmed.identity.keys import public_key
-from p2pmed.replica.county_sync.device_news import heard_from
+from p2pmed.replica.county_sync.device_news import last_news_from
 from p2pmed.replica.county_sync.log_ends import LOG_ENDS, LogEnds
 from p2pmed.replica.county_sync.questions.signed_answers import Answer, Question, sign
 from p2pmed.testing.clock import SimEntropy
@@ -59,4 +59,4 @@ async def test_they_travel_sealed_also_to_a_county_that_cannot_open_them(county,
     assert await round_shows_her() == set()
     assert await round_shows_her() == set()
     assert mu.timelines.as_of(made.patient).source == "county"
-    assert heard_from(county.office.state(), county.office.desk.disk, tam.key) == stated.time
+    assert last_news_from(county.office.state(), county.office.desk.disk, tam.key) == stated.time

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.consensus.interface import Heard
+from p2pmed.consensus.interface import ValidatorAlive
 from p2pmed.engine import Instant
 from p2pmed.gossip.messages import Have, Pong
 from p2pmed.replica.effects import StepEffects
@@ -25,8 +25,8 @@ def test_an_engine_is_told_of_every_answer_and_of_other_words_now_and_then(
     peer, seat = next(iter(validators.seats.items()))
     told: list[int] = []
 
-    def run(turn: StepEffects, event: Heard) -> None:
-        assert event == Heard(seat)
+    def run(turn: StepEffects, event: ValidatorAlive) -> None:
+        assert event == ValidatorAlive(seat)
         told.append(turn.now)
 
     monkeypatch.setattr(node.home, "run", run)

@@ -9,9 +9,9 @@ from p2pmed.replica.county_sync.whole_logs.filters import (
     FilterClient,
     FilterServer,
     OnlyNeeded,
-    OnlyNeededHeard,
+    OnlyNeededReceived,
     OnlyPlace,
-    OnlyPlaceHeard,
+    OnlyPlaceReceived,
 )
 from p2pmed.replica.network.messages import decode_message
 from p2pmed.testing.own_part import written_by
@@ -40,7 +40,7 @@ def test_a_lost_request_is_repeated_at_each_ping_until_it_is_confirmed(story):
     assert first == OnlyNeeded("shan/a", village.core.component(FilterClient).ledgers())
     ping = frame(county, Ping(0, bytes(32), 0, 0, 0, ()))
     assert sent(story, village, ping) == [first]
-    sent(story, village, frame(county, OnlyNeededHeard(is_listing=True)))
+    sent(story, village, frame(county, OnlyNeededReceived(is_listing=True)))
     assert first not in sent(story, village, ping)
 
 
@@ -49,7 +49,7 @@ def test_a_request_without_a_place_lifts_the_filter(story):
     server, scopes = county.core.component(FilterServer), county.core.gossip.scopes
     assert village.key in server
     assert other.core.own_log in scopes.untold(village.key)
-    assert OnlyPlaceHeard() in sent(story, county, frame(village, OnlyPlace("", ())))
+    assert OnlyPlaceReceived() in sent(story, county, frame(village, OnlyPlace("", ())))
     assert village.key not in server
     assert other.key in server
     assert other.core.own_log not in scopes.untold(village.key)

@@ -735,7 +735,7 @@ def test_a_blocked_writer_piles_up_no_signs_of_life() -> None:
     one, _ = connected()
     for _ in range(100):
         one.now += 5_000
-        one.channel._heard_at = Instant(one.now)  # the peer goes on talking
+        one.channel._received_at = Instant(one.now)  # the peer goes on talking
         one.step(DeadlineReached())
     assert not one.out
     one.step(Writable())

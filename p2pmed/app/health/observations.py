@@ -31,7 +31,7 @@ from p2pmed.mesh.membership import MEMBERS, is_turned_away, revocation_of
 from p2pmed.mesh.programs import version_of
 from p2pmed.mesh.renewals import valid_until
 from p2pmed.mesh.restore_gaps import RESTORE_GAPS
-from p2pmed.replica.county_sync.device_news import DeviceNews, heard_from, last_entry_times
+from p2pmed.replica.county_sync.device_news import DeviceNews, last_entry_times, last_news_from
 from p2pmed.replica.ordering.block_time import TrustedTime
 from p2pmed.values import asdict, replace
 from p2pmed.world import Disk
@@ -65,7 +65,7 @@ def observe(
             connected=is_linked(device),
             written_ms=written_ms,
             arrived_ms=arrived_ms,
-            heard_ms=heard_from(state, disk, device),
+            heard_ms=last_news_from(state, disk, device),
             report=_current_report(state, logs, device),
             is_restored=any(RESTORE_GAPS.scan(state, device))
             or len([*REPORTS.scan(state, device)]) > 1,

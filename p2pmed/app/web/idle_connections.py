@@ -63,15 +63,15 @@ class Silent:
             self._asked = {each: self._asked[each] for each in connections if each in self._asked}
             before, silent = silent, {}
             for each in reversed(connections):
-                heard = self._heard(each)
-                if heard is None:
+                received = self._body_bytes(each)
+                if received is None:
                     continue
-                was, looks = before.get(each, (heard, 0))
-                silent[each] = heard, (looks := looks + 1 if was == heard else 0)
+                was, looks = before.get(each, (received, 0))
+                silent[each] = received, (looks := looks + 1 if was == received else 0)
                 if looks > (1 if len(silent) > SILENT_MAX else LOOKS) and each.transport:
                     each.transport.abort()
 
-    def _heard(self, connection: object) -> int | None:
+    def _body_bytes(self, connection: object) -> int | None:
         """Bytes of the body that is waited for, -1 before a request; ``None``: it owes nothing."""
         if connection not in self._asked:
             return -1

@@ -43,12 +43,12 @@ from p2pmed.consensus.interface import (
     ConsensusEffect,
     ConsensusEvent,
     Header,
-    Heard,
     Leave,
     Read,
     Receive,
     Resumed,
     Signer,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -128,7 +128,7 @@ class BftEngine:
         )
         self._reads = Reads(epoch=epoch, live=live, ballots=ballots, outbox=outbox, rng=rng)
         self._ask_at: Instant | None = None
-        self._unheard = False
+        self._is_leader_silent = False
         """Peers may have missed what we said: say it again as soon as timers run."""
         self._recover(records)
         self._greeting = Greeting(
@@ -191,10 +191,10 @@ class BftEngine:
                     0 <= event.sender < len(self._epoch.validators)
                     and event.sender != self._own_index
                 ):
-                    self._heard(event.sender)
+                    self._note_alive(event.sender)
                     self._intake.receive(event.sender, event.message, now)
-            case Heard():
-                self._heard(event.sender)
+            case ValidatorAlive():
+                self._note_alive(event.sender)
             case Work():
                 self._on_work()
             case Certified():
@@ -239,7 +239,7 @@ class BftEngine:
 
     # --- events --------------------------------------------------------------------------
 
-    def _heard(self, validator_index: int) -> None:
+    def _note_alive(self, validator_index: int) -> None:
         self._pacemaker.heard(validator_index, self._now)
         if self._greeting.phase is not Phase.VOTING:
             self._greeting.heard(validator_index, self._now)
@@ -269,9 +269,9 @@ class BftEngine:
         self._reads.tick(self._now)
         if not self._pacemaker.armed or not self._rounds.has_work():
             return  # decided blocks are applied after the step that decided them
-        if not self._pacemaker.quorum_heard(self._now):
+        if not self._pacemaker.is_quorum_alive(self._now):
             self._rest()
-            self._unheard = True
+            self._is_leader_silent = True
             return
         give_up_at = self._give_up_at()
         if give_up_at is not None and self._now >= give_up_at:
@@ -320,14 +320,14 @@ class BftEngine:
             self._rest()
             return
         if not pacemaker.armed:
-            if not pacemaker.quorum_heard(now):
-                self._unheard = True
+            if not pacemaker.is_quorum_alive(now):
+                self._is_leader_silent = True
                 return
             pacemaker.arm(now)
             if pacemaker.silent(self._ballots.leader(self._ballots.view), now):
                 self._give_up()
-            if self._unheard:
-                self._unheard = False
+            if self._is_leader_silent:
+                self._is_leader_silent = False
                 self._repeat()
         if not self._news.wanted:
             self._ask_at = None
@@ -382,4 +382,4 @@ class BftEngine:
             self._ballots.recovered(vote)
         self._ballots.abstain(recovered.abstain_until)
         self._live.told = recovered.told
-        self._unheard = bool(recovered.votes)
+        self._is_leader_silent = bool(recovered.votes)

@@ -136,7 +136,7 @@ class Intake:
         if certificate.kind != VoteKind.FINALIZE or not _about(decided):
             self.refused += 1
         elif self._admit(certificate):
-            self._news.heard_of(Claim(header.view, header.height, sender))
+            self._news.news_of(Claim(header.view, header.height, sender))
 
     def _on_body(self, block: Block) -> None:
         digest = header_digest(block.header)

@@ -103,7 +103,7 @@ class News:
             return Behind(height=live.height + 1, seat=None)
         return Behind(height=self.claim.height, seat=self.claim.seat)
 
-    def heard_of(self, claim: Claim) -> None:
+    def news_of(self, claim: Claim) -> None:
         """A proved decision; a lower one takes nothing back (CVE-2025-24371)."""
         if self.claim is None or claim.view >= self.claim.view:
             self.claim = claim

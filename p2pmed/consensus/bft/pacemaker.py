@@ -73,7 +73,7 @@ class Pacemaker:
         self._others_needed = quorum - 1
         self._rng = rng
         self._started = now
-        self._heard: list[Instant | None] = [None] * seats
+        self._last_seen: list[Instant | None] = [None] * seats
         self._missed: dict[int, None] = {}
         """Seats that were waited for in vain and voted for nothing since."""
         self._lost = 0
@@ -99,8 +99,8 @@ class Pacemaker:
 
     def heard(self, validator_index: int, now: Instant) -> None:
         """Any authenticated frame came from ``validator_index``."""
-        if 0 <= validator_index < len(self._heard):
-            self._heard[validator_index] = now
+        if 0 <= validator_index < len(self._last_seen):
+            self._last_seen[validator_index] = now
 
     def took_part(self, validator_index: int) -> None:
         """``validator_index`` voted for a block of these days."""
@@ -119,14 +119,14 @@ class Pacemaker:
         Then a refused block waits for its timer like an absent one. Otherwise validators that
         cannot agree on any block would spend views, and flushes, as fast as the network is.
         """
-        return self._lost > len(self._heard)
+        return self._lost > len(self._last_seen)
 
-    def quorum_heard(self, now: Instant) -> bool:
+    def is_quorum_alive(self, now: Instant) -> bool:
         """Whether enough others spoke lately for a certificate to be possible."""
         since = now - SILENT_DELTAS * self.delta
         others = sum(
             1
-            for validator_index, at in enumerate(self._heard)
+            for validator_index, at in enumerate(self._last_seen)
             if validator_index != self._own_index and at is not None and at >= since
         )
         return others >= self._others_needed
@@ -137,25 +137,25 @@ class Pacemaker:
             return False
         if leader in self._missed and not self.patient:
             return True
-        at = self._heard[leader]
+        at = self._last_seen[leader]
         since = self._started if at is None else at
         return now - since >= max(SILENT_DELTAS * DELTA_MS, self.delta)
 
     def all_well(self, now: Instant) -> bool:
         """Whether no view was lost since the last decision, and every seat was heard lately."""
         since = now - SILENT_DELTAS * DELTA_MS
-        heard = sum(at is not None and at > since for at in self._heard)
-        return not self._lost and not self._missed and heard >= len(self._heard) - 1
+        received = sum(at is not None and at > since for at in self._last_seen)
+        return not self._lost and not self._missed and received >= len(self._last_seen) - 1
 
     def speakers(self, now: Instant) -> list[int]:
         """Other seats heard lately, or all others if none were."""
         since = now - SILENT_DELTAS * self.delta
         others = [
             validator_index
-            for validator_index in range(len(self._heard))
+            for validator_index in range(len(self._last_seen))
             if validator_index != self._own_index
         ]
-        lately = [s for s in others if (at := self._heard[s]) is not None and at >= since]
+        lately = [s for s in others if (at := self._last_seen[s]) is not None and at >= since]
         return lately or others
 
     def arm(self, now: Instant) -> None:
@@ -172,7 +172,7 @@ class Pacemaker:
         """A new view began; ``lost``: the one before ended without a block."""
         if lost:
             self._lost += 1
-            if self._in_vain or self._lost % len(self._heard) == 0:
+            if self._in_vain or self._lost % len(self._last_seen) == 0:
                 self._slow += 1
         elif self._armed_at is not None:
             took = (now - self._armed_at) // DELTA_MS

@@ -79,7 +79,7 @@ class Rounds:
         ballots, view = self._ballots, self._ballots.view
         if not ballots.has_voted(view):
             return
-        if self._pacemaker.quorum_heard(now):
+        if self._pacemaker.is_quorum_alive(now):
             for following in range(view + 1, view + SKIP_MAX + 1):
                 if not self._pacemaker.silent(ballots.leader(following), now):
                     break

@@ -48,12 +48,12 @@ from p2pmed.consensus.interface import (
     ConsensusEvent,
     Decide,
     Header,
-    Heard,
     Leave,
     Read,
     Receive,
     Resumed,
     Signer,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -224,7 +224,7 @@ class RaftEngine:
                 self._deadline_reached()
             case Work():
                 self._work()
-            case Heard():
+            case ValidatorAlive():
                 if self._leadership is None:
                     return ()  # a follower has deadlines for all that time brings
                 self._leadership.heard(event.sender)

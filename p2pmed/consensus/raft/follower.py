@@ -135,7 +135,7 @@ class Following:
             r.refused += 1  # two leaders in one term: not in a crash-only mesh
             return False
         r.follow(message.term, validator_index)
-        r.hear_leader(idle=idle)
+        r.note_leader(idle=idle)
         return True
 
     def _open(self, start: int, entries: tuple[bytes, ...]) -> list[Slot] | None:

@@ -48,12 +48,12 @@ class HandOver:
         """Let ``validator_index`` lead, or the nearest that was heard lately and is ``among``
         those."""
         r = self._replica
-        heard = r.now - ELECTION_BEATS_MIN * r.beat_ms
+        received = r.now - ELECTION_BEATS_MIN * r.beat_ms
         if validator_index is None:
             near = [
                 (progress.match, -other)
                 for other, progress in self._progress.items()
-                if progress.heard_at >= heard and among(other)
+                if progress.heard_at >= received and among(other)
             ]
             validator_index = -max(near)[1] if near else None
         if validator_index is None or validator_index not in self._progress:

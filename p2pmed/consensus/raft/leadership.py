@@ -110,9 +110,9 @@ class Leadership:
             return True
         # The same window at either beat: one that grew with the slow beat would find a lost
         # follower again that the fast one had just given up, and the leader would go to and fro.
-        heard = r.now - IDLE_AFTER_MS
+        received = r.now - IDLE_AFTER_MS
         return any(
-            p.heard_at >= heard and (p.match < r.log.last_index or p.decided < r.finality.height)
+            p.heard_at >= received and (p.match < r.log.last_index or p.decided < r.finality.height)
             for p in self.progress.values()
         )
 
@@ -124,10 +124,10 @@ class Leadership:
     def check_quorum(self) -> bool:
         """Whether a quorum was heard since the last check; else this is no leader."""
         r = self._replica
-        heard = 1 + sum(p.heard_at >= self._checked_at for p in self.progress.values())
+        received = 1 + sum(p.heard_at >= self._checked_at for p in self.progress.values())
         self._checked_at = r.now
         self._arm_quorum()
-        return heard >= r.epoch.quorum
+        return received >= r.epoch.quorum
 
     # --- answers --------------------------------------------------------------------------
 

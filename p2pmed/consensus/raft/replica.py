@@ -147,7 +147,7 @@ class Replica:
             self.leader = leader
             self.decided_at_leader = 0
 
-    def hear_leader(self, *, idle: bool) -> None:
+    def note_leader(self, *, idle: bool) -> None:
         """The leader spoke: be loyal for as long as no election may begin."""
         self.beat_ms = IDLE_HEARTBEAT_MS if idle else HEARTBEAT_MS
         self.loyal_until = Instant(self.now + ELECTION_BEATS_MIN * self.beat_ms)

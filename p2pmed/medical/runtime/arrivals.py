@@ -90,7 +90,7 @@ class Arrivals:
         rows = self._node.desk.disk.scan(Space.LOCAL, start, own + LAST, limit=1)
         return int.from_bytes(rows[0][1], "big") if rows else self._now()
 
-    def heard_before_ms(self, entry: Entry) -> int:
+    def received_before_ms(self, entry: Entry) -> int:
         """When its log last grew here before ``entry`` came; 0 if that is not known."""
         log_key, seq = self._node.desk.logs.position(entry.id) or (entry.log_key, entry.seq)
         own = CAME + log_key.to_bytes()

@@ -83,7 +83,7 @@ from p2pmed.world import Space
 
 SHRED: Final = "record.shred"
 SHREDDING: Final = frozenset({SHRED, "name.shred"})
-HEARD: Final = b"shred"
+CONFIRMATIONS_KEY: Final = b"shred"
 """Row of ``Space.LOCAL``, before pseudonym and id of a shred: empty, or ``ANSWERED``."""
 ANSWERED: Final = b"\x01"
 IN_VIEWS: Final = b"in views "
@@ -91,7 +91,7 @@ IN_VIEWS: Final = b"in views "
 the receipt to sign once the patient is deleted from them."""
 VIEWED: Final = b"viewed "
 """Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
-HEARD_MAX: Final = 1_000_000
+RECEIVED_MAX: Final = 1_000_000
 AGAIN_MS: Final = 1_000
 """Between two looks whether a reader of the database, such as a backup, has let erased bytes go."""
 
@@ -189,7 +189,7 @@ class Shredding(Erasures):
         self._write = context.write
         self._answers = context.answers
         self._peers = context.peers
-        self._heard: dict[bytes, dict[bytes, bool]] = {}
+        self._confirmations: dict[bytes, dict[bytes, bool]] = {}
         """By patient: shreds that are stored here, and whether they were answered."""
         self._erased: dict[bytes, None] = {}
         """Patients of whom nothing is kept."""
@@ -197,13 +197,18 @@ class Shredding(Erasures):
         """Those under way, by patient."""
         self._put_off: dict[bytes, None] = {}
         """Patients whose older entries a seat has dropped, and could not read."""
-        rows = self._disk.scan(Space.LOCAL, HEARD, HEARD + b"\xff" * 49, limit=HEARD_MAX)
+        rows = self._disk.scan(
+            Space.LOCAL, CONFIRMATIONS_KEY, CONFIRMATIONS_KEY + b"\xff" * 49, limit=RECEIVED_MAX
+        )
         for key, value in rows:
-            patient, shred = key[len(HEARD) : len(HEARD) + 16], key[len(HEARD) + 16 :]
-            self._heard.setdefault(patient, {})[shred] = value == ANSWERED
+            patient, shred = (
+                key[len(CONFIRMATIONS_KEY) : len(CONFIRMATIONS_KEY) + 16],
+                key[len(CONFIRMATIONS_KEY) + 16 :],
+            )
+            self._confirmations.setdefault(patient, {})[shred] = value == ANSWERED
 
     def __repr__(self) -> str:
-        return f"<Shredding {len(self._heard)} patients>"
+        return f"<Shredding {len(self._confirmations)} patients>"
 
     # --- what comes in ------------------------------------------------------------------------
 
@@ -214,7 +219,7 @@ class Shredding(Erasures):
     def covers(self, entry: Entry) -> bool:
         """Whether what ``entry`` says was erased."""
         patient = entry.envelope.subject
-        if patient in self._erased or patient not in self._heard:
+        if patient in self._erased or patient not in self._confirmations:
             return patient in self._erased
         ids = covered_ids(shreds(self._state(), patient).values(), self._life(patient))
         return ids is None or entry.id in ids
@@ -223,9 +228,9 @@ class Shredding(Erasures):
         """An erasure that is here accounts for it too while it still waits to be executed."""
         if not super().lacks_key(entry):
             return False
-        names = self._heard.get(entry.envelope.subject, ())
-        heard = (self._logs.find_intact(e) for e in names if not is_held_back(self._state(), e))
-        named = (getattr(self._registry.body(each), "records", ()) for each in heard if each)
+        names = self._confirmations.get(entry.envelope.subject, ())
+        received = (self._logs.find_intact(e) for e in names if not is_held_back(self._state(), e))
+        named = (getattr(self._registry.body(each), "records", ()) for each in received if each)
         return all(records and entry.id not in records for records in named)
 
     def coming(self, entries: Sequence[Entry]) -> None:
@@ -233,8 +238,8 @@ class Shredding(Erasures):
         for entry in entries:
             patient = entry.envelope.subject
             if entry.kind in SHREDDING and len(patient) == 16:
-                self._heard.setdefault(patient, {}).setdefault(entry.id, False)
-                self._disk.stage(Space.LOCAL, HEARD + patient + entry.id, b"")
+                self._confirmations.setdefault(patient, {}).setdefault(entry.id, False)
+                self._disk.stage(Space.LOCAL, CONFIRMATIONS_KEY + patient + entry.id, b"")
             elif entry.kind == PART and patient:
                 self._subjects.note(entry)
         super().coming(entries)
@@ -247,13 +252,13 @@ class Shredding(Erasures):
         for entry in entries if self._sweeps else ():
             if entry.kind == PART and entry.envelope.subject in self._sweeps:
                 self._rewind(entry.envelope.subject)  # it may stand where the sweep has been
-        self._look(effects, [patient for patient in subjects if patient in self._heard])
+        self._look(effects, [patient for patient in subjects if patient in self._confirmations])
         self._follow_points(effects, entries)
         super().stored(effects, entries, peers)
 
     def review(self, effects: StepEffects) -> None:
         """A block may have put in force what provisionally was not, or refused it for good."""
-        if not self._heard:
+        if not self._confirmations:
             return
         finals = [
             effect.notice
@@ -304,33 +309,38 @@ class Shredding(Erasures):
         """Sign the receipts that had to wait for the disk."""
         if effects.due(self.deadline):
             self.deadline = None
-            self._look(effects, [who for who in self._put_off if who in self._heard])
+            self._look(effects, [who for who in self._put_off if who in self._confirmations])
             self._look_at_unanswered(effects)
 
     def _look_at_unanswered(self, effects: StepEffects) -> None:
-        self._look(effects, [who for who, heard in self._heard.items() if not all(heard.values())])
+        self._look(
+            effects,
+            [who for who, received in self._confirmations.items() if not all(received.values())],
+        )
 
     def _ask_again(self, effects: StepEffects, shred: Entry) -> None:
         """A receipt that a block ordered before the word it speaks of was refused: say it again."""
-        heard = self._heard.get(shred.envelope.subject, {})
-        if heard.get(shred.id) and self._own.key.author not in receipts(self._state(), shred.id):
-            heard[shred.id] = False
-            self._disk.stage(Space.LOCAL, HEARD + shred.envelope.subject + shred.id, b"")
+        received = self._confirmations.get(shred.envelope.subject, {})
+        if received.get(shred.id) and self._own.key.author not in receipts(self._state(), shred.id):
+            received[shred.id] = False
+            self._disk.stage(
+                Space.LOCAL, CONFIRMATIONS_KEY + shred.envelope.subject + shred.id, b""
+            )
             effects.staged = True
 
     def _forget(self, effects: StepEffects, shred: Entry) -> None:
         """It never counts: what was erased on its word is asked for again."""
         patient = shred.envelope.subject
-        if self._heard.get(patient, {}).pop(shred.id, None) is None:
+        if self._confirmations.get(patient, {}).pop(shred.id, None) is None:
             return
         effects.staged = True
-        if not self._heard[patient]:
-            del self._heard[patient]
+        if not self._confirmations[patient]:
+            del self._confirmations[patient]
         self._want_again(effects, patient)
         if patient in self._sweeps:
             self._sweeps[patient].refused += (shred.id,)
         else:
-            self._disk.stage(Space.LOCAL, HEARD + patient + shred.id, None)
+            self._disk.stage(Space.LOCAL, CONFIRMATIONS_KEY + patient + shred.id, None)
 
     def resume(self, effects: StepEffects) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
@@ -339,10 +349,10 @@ class Shredding(Erasures):
             for log in self._logs.readable():
                 with suppress(CorruptRow):
                     for shred in self._logs.of_kinds(log.key, 0, log.next_seq, SHREDDING):
-                        if shred.id not in self._heard.get(shred.envelope.subject, ()):
+                        if shred.id not in self._confirmations.get(shred.envelope.subject, ()):
                             self.coming([shred])
             effects.staged = True
-        self._look(effects, list(self._heard), at_start=True)
+        self._look(effects, list(self._confirmations), at_start=True)
 
     # --- erasing ------------------------------------------------------------------------------
 
@@ -378,7 +388,7 @@ class Shredding(Erasures):
         keyed = [(entry, body) for entry, body in bodies if entry.id in gone and entry.loose]
         left = sum(self._has_no_key(entry) for entry in gone.values())
         registration = patient_row(state, patient)
-        unanswered = [shred for shred in rows if not self._heard[patient].get(shred, False)]
+        unanswered = [shred for shred in rows if not self._confirmations[patient].get(shred, False)]
         reported = Erased(
             patient=patient,
             wholly=patient in self._erased,
@@ -456,7 +466,7 @@ class Shredding(Erasures):
             return
         del self._sweeps[patient]
         for shred in sweep.refused:
-            self._disk.stage(Space.LOCAL, HEARD + patient + shred, None)
+            self._disk.stage(Space.LOCAL, CONFIRMATIONS_KEY + patient + shred, None)
             effects.staged = True
         if (answer := sweep.answer) is not None:
             effects.when_durable(lambda later: answer(later, sweep.erased, sweep.left))
@@ -485,7 +495,7 @@ class Shredding(Erasures):
         registration = patient_row(self._state(), patient)
         in_views = not self._erase_views(patient)
         for shred in shreds:
-            if self._heard[patient].get(shred) or registration is None:
+            if self._confirmations[patient].get(shred) or registration is None:
                 continue
             refs = tuple(dict.fromkeys((registration.entry, shred)))
             body = ShredReceipt(shred=shred, erased=erased, left=left + in_views)
@@ -497,9 +507,9 @@ class Shredding(Erasures):
                 self._write(effects, drafts)
             except REQUEST_ERRORS:
                 return  # the own log forked: others see that this device does not answer
-            self._heard[patient][shred] = True
+            self._confirmations[patient][shred] = True
             self._mark(shred)
-            self._disk.stage(Space.LOCAL, HEARD + patient + shred, ANSWERED)
+            self._disk.stage(Space.LOCAL, CONFIRMATIONS_KEY + patient + shred, ANSWERED)
             self._disk.stage(Space.LOCAL, NAMES + shred, None)
             if in_views:
                 last = codec.encode(ShredReceipt(shred=shred, erased=erased, left=left))

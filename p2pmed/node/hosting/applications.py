@@ -76,12 +76,12 @@ def check_timeline_types(functions: Iterable[Function], is_known: Callable[[str]
                 raise _wrong(function, "timeline", f"no transaction type is called {kind!r}")
 
 
-def contained(hear: Callable[[Sequence[Entry]], None]) -> Callable[[Sequence[Entry]], None]:
+def contained(receive: Callable[[Sequence[Entry]], None]) -> Callable[[Sequence[Entry]], None]:
     """Wrap an application's ``hears`` hook, so that an error is logged and the node goes on."""
 
     def heard(entries: Sequence[Entry]) -> None:
         try:
-            hear(entries)
+            receive(entries)
         except StorageError:
             raise
         except Exception as error:

@@ -90,7 +90,9 @@ class News:
         queue, registry = deque[Happening](), self._node.inner.core.registry
         with self.reading(cursor) as unread, _among(self._listeners, queue):
             while True:
-                heard = self.heard  # taken first: what happens while the reader works is not lost
+                change_event = (
+                    self.heard
+                )  # taken first: what happens while the reader works is not lost
                 for entry in unread:
                     raw = self._node.body(entry)
                     body = raw if wanted is None else registry.as_one_of(raw, wanted)
@@ -105,7 +107,7 @@ class News:
                     body = raw if wanted is None else registry.as_one_of(raw, wanted)
                     if raw is None or body is not None:
                         yield replace(happening, body=body, raw=raw, cursor=here)
-                if not await self.after(heard):
+                if not await self.after(change_event):
                     return
 
     def reading(self, cursor: bytes | None) -> AbstractContextManager[Unread]:
@@ -122,11 +124,11 @@ class News:
                 hint="clinical facts arrive sealed: use node.patients.follow",
             )
 
-    async def after(self, heard: asyncio.Event) -> bool:
-        """Wait for ``heard``; ``False`` if the node was closed. Raises what stopped it."""
+    async def after(self, change_event: asyncio.Event) -> bool:
+        """Wait for ``change_event``; ``False`` if the node was closed. Raises what stopped it."""
         self._node.inner.changes.must_be_own_loop()
         stopped = self._node.inner.shell.stopped
-        waiting: asyncio.Future[Any] = asyncio.ensure_future(heard.wait())
+        waiting: asyncio.Future[Any] = asyncio.ensure_future(change_event.wait())
         try:
             await asyncio.wait({waiting, stopped}, return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -150,8 +152,8 @@ class News:
                 self._pass_on(notice)
                 return
             case node_events.EntriesStored(entries):
-                for hear in self.stored:
-                    hear(entries)
+                for receive in self.stored:
+                    receive(entries)
                 for reader in tuple(self._readers):
                     reader.came(entries)
             case node_events.Final(_, height, entries):

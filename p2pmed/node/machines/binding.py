@@ -276,7 +276,7 @@ class _Caller:
     async def _changes(self, prefix: bytes, revision: int | None) -> AsyncIterator[Change[Any]]:
         node, rules = self._node, self._rules
         while not node.inner.shell.stopped.cancelled():
-            state, heard = await self._state(), node.heard
+            state, received = await self._state(), node.heard
             node.inner.refuse_if_halted()
             self.queue.fit.require()
             history = History(state, rules.prefix)
@@ -287,7 +287,7 @@ class _Caller:
                 if key.startswith(prefix):
                     value = None if raw is None else rules.store.decode(raw)
                     yield Change(key=key.decode(), value=value, deleted=raw is None, revision=at)
-            await (asyncio.sleep(0) if written else node.news(heard))
+            await (asyncio.sleep(0) if written else node.news(received))
 
     # --- leases -------------------------------------------------------------------------------
 
@@ -349,10 +349,10 @@ class _Caller:
             with suppress(TimeoutError):
                 async with asyncio.timeout_at(max(until, now() + ASK_AGAIN_S)):
                     while not token:
-                        state, heard = await self._state(), node.heard
+                        state, received = await self._state(), node.heard
                         if leases.held(state, self._rules.prefix, request.name) is None:
                             break
-                        await node.news(heard)
+                        await node.news(received)
 
     async def _renew(self, request: leases.Request, token: int, limit: asyncio.Timeout) -> None:
         with suppress(P2pmedError):  # then the lease runs out

@@ -128,7 +128,7 @@ class Topic[T]:
         node = self._node
         with node.inner.news.reading(cursor) as unread:
             while await self._fetched():
-                heard, moved = node.heard, False
+                received, moved = node.heard, False
                 await self._check_gaps(unread, row, is_new=cursor == BEGINNING)
                 for count, entry in enumerate(unread.until_gap(), start=1):
                     is_read = entry.kind == POST.name and entry.seq < singles_from.get(
@@ -145,7 +145,7 @@ class Topic[T]:
                 self._save(row, unread)  # what was passed may expire, and is not missed then
                 if moved:
                     await node.desk.flush()
-                if not (unread.deleted or await node.news(heard)):
+                if not (unread.deleted or await node.news(received)):
                     return
 
     async def _check_gaps(self, unread: Unread, row: bytes, *, is_new: bool) -> None:

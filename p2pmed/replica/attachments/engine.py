@@ -231,7 +231,7 @@ class AttachmentEngine:
     ) -> None:
         match event:
             case events.Received(peer, message):
-                self._hear(step, peer, message)
+                self._receive_held(step, peer, message)
             case events.Listed():
                 self.neighbours.on_list(step, event, self.copies.author_of)
                 self._look_again(step, None)
@@ -362,7 +362,7 @@ class AttachmentEngine:
             if came or went or everybody:
                 step.say(peer, self._head(copies.shown_to(peer), came, went))
 
-    def _hear(self, step: Step, peer: bytes, message: AttachmentMessage) -> None:
+    def _receive_held(self, step: Step, peer: bytes, message: AttachmentMessage) -> None:
         match message:
             case ShelfHead():
                 if set(message.held).isdisjoint(message.gone):

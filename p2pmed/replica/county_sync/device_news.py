@@ -48,7 +48,7 @@ from p2pmed.mesh.news import (
     DEVICES_MAX,
     NEWS,
     CountyNews,
-    DeviceHeard,
+    DeviceLastSeen,
     NewsRow,
     is_misdated,
     news_of,
@@ -123,7 +123,7 @@ def note_own_gap(disk: Disk, gap: LogGap) -> None:
     disk.stage(Space.LOCAL, _OWN_GAPS, codec.encode([*own_gaps_on(disk), gap][-OWN_GAPS_MAX:]))
 
 
-def heard_from(state: Readable, disk: Disk, device: bytes) -> int:
+def last_news_from(state: Readable, disk: Disk, device: bytes) -> int:
     """Return the time of a device's last contact with the county's server; 0 if never."""
     row = DEVICE_NEWS.get(state, device) or NewsRow()
     return max(row.time, int.from_bytes(disk.get(Space.LOCAL, _SEEN + device) or b""))
@@ -252,8 +252,8 @@ class DeviceNews(Component):
         now = self._clock.wall_ms()
         if device == self._me:
             return now
-        heard = heard_from(self._final, self._disk, device)
-        return self._dated(device, max(self.time_on_line(device), heard))
+        received = last_news_from(self._final, self._disk, device)
+        return self._dated(device, max(self.time_on_line(device), received))
 
     def time_on_line(self, device: bytes) -> int:
         """The same by its link alone: 0 unless all is here that it has announced on it."""
@@ -404,7 +404,7 @@ class DeviceNews(Component):
             return True
         if any(map(self._reports_loss, revocations)):
             # Only a line shows that nothing is missing: the device's own dates may be ahead.
-            return heard_from(self._final, self._disk, device) < until
+            return last_news_from(self._final, self._disk, device) < until
         if has_left_in_order(state, device) or self.has_left(device):
             return False
         # Before edition 10 people gave an orderly reason for losses too.
@@ -472,8 +472,10 @@ class DeviceNews(Component):
         self._soon(effects)
 
     def _note(self, effects: StepEffects, device: bytes, time_ms: int) -> None:
-        heard = heard_from(self._final, self._disk, device)
-        is_new = time_ms > heard or heard > self._clock.wall_ms() + AHEAD_MS  # a clock was ahead
+        received = last_news_from(self._final, self._disk, device)
+        is_new = (
+            time_ms > received or received > self._clock.wall_ms() + AHEAD_MS
+        )  # a clock was ahead
         if is_new and not getattr(self._disk, "low", False):
             self._disk.stage(Space.LOCAL, _SEEN + device, time_ms.to_bytes(8))
             effects.staged = True
@@ -487,8 +489,8 @@ class DeviceNews(Component):
         (woke, slept_ms), time = self._woke, self._ledgers.time.wall_ms() - LINE_MS
         if now - woke > 2 * LINE_MS:
             return time
-        heard = (now - each.heard_ms_ago for each in self._gossip.peers() if each.peer == peer)
-        if next(heard, woke) > woke:
+        received = (now - each.heard_ms_ago for each in self._gossip.peers() if each.peer == peer)
+        if next(received, woke) > woke:
             return time
         self.deadline = self.deadline or Instant(now + SOON_MS)
         return time - slept_ms
@@ -556,7 +558,7 @@ class DeviceNews(Component):
             self._renewed |= {each.device: each.time for each in rows}
             self._admission.write_anchors(effects, (Draft(body=CountyNews(tuple(rows))),))
 
-    def _next_row(self, device: bytes, seen_ms: int) -> tuple[DeviceHeard, int]:
+    def _next_row(self, device: bytes, seen_ms: int) -> tuple[DeviceLastSeen, int]:
         """A device's next row, and its urgency: 2 is due, and 1 goes along with one that is."""
         home = self._ledgers.home
         assert home is not None  # it may write
@@ -578,4 +580,4 @@ class DeviceNews(Component):
             is_changed = row.linked_to != self._me and row.linked_to not in self._links
         is_news = is_changed and (len(home.epoch.validators) > 1 or not is_linked)
         urgency = 2 if is_news or lead >= RENEW_MS else int(lead >= RENEW_MS // 2)
-        return DeviceHeard(device, max(0, time), is_linked), urgency
+        return DeviceLastSeen(device, max(0, time), is_linked), urgency

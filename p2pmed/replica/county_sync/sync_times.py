@@ -327,7 +327,7 @@ class SyncTimes(Component):
 
     def take(self, effects: StepEffects, peer: bytes, answer: Missing) -> None:
         """Note the answer's time, now or when the logs that it names have arrived."""
-        self._gossip.note_heard(peer, effects.now)
+        self._gossip.note_received(peer, effects.now)
         if (source := self._sources.get(peer)) is None or not self._is_believed(peer):
             return
         source.is_behind = not answer.county or (answer.age_ms or 0) > FRESH_MS
@@ -368,7 +368,7 @@ class SyncTimes(Component):
 
     def serve(self, effects: StepEffects, peer: bytes, ask: AskMissing) -> None:
         """Tell a peer which logs it has not said to hold, and for which time they are complete."""
-        self._gossip.note_heard(peer, effects.now)
+        self._gossip.note_received(peer, effects.now)
         if ask.is_far:
             self._gossip.note_far(peer)
         _, since = self._asks.get(peer, (ask, effects.now))

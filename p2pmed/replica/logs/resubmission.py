@@ -67,7 +67,7 @@ class Resubmission:
         self._registry = registry
         self._write = write
         self._ledger = b""
-        self._heard = 0
+        self._received = 0
         self._early: dict[bytes, Entry] = {}
 
     def hear(self, effects: StepEffects, home: LocalLedger, final: SaidFinal) -> None:
@@ -75,9 +75,9 @@ class Resubmission:
         if self._ledger != home.ledger:
             self._ledger, self._early = home.ledger, {}
             self._recall(home)
-        elif final.height > self._heard + 1:  # a snapshot brought the verdicts in between
+        elif final.height > self._received + 1:  # a snapshot brought the verdicts in between
             self._recall(home)
-        self._heard = final.height
+        self._received = final.height
         for entry, verdict in zip(final.entries, final.verdicts, strict=True):
             if not verdict.applied:
                 self._consider(home, entry, verdict.code, final.height)

@@ -402,9 +402,9 @@ def _backup(facts: Facts) -> Iterator[NodeFinding]:
 
 def _county(facts: Facts) -> Iterator[NodeFinding]:
     """An idle county writes nothing, so its silence counts only if work was done here since."""
-    heard = facts.county_heard_ms
-    if heard is not None and facts.ledger_ms > heard < _common_ms(facts) - COUNTY_SILENT_MS:
-        says = say("no records have arrived from the county since {0}", _day(heard))
+    received = facts.county_heard_ms
+    if received is not None and facts.ledger_ms > received < _common_ms(facts) - COUNTY_SILENT_MS:
+        says = say("no records have arrived from the county since {0}", _day(received))
         do = say(
             "send the county your records on a USB drive, and import its answer: `p2pmed drives "
             "exchange`"

@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.consensus.interface import Heard, Receive
+from p2pmed.consensus.interface import Receive, ValidatorAlive
 from p2pmed.engine import Instant, earliest
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.gossip.messages import Ping, Pong
@@ -125,7 +125,7 @@ class Validators(Component):
         at = self._lived_at.get(validator)
         if at is None or effects.now - at >= LIVES_MS or type(message) in (Ping, Pong):
             self._lived_at[validator] = effects.now
-            home.run(effects, Heard(validator))
+            home.run(effects, ValidatorAlive(validator))
 
     def receive(self, effects: StepEffects, peer: bytes, frame: ConsensusFrame) -> None:
         """An engine's message: for ours if it is of this epoch, else one of us is behind."""

@@ -22,7 +22,7 @@ LATELY_MS: Final = 7 * DAY_MS
 """New rules wait for a follower that was connected, or has written, within this time."""
 SEARCHED: Final = 1_024
 """Entries at the end of a log among which an announcement counts."""
-HEARD: Final = b"heard."
+LAST_SEEN_PREFIX: Final = b"heard."
 """Before a device's key in ``Space.LOCAL``: when it was last connected, by this node's clock."""
 _NOTE_MS: Final = DAY_MS // 24
 
@@ -37,10 +37,10 @@ class Followers:
     def note(self, device: bytes) -> None:
         """Remember that a device is connected. The row is written with the next commit."""
         if abs((now := self._clock.wall_ms()) - self._connected_ms(device)) > _NOTE_MS:
-            self._disk.stage(Space.LOCAL, HEARD + device, now.to_bytes(8, "big"))
+            self._disk.stage(Space.LOCAL, LAST_SEEN_PREFIX + device, now.to_bytes(8, "big"))
 
     def _connected_ms(self, device: bytes) -> int:
-        return int.from_bytes(self._disk.get(Space.LOCAL, HEARD + device) or b"", "big")
+        return int.from_bytes(self._disk.get(Space.LOCAL, LAST_SEEN_PREFIX + device) or b"", "big")
 
     def announcement(self, device: bytes) -> Entry | None:
         """A device's newest ``mesh.ready``."""

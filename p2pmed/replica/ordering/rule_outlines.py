@@ -172,7 +172,7 @@ class RuleOutlines(Component):
 
     def _awaited_laptops(self, home: LocalLedger) -> list[bytes]:
         """The validators, and followers heard lately, that have not said they lack the rules."""
-        laptops = (*nodes_of(home.epoch), *self._ledgers.rule_upgrades.followers_heard())
+        laptops = (*nodes_of(home.epoch), *self._ledgers.rule_upgrades.followers_seen())
         return [each for each in laptops if each != self._me and each not in self._lacking]
 
     @property

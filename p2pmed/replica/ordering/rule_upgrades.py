@@ -211,12 +211,12 @@ class RuleUpgrades(Component):
         # After a start, who has long been silent gets the time to connect.
         is_early = effects.now < (self._since or 0) + LOOK_MS
         announced = [
-            self._followers.rules_of(e) for e, heard in followers.items() if heard or is_early
+            self._followers.rules_of(e) for e, received in followers.items() if received or is_early
         ]
         due = (e for e in ready if all(e in each for each in announced) or self._only_adds(home, e))
         return next(due, b"")
 
-    def followers_heard(self) -> list[bytes]:
+    def followers_seen(self) -> list[bytes]:
         """The devices that follow the home ledger without a vote, and were heard lately."""
         followers = self._followers.of(home) if (home := self._ledgers.home) else {}
         return [device for device, is_heard in followers.items() if is_heard]
@@ -226,7 +226,7 @@ class RuleUpgrades(Component):
         home, newer = self._ledgers.home, self.newer()
         if home is None or not newer or self._only_adds(home, newer[0]):
             return []
-        return [e for e in self.followers_heard() if newer[0] not in self._followers.rules_of(e)]
+        return [e for e in self.followers_seen() if newer[0] not in self._followers.rules_of(e)]
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Look again: a follower may have been silent for long enough."""

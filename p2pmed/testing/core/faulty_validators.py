@@ -49,7 +49,7 @@ class FaultyValidator(Member):
         """The highest view that it heard of."""
         self.blocks: dict[bytes, Block] = {}
         self.certificates: list[Certificate] = []
-        self.heard_raw: list[bytes] = []
+        self.received_raw: list[bytes] = []
         self.lies = 0
         """How often it did what no honest member does."""
         self._acting = False
@@ -69,7 +69,7 @@ class FaultyValidator(Member):
 
     def receive(self, sender: int, message: bytes) -> None:
         """Remember it, think about it, and let the honest half have it."""
-        self.heard_raw = [*self.heard_raw[-KEPT:], message]
+        self.received_raw = [*self.received_raw[-KEPT:], message]
         try:
             said = decode_message(message)
         except DecodeError:  # another liar's

@@ -25,7 +25,6 @@ from p2pmed.consensus.interface import (
     ConsensusEvent,
     Decide,
     Evidence,
-    Heard,
     Leave,
     Read,
     ReadAt,
@@ -34,6 +33,7 @@ from p2pmed.consensus.interface import (
     Recovered,
     SendTo,
     Store,
+    ValidatorAlive,
     Work,
 )
 from p2pmed.engine import DeadlineReached, Instant, Persisted
@@ -56,7 +56,7 @@ FETCH_BLOCKS = 20
 
 
 _receive = lru_cache(EVENTS_KEPT)(Receive)
-_heard = lru_cache(EVENTS_KEPT)(Heard)
+_received = lru_cache(EVENTS_KEPT)(ValidatorAlive)
 _WORK, _DEADLINE = Work(), DeadlineReached()
 
 
@@ -247,7 +247,7 @@ class Member:
 
     def heard(self, sender: int) -> None:
         """A ping from the seat ``sender``."""
-        self.step(_heard(sender))
+        self.step(_received(sender))
 
     def learn(self, item: int) -> None:
         """A body came by gossip; it is stored even while no engine runs."""

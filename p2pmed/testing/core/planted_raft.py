@@ -114,7 +114,7 @@ def _stale_leader_heard(self: Following, message: Any, validator_index: int, *, 
     """Entries of a past leader are taken."""
     r = self._replica
     r.follow(max(r.term, message.term), r.leader if message.term < r.term else validator_index)
-    r.hear_leader(idle=idle)
+    r.note_leader(idle=idle)
     return True
 
 
@@ -168,7 +168,7 @@ RAFT.add(
     "a heartbeat holds elections off (5.2)",
     "figure 2",
     "progress",
-    skipped(Replica, "hear_leader"),
+    skipped(Replica, "note_leader"),
 )
 
 

@@ -252,7 +252,7 @@ class ReplayVotes(FaultyValidator):
     def hear(self, sender: int, message: Message) -> None:
         """The very bytes, to others."""
         if self.world.dice.random() < 0.3:
-            self.tell(self.some(0.5), self.world.choose(self.heard_raw))
+            self.tell(self.some(0.5), self.world.choose(self.received_raw))
 
 
 class ForgedCertificates(FaultyValidator):
@@ -288,10 +288,10 @@ class Garbage(FaultyValidator):
     def act(self) -> None:
         """Broken copies of what it heard."""
         dice = self.world.dice
-        raw = bytearray(self.world.choose(self.heard_raw) or b"\x00")
+        raw = bytearray(self.world.choose(self.received_raw) or b"\x00")
         raw[dice.randrange(len(raw))] ^= 1 << dice.randrange(8)
         self.tell(self.some(), bytes(raw[: dice.randint(1, len(raw))]))
-        second = b"\x9f" + bytes(self.world.choose(self.heard_raw))[1:] + b"\xff"
+        second = b"\x9f" + bytes(self.world.choose(self.received_raw))[1:] + b"\xff"
         self.tell(self.some(), dice.choice((second, b"", b"\x80", b"\x81\x02", b"\xff" * 40)))
 
 

@@ -24,10 +24,10 @@ from p2pmed.consensus.interface import (
     ConsensusEvent,
     Decide,
     Header,
-    Heard,
     Receive,
     SendTo,
     Store,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -114,7 +114,7 @@ class Bench:
     def hear_all(self) -> None:
         for seat in range(len(self.epoch.validators)):
             if seat != self.seat:
-                self.step(Heard(seat))
+                self.step(ValidatorAlive(seat))
 
     def work(self, *items: int) -> list[ConsensusEffect]:
         self.application.known.update(dict.fromkeys(items))

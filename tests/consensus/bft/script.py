@@ -42,7 +42,6 @@ from p2pmed.consensus.interface import (
     Decide,
     Evidence,
     Header,
-    Heard,
     Read,
     ReadAt,
     ReadFailed,
@@ -50,6 +49,7 @@ from p2pmed.consensus.interface import (
     Recovered,
     SendTo,
     Store,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -236,7 +236,7 @@ class Script:
             for other in self.seats:
                 up = seat.engine is not None and other.engine is not None
                 if up and seat is not other and not {seat.seat, other.seat} & set(self.away):
-                    self._step(seat, Heard(other.seat))
+                    self._step(seat, ValidatorAlive(other.seat))
 
     def _block(self, view: int, item: int) -> Block:
         content = cbor.encode([item])

@@ -28,10 +28,10 @@ from p2pmed.consensus.interface import (
     Content,
     Decide,
     Evidence,
-    Heard,
     Receive,
     SendTo,
     Store,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -678,7 +678,7 @@ def test_a_leader_given_up_too_early_is_still_helped() -> None:
     bench = Bench()
     bench.now = 6 * DELTA_MS
     for seat in (1, 3):
-        bench.step(Heard(seat))
+        bench.step(ValidatorAlive(seat))
     bench.work(5, 6)
     first = bench.block(1, 5)
     bench.propose(first)

@@ -29,7 +29,6 @@ from p2pmed.consensus.interface import (
     Certified,
     Decide,
     Evidence,
-    Heard,
     Leave,
     Read,
     ReadAt,
@@ -37,6 +36,7 @@ from p2pmed.consensus.interface import (
     Recovered,
     Resumed,
     Store,
+    ValidatorAlive,
     Work,
     header_digest,
 )
@@ -70,10 +70,10 @@ def test_a_seat_that_has_not_answered_is_asked_again_when_it_is_heard():
     bench = Bench()
     hello = restarted(bench)
     bench.receive(1, standing(hello))
-    assert said(bench.step(Heard(2)), Hello) == [hello]
-    assert said(bench.step(Heard(2)), Hello) == [], "not twice at once"
+    assert said(bench.step(ValidatorAlive(2)), Hello) == [hello]
+    assert said(bench.step(ValidatorAlive(2)), Hello) == [], "not twice at once"
     bench.now += ASK_MS
-    assert said(bench.step(Heard(1)), Hello) == []
+    assert said(bench.step(ValidatorAlive(1)), Hello) == []
     bench.receive(2, standing(Hello(round=hello.round + 1)))
     assert status(bench, "phase", "lacking", "refused") == ("greeting", 1, 1)
     bench.receive(2, standing(hello))
@@ -294,7 +294,7 @@ def test_votes_in_advance_reach_only_so_far():
     bench = Bench(seats=25)
     bench.now += 10 * DELTA_MS
     for seat in range(9, 25):
-        bench.step(Heard(seat))
+        bench.step(ValidatorAlive(seat))
     assert votes(bench.work(5))[: SKIP_MAX + 2] == [(X, view) for view in range(1, SKIP_MAX + 2)]
 
 
@@ -330,7 +330,7 @@ def test_no_view_is_given_up_in_advance_before_the_seat_has_voted_in_its_own():
     bench = Bench()
     bench.now += 10 * DELTA_MS
     for seat in (1, 3):
-        bench.step(Heard(seat))
+        bench.step(ValidatorAlive(seat))
     assert votes(bench.work(5)) == []
     assert votes(bench.pass_time(2 * DELTA_MS, hear=False)) == [(X, 1), (X, 2)]
 
@@ -455,7 +455,7 @@ def test_the_next_leader_announces_a_notarization_unless_all_is_well():
         bench = Bench(seat=seat)
         for other in (0, 1, 2, 3) if is_well else (1, 3):
             if other != seat:
-                bench.step(Heard(other))
+                bench.step(ValidatorAlive(other))
         bench.application.known[5] = None
         bench.propose(block := bench.block(1, 5))
         return bool(said(bench.vote(1, N, block) + bench.vote(3, N, block), Certificates))
@@ -465,9 +465,9 @@ def test_the_next_leader_announces_a_notarization_unless_all_is_well():
 
 def test_questions_go_to_seats_that_were_heard_lately():
     bench = Bench()
-    bench.step(Heard(1))
+    bench.step(ValidatorAlive(1))
     bench.now += 10 * DELTA_MS
-    bench.step(Heard(2))
+    bench.step(ValidatorAlive(2))
     assert bench.engine._pacemaker.speakers(bench.now) == [2]
 
 
@@ -497,7 +497,7 @@ def test_a_vote_in_advance_does_not_move_the_view_after_a_restart():
     bench = Bench()
     bench.now += 10 * DELTA_MS
     for seat in (1, 3):
-        bench.step(Heard(seat))
+        bench.step(ValidatorAlive(seat))
     bench.work(5)
     bench.pass_time(2 * DELTA_MS, hear=False)
     bench.boot()

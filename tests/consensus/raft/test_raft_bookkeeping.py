@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 from raft_cores import Core, beat, carry, empty, rows_of
 
-from p2pmed.consensus.interface import Behind, Heard, Read, ReadAt
+from p2pmed.consensus.interface import Behind, Read, ReadAt, ValidatorAlive
 from p2pmed.consensus.raft import bounds, replica
 from p2pmed.consensus.raft.engine import RaftEngine
 from p2pmed.consensus.raft.log import FloorRow, Log, make_slot
@@ -209,7 +209,7 @@ def test_a_leader_stays_while_it_hears_a_quorum_in_any_way(by):
         if by == "answers":
             leader.tell(1, answer)
         else:
-            leader.event(Heard(1))
+            leader.event(ValidatorAlive(1))
     assert leader.status["role"] == "leader"
 
 

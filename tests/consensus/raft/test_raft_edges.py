@@ -9,7 +9,7 @@ import pytest
 from raft_cores import Core, beat, carry, empty, rows_of
 from raft_simulation import LEDGER, World, keeping
 
-from p2pmed.consensus.interface import Block, Content, Header, Heard, Leave, header_digest
+from p2pmed.consensus.interface import Block, Content, Header, Leave, ValidatorAlive, header_digest
 from p2pmed.consensus.raft import follower as following
 from p2pmed.consensus.raft import leadership
 from p2pmed.consensus.raft.bounds import CHECKS_PER_STEP_MAX, ELECTION_BEATS_MIN, HEARTBEAT_MS
@@ -83,12 +83,12 @@ def test_a_follower_that_leaves_says_nothing() -> None:
 
 
 def test_a_follower_notes_no_contacts() -> None:
-    """``Heard`` matters to who leads only, and of another seat only."""
+    """``ValidatorAlive`` matters to who leads only, and of another seat only."""
     cores = mesh(3)
     follower, leader = cores[1], cores[0]
     before = (follower.status, leader.status)
-    follower.event(Heard(2))
-    leader.event(Heard(0))
+    follower.event(ValidatorAlive(2))
+    leader.event(ValidatorAlive(0))
     assert (follower.status, leader.status) == before
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from raft_cores import Core, beat, carry, empty, rows_of
 
-from p2pmed.consensus.interface import Heard, Receive, Store
+from p2pmed.consensus.interface import Receive, Store, ValidatorAlive
 from p2pmed.consensus.raft.log import FloorRow
 from p2pmed.consensus.raft.messages import (
     Append,
@@ -271,11 +271,11 @@ def test_a_leader_without_a_quorum_stands_down() -> None:
 
 
 def test_gossip_counts_as_contact() -> None:
-    """``Heard`` from a quorum keeps a leader in office."""
+    """``ValidatorAlive`` from a quorum keeps a leader in office."""
     core = Core(3)
     core.lead()
     for _ in range(40):
-        core.event(Heard(1))
+        core.event(ValidatorAlive(1))
         core.wait(100)
     assert core.status["role"] == "leader"
 

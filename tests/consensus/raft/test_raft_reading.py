@@ -230,7 +230,7 @@ def test_a_question_whose_readers_gave_up_is_not_repeated() -> None:
     for _ in range(60):
         follower.wait(100)
         follower.tell(0, Confirm(mesh=follower.mesh, term=1, round=1))
-        follower.engine._replica.hear_leader(idle=False)
+        follower.engine._replica.note_leader(idle=False)
     assert answers(follower) == [ReadFailed(1)]
     assert len(follower.take(AskRead)) <= READ_MS // 100 + 1
     follower.event(Read(2))

@@ -15,7 +15,7 @@ from p2pmed.functions.columns import answer_lines, as_of_lines, gap_lines
 from p2pmed.gossip.messages import mark
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import pages
-from p2pmed.mesh.news import DEVICE_NEWS, NEWS, CountyNews, DeviceHeard, NewsRow
+from p2pmed.mesh.news import DEVICE_NEWS, NEWS, CountyNews, DeviceLastSeen, NewsRow
 from p2pmed.mesh.questions import ROWS
 from p2pmed.replica.county_sync.device_news import LINE_MS, RENEW_MS, LostPeriod
 from p2pmed.replica.county_sync.log_ends import LOG_ENDS, REPEAT_MS, LogEnds
@@ -119,7 +119,7 @@ def test_only_a_members_own_statement_whose_entries_are_here_is_news(county, fla
 
 def test_renewals_for_200_connected_villages_take_under_240_kb_a_day(county):
     now = county.office.clock.wall_ms()
-    body = CountyNews(tuple(DeviceHeard(bytes([each]) * 32, now, True) for each in range(200)))
+    body = CountyNews(tuple(DeviceLastSeen(bytes([each]) * 32, now, True) for each in range(200)))
     assert 200_000 < len(county.write(county.office, body).raw) * DAY_MS // RENEW_MS < 240_000
 
 
@@ -127,7 +127,7 @@ def test_a_row_never_goes_back_never_lies_ahead_and_only_a_county_writes_it(coun
     office, tam, now = county.office, county.tam, county.office.clock.wall_ms()
 
     def written(author, time):
-        county.publish(author, CountyNews((DeviceHeard(tam.key, time, False),)))
+        county.publish(author, CountyNews((DeviceLastSeen(tam.key, time, False),)))
         return row_of(county, tam)
 
     assert written(county.mu, now) is None

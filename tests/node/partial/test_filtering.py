@@ -5,7 +5,7 @@ from __future__ import annotations
 from p2pmed.gossip.messages import Ping
 from p2pmed.ledger.author_log import is_anchor_log
 from p2pmed.replica.county_sync.scope import is_for_all
-from p2pmed.replica.county_sync.whole_logs.filters import OnlyNeeded, OnlyPlace, OnlyPlaceHeard
+from p2pmed.replica.county_sync.whole_logs.filters import OnlyNeeded, OnlyPlace, OnlyPlaceReceived
 from p2pmed.replica.events import LinkUp
 from p2pmed.replica.transfer.chains import ChainAsk, ChainBlocks
 from tests.node.partial.simulated_county import PATIENT, Parcel, sent
@@ -55,9 +55,9 @@ def test_news_is_ignored_until_the_filter_is_confirmed(county):
     [request] = asked_of(county, county.mu, county.office)
     turn = county.turn()
     assert client.passes_over(turn, peer, PING)
-    assert not client.passes_over(turn, peer, OnlyPlaceHeard())
+    assert not client.passes_over(turn, peer, OnlyPlaceReceived())
     assert sent(turn) == [(peer, request)]
-    client.confirm(turn, peer, OnlyPlaceHeard())
+    client.confirm(turn, peer, OnlyPlaceReceived())
     assert not client.passes_over(turn, peer, PING)
 
 
@@ -65,7 +65,7 @@ def test_a_filter_ends_with_its_channel_or_on_request(county):
     server, mu, tam = county.office.core.filter_server, county.mu, county.tam
     assert not is_told(county, mu, tam.core.own_log)
     server.receive(turn := county.turn(), mu.key, OnlyPlace("", ()))
-    assert sent(turn) == [(mu.key, OnlyPlaceHeard())]
+    assert sent(turn) == [(mu.key, OnlyPlaceReceived())]
     server.show(turn, mu.key, ())
     assert (mu.key in server, tam.key in server) == (False, True)
     assert is_told(county, mu, tam.core.own_log)

@@ -331,9 +331,9 @@ class Couriers:
 
     def _has_newcomer(self, place: str, theirs: Label) -> bool:
         """Whether the place has a device that its last parcel's sender had never heard of."""
-        heard = {self._node.key, *(each.author for each in theirs.logs)}
+        received = {self._node.key, *(each.author for each in theirs.logs)}
         return any(
-            row.place == place and takes_parcels(row) and key not in heard
+            row.place == place and takes_parcels(row) and key not in received
             for key, row in MEMBERS.scan(self._node.state())
         )
 
@@ -428,7 +428,7 @@ class Couriers:
         arrived = [at for at, each in enumerate(route.out, 1) if each.id in label.took]
         is_new = label.id not in route.took and not self._is_late(label, device, route)
         if is_new:
-            route = _heard(route, label, annex, node.desk.clock.wall_ms())
+            route = _updated_route(route, label, annex, node.desk.clock.wall_ms())
             route = replace(route, sender=(device, sender.box_key))
             route = replace(route, is_answered=whole and not self._is_answered_here())
         took = (*route.took, label.id) if whole and label.id not in route.took else route.took
@@ -582,7 +582,7 @@ def _of_other_ledgers(known: Known, theirs: Label) -> Known:
     return Known(ledgers={at: top for at, top in known.ledgers.items() if at not in held})
 
 
-def _heard(route: Route, label: Label, annex: Annex | None, now_ms: int) -> Route:
+def _updated_route(route: Route, label: Label, annex: Annex | None, now_ms: int) -> Route:
     route = replace(route, last=label, heard_ms=now_ms)
     return replace(route, note=annex.note, lacking=annex.lacking) if annex else route
 

@@ -228,7 +228,7 @@ class Subscriptions:
         timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
         async with aiohttp.ClientSession(timeout=timeout, trust_env=False) as client:
             while True:
-                heard = self._node.heard
+                change_event = self._node.heard
                 if wanted.schedule and not await self._sleep_until_due(subscription):
                     return
                 ends = dict(self._node.desk.logs.readable_ends())
@@ -257,7 +257,7 @@ class Subscriptions:
                         await self._kept.keep(name, subscription.kept())
                         break
                 if not wanted.schedule:
-                    if not await self._node.news(heard):
+                    if not await self._node.news(change_event):
                         return
                     await asyncio.sleep(TOGETHER_S)
 
@@ -287,7 +287,7 @@ class Subscriptions:
         ended = asyncio.ensure_future(self._node.tokens.ended(asked.reader))
         try:
             while not closing.done() and not ended.done():
-                heard = self._node.heard
+                change_event = self._node.heard
                 found = await self._new(query, after)
                 if not self._node.tokens.holds(asked.reader):
                     return
@@ -299,7 +299,7 @@ class Subscriptions:
                         return
                     found = found[len(some) :]
                     yield as_json(document)
-                news = asyncio.ensure_future(self._node.news(heard))
+                news = asyncio.ensure_future(self._node.news(change_event))
                 done, _ = await asyncio.wait(
                     {news, closing, ended}, timeout=BEAT_S, return_when=asyncio.FIRST_COMPLETED
                 )

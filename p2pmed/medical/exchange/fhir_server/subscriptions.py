@@ -44,7 +44,7 @@ SUBSCRIPTION: Final = "Subscription"
 SUBSCRIPTIONS_MAX: Final = 64
 WAITING_MAX: Final = 1_000
 """Names that are kept for one program; the oldest go first, and it is told that they went."""
-HEARD: Final = "Last-Event-ID"
+LAST_EVENT_HEADER: Final = "Last-Event-ID"
 """The header by which a program says up to where it has the names."""
 TOGETHER_S: Final = 0.2
 """What is written within this time is told at once."""
@@ -250,7 +250,7 @@ class Subscriptions:
             asyncio.TaskGroup() as calls,
         ):
             while True:
-                heard = self._node.heard
+                change_event = self._node.heard
                 await self._drop_ended()
                 for each in list(self._known.values()):
                     if self._node.sessions.unlocked:
@@ -260,7 +260,7 @@ class Subscriptions:
                         calls.create_task(self._call(each, client))
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(LOOK_S):  # unlocking, say, is no news
-                        if not await self._node.news(heard):
+                        if not await self._node.news(change_event):
                             return
                 await asyncio.sleep(TOGETHER_S)
 
@@ -346,18 +346,18 @@ class Subscriptions:
             require_role(self._node.sessions, CARE)
             return bool(await self._store.rows([name.partition("/")[::2]]))
 
-    def _heard(self, asked: Asked, subscription: Subscription) -> int:
+    def _client_position(self, asked: Asked, subscription: Subscription) -> int:
         """Up to where the program has the names: by its header, or by what it asked for before."""
-        said = asked.headers.get(HEARD, "")
+        said = asked.headers.get(LAST_EVENT_HEADER, "")
         if said.isdecimal() and said.isascii() and len(said) < 16:
             subscription.heard = min(int(said), subscription.count)
         return subscription.heard
 
     async def _waiting(self, asked: Asked, subscription: Subscription) -> Answer:
         """What was written since this was last asked."""
-        heard, last = self._heard(asked, subscription), subscription.count
-        names = dict.fromkeys(name for _, name in subscription.after(heard))
-        lost = subscription.lost(heard)
+        received, last = self._client_position(asked, subscription), subscription.count
+        names = dict.fromkeys(name for _, name in subscription.after(received))
+        lost = subscription.lost(received)
         given = await self._store.open(
             await self._store.rows(name.partition("/")[::2] for name in names)
         )
@@ -367,7 +367,9 @@ class Subscriptions:
         entries = [sets.entry(each.raw, f"{asked.base}{each.type}/{each.id}") for each in given]
         if lost:
             entries.append(sets.entry(msgspec.json.encode(_lost(lost))))
-        return json_answer(sets.written("collection", entries), headers={HEARD: str(last)})
+        return json_answer(
+            sets.written("collection", entries), headers={LAST_EVENT_HEADER: str(last)}
+        )
 
     async def _stream(self, asked: Asked, subscription: Subscription) -> Answer:
         """Names of what was written, as server-sent events; a program whose connection broke says
@@ -375,27 +377,27 @@ class Subscriptions:
         """
         if asked.request is None:
             raise RestError(400, f"{SUBSCRIPTION}: a stream is not within a Bundle")
-        heard = self._heard(asked, subscription)
+        received = self._client_position(asked, subscription)
         response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
         ended = asyncio.ensure_future(self._node.tokens.ended(subscription.reader))
         ended.add_done_callback(lambda _: subscription.news.set())
         with contextlib.suppress(ConnectionResetError), contextlib.ExitStack() as stack:
             stack.callback(ended.cancel)
             await response.prepare(asked.request)
-            await response.write(_event(heard))
+            await response.write(_event(received))
             while self._goes_on(subscription):
                 subscription.news.clear()
-                if lost := subscription.lost(heard):
-                    heard += lost
-                    await response.write(_event(heard, "lost", _lost(lost)))
-                while (names := subscription.after(heard)) and self._goes_on(subscription):
+                if lost := subscription.lost(received):
+                    received += lost
+                    await response.write(_event(received, "lost", _lost(lost)))
+                while (names := subscription.after(received)) and self._goes_on(subscription):
                     try:
                         is_readable = await self._is_readable(subscription, names[0][1])
                     except P2pmedError:  # it waits, such as until its person unlocks
                         break
-                    heard, name = names[0]
+                    received, name = names[0]
                     result = ("notification", {"reference": name}) if is_readable else ()
-                    await response.write(_event(heard, *result))
+                    await response.write(_event(received, *result))
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(subscription.news.wait(), BEAT_S)
                     continue

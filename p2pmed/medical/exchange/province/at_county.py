@@ -233,5 +233,5 @@ async def heed(node: OperatorPort, answer: Answer) -> int:
 
 def _order(node: OperatorPort, answer: Answer) -> tuple[int, int]:
     """Heights cannot tell a late answer: a restored province rightly goes back."""
-    heard = (each.heard_ms for each in answer.heads if each.ledger == node.ledger)
-    return answer.number, max(heard, default=0)
+    received = (each.heard_ms for each in answer.heads if each.ledger == node.ledger)
+    return answer.number, max(received, default=0)

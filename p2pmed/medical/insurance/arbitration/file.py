@@ -227,8 +227,8 @@ class DisputeFile:
         if panel is None:
             return Stage.PANEL
         if outcome is None:
-            heard = rules.is_heard(self._state, self.id, self.row, self.now)
-            return Stage.VOTES if heard else Stage.ANSWER
+            received = rules.is_heard(self._state, self.id, self.row, self.now)
+            return Stage.VOTES if received else Stage.ANSWER
         appeals = () if panel.appeal else self.of(Step.APPEAL, panel)
         if any(each.at <= outcome.appeal_until for each in appeals):
             return Stage.APPEALED

@@ -162,20 +162,20 @@ class ClinicStaff:
     def _take(self, staff: StaffList, notes: Sequence[tuple[Entry, bytes]]) -> None:
         for entry, text in notes:
             with suppress(DecodeError):  # a damaged note takes nothing from the others
-                take = self._take_unheard if self._is_unheard(entry) else self._take_parts
+                take = self._take_silent if self._is_silent(entry) else self._take_parts
                 take(staff, entry, codec.decode(text, _Note))
             with suppress(DecodeError):
-                if not self._is_unheard(entry):
+                if not self._is_silent(entry):
                     self._keep_older(entry.author, codec.decode(text, _OlderNote).accounts)
 
-    def _is_unheard(self, entry: Entry) -> bool:
+    def _is_silent(self, entry: Entry) -> bool:
         """Whether a note is beyond its author's point; without one, whether that has left."""
         state = self._desk.state()
         if any(points(state, entry.author)):
             return is_beyond_point(state, entry)
         return entry.author in clinic_of(self._desk).left
 
-    def _take_unheard(self, staff: StaffList, entry: Entry, note: _Note) -> None:
+    def _take_silent(self, staff: StaffList, entry: Entry, note: _Note) -> None:
         for part in note.parts:
             if isinstance(part, Decision):
                 self._accounts.note_proposed(staff, part)

@@ -95,7 +95,7 @@ def coded(answer: ResultJson) -> list[str]:
 
 def cautions(answer: ResultJson) -> list[str]:
     """What to know before a report is believed or signed."""
-    lines = lacks(answer["not_counted"]) + _unheard(answer) + gap_lines(answer.get("gaps", ()))
+    lines = lacks(answer["not_counted"]) + _silent_lines(answer) + gap_lines(answer.get("gaps", ()))
     for each in answer.get("not_deducted", ()):
         name = say_as("medicine", each["name"]) if each["name"] else say("other medicines")
         lines.append(
@@ -123,7 +123,7 @@ def cautions(answer: ResultJson) -> list[str]:
     return lines
 
 
-def _unheard(answer: ResultJson) -> list[str]:
+def _silent_lines(answer: ResultJson) -> list[str]:
     return [
         say_check("CAREFUL: entries of {0} may be missing. Connect it before you sign.", name)
         for name in answer.get("absent", ())

@@ -112,12 +112,12 @@ async def _opened(site: Site, period: str) -> Report:
 def _missing(site: Site, totals: Totals, names: dict[str, str]) -> list[str]:
     """What the totals lack, with the villages from whose kits nothing has come yet."""
     places = [plain(each) | {"place": names[each.place]} for each in totals.places]
-    unheard = [
+    silent = [
         say("{0}: {1}", row.name, row.problems[0].says)
         for row in site.node.findings.places()
         if row.state == "prepared" and row.place not in names
     ]
-    return [*formatters.absent({"places": places}), *unheard]
+    return [*formatters.absent({"places": places}), *silent]
 
 
 def _stock_cells(report: Report) -> dict[str, tuple[str, str]]:

@@ -273,7 +273,7 @@ class Reports:
             stock=tuple(tally.stock_rows(stock, names)),
             not_counted=gaps,
             gaps=self._gaps(place, period),
-            absent=node.desk.asking.unheard_since(
+            absent=node.desk.asking.silent_since(
                 place, node.desk.days.begins_ms((period.last - EPOCH).days + 1)
             ),
             not_deducted=named(kept_back, node.medicines.rows()) if keeps_stock else (),

@@ -120,11 +120,11 @@ class EmergencyAsks:
         try:
             async with asyncio.timeout(wait_s):
                 while True:
-                    heard = self._node.heard
+                    change_event = self._node.heard
                     await self._node.catch_up()
                     if self._find(ask).row.second:
                         return True
-                    if not await self._node.news(heard):
+                    if not await self._node.news(change_event):
                         return False
         except TimeoutError:
             return bool(self._find(ask).row.second)

@@ -340,10 +340,10 @@ class Erasure:
     async def _done_here(self, shred: bytes) -> None:
         """Wait until this node has answered for it."""
         while True:
-            heard = self._node.heard
+            change_event = self._node.heard
             if self._node.key in receipts(self._node.state(), shred):
                 return
-            if not await self._node.news(heard):
+            if not await self._node.news(change_event):
                 return
 
     def _versions(self, patient: bytes, records: Iterable[bytes]) -> set[bytes]:
@@ -417,7 +417,7 @@ class Erasure:
                 continue
             answered, desk = receipts(state, shred), self._node.desk
             # Receipts go to whoever erased, so a village with a copy hears only its own devices.
-            heard = desk.scope.own_place if shred in desk.logs.copies else None
+            received = desk.scope.own_place if shred in desk.logs.copies else None
             patient = entry.envelope.subject
             # A link brings her registration to the readers of the other one.
             linked = (end for e in links_of(state, patient) for end in (e.row.one, e.row.other))
@@ -431,7 +431,7 @@ class Erasure:
                     receipt=answered.get(device),
                 )
                 for device, who in members
-                if (heard in (None, who.place) and who.place not in spared) or device in answered
+                if (received in (None, who.place) and who.place not in spared) or device in answered
             )
             found.append(
                 Erasing(

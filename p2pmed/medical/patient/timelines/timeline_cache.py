@@ -124,7 +124,7 @@ class KeptTimelines:
         self._change = object()
         self._timer: asyncio.TimerHandle | None = None
         node.opener.at_forgetting.append(self.forget)
-        node.opener.at_storing.append(self._heard)
+        node.opener.at_storing.append(self._on_stored)
 
     def __len__(self) -> int:
         return len(self._kept)
@@ -137,7 +137,7 @@ class KeptTimelines:
         if self._timer is not None:
             self._timer.cancel()
 
-    def _heard(self) -> None:
+    def _on_stored(self) -> None:
         """Entries were stored: drop what they may have outdated."""
         if self._kept or self._across:
             self._follow()
@@ -320,7 +320,7 @@ class KeptTimelines:
 
     def derived(self, items: Sequence[TimelineItem]) -> dict[str, Any]:
         """Where to keep what is made of exactly these ``items``, if they are kept themselves."""
-        self._heard()
+        self._on_stored()
         for kept in self._kept.values():
             if (
                 items

@@ -194,14 +194,14 @@ class Spelling(Redacted, array_like=True):
     @classmethod
     def of(cls, name: Name) -> Spelling:
         """Work it out from the words of a name."""
-        whole, heard = whole_sounds(name), (code for word in name for code in sounds(word))
+        whole, by_sound = whole_sounds(name), (code for word in name for code in sounds(word))
         return cls(
             frozenset(name),
             len(name),
             letters(name),
             _pairs(name),
             frozenset(whole),
-            frozenset(heard),
+            frozenset(by_sound),
         )
 
     def likeness(self, other: Spelling) -> int:
@@ -212,8 +212,8 @@ class Spelling(Redacted, array_like=True):
             return 100
         shared = len(self.sounds & other.sounds)
         part = 60 * shared // max(1, min(len(self.sounds), len(other.sounds)))
-        heard = 0 if self.whole.isdisjoint(other.whole) else 85
-        return max(_dice(self.pairs, other.pairs), part, heard)
+        by_sound = 0 if self.whole.isdisjoint(other.whole) else 85
+        return max(_dice(self.pairs, other.pairs), part, by_sound)
 
     def is_part(self, other: Spelling) -> bool:
         """Whether the longer of two names has all words of the shorter one."""

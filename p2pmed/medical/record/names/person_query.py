@@ -43,7 +43,7 @@ NAME_LIKENESS_MIN: Final = 55
 NAME_POINTS: Final = 50
 PART: Final = 90
 """Of 100: for a search by family name alone."""
-PART_HEARD: Final = 80
+PART_BY_SOUND: Final = 80
 """The same, where the words only sound alike."""
 BEGUN: Final = 50
 """For who asks for the first letters: after whatever is alike."""
@@ -228,7 +228,7 @@ class PersonQuery(Redacted, kw_only=True):
         """The likeness of a name that has all words asked for, as written or by sound; else 0."""
         if any(part.written <= words.written for part in self.parts):
             return PART
-        return PART_HEARD * any(part.heard <= words.heard for part in self.parts)
+        return PART_BY_SOUND * any(part.heard <= words.heard for part in self.parts)
 
 
 def _fit(points: int, possible: int, reasons: list[str]) -> Fit:

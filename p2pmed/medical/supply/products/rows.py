@@ -98,10 +98,10 @@ class ProductRow(Wire):
     @property
     def product(self) -> Product | None:
         """What it stands for; ``None`` where only manufacturers speak, and differ."""
-        heard = [each for each in self.said if each.place in ("", *self.makers)]
+        received = [each for each in self.said if each.place in ("", *self.makers)]
         if len(self.makers) <= 1:
-            return max(heard, key=_age).product
-        alike = {msgspec.structs.replace(each.product, maker="") for each in heard}
+            return max(received, key=_age).product
+        alike = {msgspec.structs.replace(each.product, maker="") for each in received}
         return self.official or (alike.pop() if len(alike) == 1 else None)
 
 

@@ -102,7 +102,7 @@ class OnlyPlace(Wire, tag=22):
     ledgers: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=NAMED_MAX)]
 
 
-class OnlyPlaceHeard(Wire, tag=23):
+class OnlyPlaceReceived(Wire, tag=23):
     """From here on I do."""
 
 
@@ -110,7 +110,7 @@ class OnlyNeeded(OnlyPlace, tag=91):
     """The same; and list single entries for me in place of other places' logs, if you can."""
 
 
-class OnlyNeededHeard(Wire, tag=92):
+class OnlyNeededReceived(Wire, tag=92):
     """From here on I do. It is sent again when ``is_listing`` changes."""
 
     is_listing: bool
@@ -134,8 +134,8 @@ class FilterClient(Component):
     """The village's side: asks its peers for its own part."""
 
     messages = (
-        MessageType(OnlyPlaceHeard, "confirm", price=0, since=OWN_PART),
-        MessageType(OnlyNeededHeard, "confirm_need", price=0, since=BY_NEED),
+        MessageType(OnlyPlaceReceived, "confirm", price=0, since=OWN_PART),
+        MessageType(OnlyNeededReceived, "confirm_need", price=0, since=BY_NEED),
     )
 
     def __init__(
@@ -155,7 +155,7 @@ class FilterClient(Component):
         self._scope, self._by_need, self._copy_client = scope, by_need, copy_client
         self.neighbours: dict[bytes, Neighbour] = {}
         self._asked: dict[bytes, OnlyPlace] = {}
-        self._unheard: dict[bytes, None] = {}
+        self._silent_peers: dict[bytes, None] = {}
         """Peers that have not confirmed yet: what they tell until then is of everybody."""
         self._is_listing: dict[bytes, bool] = {}
         """By peer that was sent ``OnlyNeeded``: its answer."""
@@ -199,7 +199,7 @@ class FilterClient(Component):
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The channel is gone, and what was asked with it."""
-        for table in (self.neighbours, self._asked, self._unheard):
+        for table in (self.neighbours, self._asked, self._silent_peers):
             table.pop(peer, None)
         if self._is_listing.pop(peer, False):
             self._look_at_scope(effects)
@@ -222,7 +222,7 @@ class FilterClient(Component):
         self._asked[peer] = wish
         effects.send(peer, wish, control=True)
         if not before.place:
-            self._unheard[peer] = None
+            self._silent_peers[peer] = None
         if type(wish) is not type(before) and self.neighbours[peer].is_county:
             self._is_listing.pop(peer, None)
             self._copy_client().set_source(effects, peer, is_listing=False)
@@ -269,13 +269,13 @@ class FilterClient(Component):
         """Whether ``peer`` was asked to leave the others out."""
         return bool(self._asked.get(peer, _EVERYTHING).place)
 
-    def confirm(self, effects: StepEffects, peer: bytes, message: OnlyPlaceHeard) -> None:
+    def confirm(self, effects: StepEffects, peer: bytes, message: OnlyPlaceReceived) -> None:
         """The peer applies the filter from here on."""
-        self._unheard.pop(peer, None)
+        self._silent_peers.pop(peer, None)
 
-    def confirm_need(self, effects: StepEffects, peer: bytes, message: OnlyNeededHeard) -> None:
+    def confirm_need(self, effects: StepEffects, peer: bytes, message: OnlyNeededReceived) -> None:
         """The peer applies the filter from here on, and says whether it lists."""
-        self._unheard.pop(peer, None)
+        self._silent_peers.pop(peer, None)
         if not isinstance(self._asked.get(peer), OnlyNeeded):
             return
         if self._is_listing.get(peer) != message.is_listing:
@@ -288,7 +288,7 @@ class FilterClient(Component):
 
     def passes_over(self, effects: StepEffects, peer: bytes, message: object) -> bool:
         """Whether ``message`` is to be forgotten: it left before the request had arrived."""
-        if peer not in self._unheard:
+        if peer not in self._silent_peers:
             return False
         if isinstance(message, Ping):
             effects.send(peer, self._asked[peer], control=True)
@@ -353,8 +353,10 @@ class FilterServer(Component):
         """Begin to leave out the others, or end it."""
         before = self._villages.pop(peer, None)
         is_by_need = self._can_list(asked)
-        heard = OnlyNeededHeard(is_by_need) if isinstance(asked, OnlyNeeded) else OnlyPlaceHeard()
-        effects.send(peer, heard, control=True)
+        received = (
+            OnlyNeededReceived(is_by_need) if isinstance(asked, OnlyNeeded) else OnlyPlaceReceived()
+        )
+        effects.send(peer, received, control=True)
         if not asked.place:
             self._spread(effects, Show(peer, None))
             return

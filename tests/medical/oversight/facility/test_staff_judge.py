@@ -86,7 +86,7 @@ async def test_a_laptop_that_waits_or_is_put_out_decides_nothing(whole):
 @pytest.mark.parametrize("is_planted", [False, True])
 async def test_an_unheard_removal_is_found_if_it_counts(whole, monkeypatch, is_planted):
     if is_planted:
-        monkeypatch.setattr(ClinicStaff, "_is_unheard", lambda *_: False)
+        monkeypatch.setattr(ClinicStaff, "_is_silent", lambda *_: False)
     await whole.begin("AB")
     for step in ("register A", "admit B", "hire A Aye nurse"):
         await whole.take(*step.split())

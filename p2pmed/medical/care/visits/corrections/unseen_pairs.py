@@ -89,7 +89,7 @@ def _timed(
         if entry := node.find(record if as_named else first_version(state, record)):
             wall, author = entry.envelope.wall, entry.author
             came = wall if author == node.key else node.arrivals.came_ms(entry)
-            knew = node.arrivals.heard_before_ms(entry) if came - wall > LATE_MS else came
+            knew = node.arrivals.received_before_ms(entry) if came - wall > LATE_MS else came
             joined = min((row.hlc for _, row in JOINED.scan(state, author)), default=0)
             links = (node.find(each.id) for each in links_of(state, entry.envelope.subject))
             linked = max((each.envelope.hlc for each in links if each), default=0)

@@ -71,13 +71,13 @@ class Stream(AsyncGenerator[T]):
         self._is_running = True
         try:
             while not (self._is_closed or self._node.desk.is_stopped):
-                heard = self._node.heard  # taken first: what happens meanwhile is not lost
+                change_event = self._node.heard  # taken first: what happens meanwhile is not lost
                 if (event := await self._next_if_open()) is not None:
                     return event
                 look_s = LOOK_S if self._node.sessions.unlocked else LOCKED_LOOK_S
                 with suppress(TimeoutError):
                     async with asyncio.timeout(look_s):
-                        await self._node.news(heard)
+                        await self._node.news(change_event)
         finally:
             self._is_running = False
         raise StopAsyncIteration
