@@ -20,7 +20,7 @@ from typing import Any, Final
 from p2pmed import Node
 from p2pmed.errors import P2pmedError
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.care.forms.filled_form import Asked
+from p2pmed.medical.care.forms.filled_form import FilledItem
 from p2pmed.testing import local_network
 
 ROUNDS_MAX: Final = 30
@@ -47,7 +47,7 @@ def forms_in(folders: Sequence[str]) -> Iterator[Path]:
                 yield path
 
 
-def _answers(asked: Asked) -> Sequence[Any]:
+def _answers(asked: FilledItem) -> Sequence[Any]:
     """What somebody might answer, the likeliest first."""
     item = asked.item
     if asked.offer.options:
@@ -61,7 +61,7 @@ def _answers(asked: Asked) -> Sequence[Any]:
     return TYPED.get(item.type, ())
 
 
-def _put(answers: dict[str, Any], asked: Asked, answer: Any) -> None:
+def _put(answers: dict[str, Any], asked: FilledItem, answer: Any) -> None:
     for group in asked.path[:-1:2]:
         answers = answers.setdefault(str(group), [{}])[0]
     answers[asked.item.link_id] = answer

@@ -19,7 +19,7 @@ from p2pmed.medical.exchange.resources.index import RESOURCES
 from p2pmed.medical.exchange.resources.index_table import IndexTable
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
-from p2pmed.medical.fhir.rest.search_parser import read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import parse_search_pairs
 from p2pmed.medical.runtime.views.log_follower import COLUMNS
 from p2pmed.medical.runtime.views.store import Store
 
@@ -121,7 +121,7 @@ def main() -> None:
         times = []
         for _ in range(2):
             start = time.process_time()
-            asked = Question(read_search_asked(kind, parse_qsl(query)), begins)
+            asked = Question(parse_search_pairs(kind, parse_qsl(query)), begins)
             if table.find(asked) is None:
                 table.page(asked, 0, PAGE)
             times.append((time.process_time() - start) * 1_000)

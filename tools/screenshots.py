@@ -26,7 +26,7 @@ from p2pmed.app.web.pages.first_run import FirstRunPage
 from p2pmed.app.web.server import serve_http
 from p2pmed.cli import build_parser
 from p2pmed.cli.demo.history import write_year
-from p2pmed.cli.practice import PASSPHRASE, _ask, _make, _office
+from p2pmed.cli.practice import PASSPHRASE, _make, _office, _query
 from p2pmed.medical import AllergyIntolerance, Demographics, MedicationOrder, PatientName
 from p2pmed.node.admin.merges import other_meshes
 
@@ -163,7 +163,7 @@ async def photograph(home: Path) -> None:
         chromium(home.with_name("browser")) as window,
     ):
         origin = f"http://127.0.0.1:{port}"
-        await _ask(node, "find.index")
+        await _query(node, "find.index")
         await window.size(1100, 820)
         await window.go(f"{origin}/signin?to=/today")
         await window.enter("[name=words]", PASSPHRASE)
@@ -234,7 +234,7 @@ def practice_clinic(folder: Path, country: str) -> Path:
         async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
             if country == "general":  # before the year's reports are signed
                 await fill(node)
-            await write_year(partial(_ask, node), home, print, partial(_office, home))
+            await write_year(partial(_query, node), home, print, partial(_office, home))
 
     asyncio.run(write())
     return home

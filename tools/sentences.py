@@ -29,7 +29,7 @@ from p2pmed.medical.countries import countries
 from p2pmed.medical.fhir.display.findings import WARNED
 from p2pmed.medical.patient.cards.formatters import scanned
 from p2pmed.medical.supply.medicines.checks import (
-    ASK,
+    ALLERGY_QUESTION,
     ASK_OTHERS,
     DIED,
     MISSING,
@@ -279,7 +279,15 @@ def warnings() -> Iterator[str]:
     files = (*sorted(folder.glob("checks/*.py")), folder / "lots/stock_deductions.py")
     trees = (ast.parse(each.read_text("utf-8")) for each in files)
     told = [each for tree in trees for each in ast.walk(tree) if _has_values(each)]
-    texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first.", DIED, ON_THE_CARD, WARNED]
+    texts = [
+        ALLERGY_QUESTION,
+        ASK_OTHERS,
+        CONSIDERED,
+        "Weigh the child first.",
+        DIED,
+        ON_THE_CARD,
+        WARNED,
+    ]
     texts += [
         NO_LOT,
         NO_COUNT,

@@ -13,7 +13,7 @@ from result_fields import choice_meanings, schema_text
 
 from p2pmed.cli.derived_commands import _add
 from p2pmed.cli.table import _parameter
-from p2pmed.functions.function import DeclaredOperation, Function, Parameter, _asked
+from p2pmed.functions.function import DeclaredOperation, Function, Parameter, _parameters_of
 
 HEAD = "argument | command line | Python | JSON type | meaning"
 EXPLAINED = """
@@ -91,7 +91,7 @@ _FIRST_WORD = re.compile(r"^[a-z][a-z']* (?!or )")
 
 def rows(function: Function, act: DeclaredOperation, link: Callable[[type], str]) -> Iterator[str]:
     """A row for each argument, those of Python alone last. ``link`` finds a class's fields."""
-    own = _asked(getattr(function.load(), act.method), 1)
+    own = _parameters_of(getattr(function.load(), act.method), 1)
     positions = count(1)
     for each in (*act.parameters, *(each for each in own if each.says.hidden)):
         typed = _typed(each, positions) if act.typed and not each.says.hidden else "n/a"

@@ -29,7 +29,7 @@ class Committer:
         self._commit = commit
         self._persisted = persisted
         self._failed = failed
-        self._asked: list[int] = []
+        self._requested: list[int] = []
         self._wake = asyncio.Event()
         self._is_idle = False
         """Whether ``run`` waits, and no commit is under way."""
@@ -41,7 +41,7 @@ class Committer:
     @property
     def waiting(self) -> int:
         """Tokens that no commit has taken yet."""
-        return len(self._asked)
+        return len(self._requested)
 
     def request(self, token: int, *, is_held: bool = False) -> None:
         """Ask that what is staged now be durable; never waits. If held, ``begin`` must follow.
@@ -49,16 +49,16 @@ class Committer:
         After a failure the token is dropped: nothing is reported durable any more.
         """
         if not self._broken:
-            self._asked.append(token)
+            self._requested.append(token)
             if not is_held:
                 self._wake.set()
 
     def begin(self, *, at_once: bool = False) -> None:
         """Begin the commit that was asked for; ``at_once`` in the caller's turn of the loop."""
         if at_once and self._is_idle:
-            self._rest = begin_now(self._commit_asked())
+            self._rest = begin_now(self._commit_requested())
             self._is_idle = self._rest is None
-        if self._asked or self._rest or self._broken:
+        if self._requested or self._rest or self._broken:
             self._wake.set()
 
     def stop(self) -> None:
@@ -80,18 +80,18 @@ class Committer:
                 self._is_idle = False
             self._wake.clear()
             rest, self._rest = self._rest, None
-            await (rest or self._commit_asked())
+            await (rest or self._commit_requested())
             if self._stopping or self._broken:
                 return
 
-    async def _commit_asked(self) -> None:
-        while self._asked:
-            tokens, self._asked = self._asked, []
+    async def _commit_requested(self) -> None:
+        while self._requested:
+            tokens, self._requested = self._requested, []
             try:
                 await self._commit()
             except StorageError as error:
                 self._broken = True
-                self._asked.clear()
+                self._requested.clear()
                 self._failed(error)
                 return
             self._persisted(tokens)

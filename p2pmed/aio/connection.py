@@ -27,8 +27,8 @@ from p2pmed.system.sockets import NO_LINGER
 from p2pmed.transport.channel import NOT_ACCEPTED, Channel, State
 from p2pmed.transport.events import (
     ChannelEvent,
-    CloseAsked,
     Closed,
+    CloseRequested,
     Deliver,
     Established,
     FrameIn,
@@ -200,7 +200,7 @@ class Connection:
         """End the channel; ``run`` returns soon after."""
         if reason == "connection lost" and self.channel.state is State.PROVING:
             reason = NOT_ACCEPTED
-        self.feed(CloseAsked(reason))
+        self.feed(CloseRequested(reason))
 
     def feed(self, event: ChannelEvent) -> None:
         """Step the channel and carry out what it asks, in order."""

@@ -47,7 +47,7 @@ class Tunnels(aiohttp.BaseConnector):
         host = req.url.raw_host or ""
         line = await _reach(self._proxy, self._make_socket)
         try:
-            await _ask_for_tunnel(line, format_address(host, req.port or 0), self._proxy)
+            await _request_tunnel(line, format_address(host, req.port or 0), self._proxy)
         except BaseException:
             line.close()
             raise
@@ -78,7 +78,7 @@ async def _reach(proxy: Endpoint, make_socket: MakeSocket) -> socket.socket:
     raise ProxyFailed("the proxy does not answer")
 
 
-async def _ask_for_tunnel(line: socket.socket, target: str, proxy: Endpoint) -> None:
+async def _request_tunnel(line: socket.socket, target: str, proxy: Endpoint) -> None:
     """The peer says nothing before it is asked, so all that comes is the proxy's reply."""
     loop, reply = asyncio.get_running_loop(), b""
     headers = await asyncio.to_thread(login_headers, proxy.host)

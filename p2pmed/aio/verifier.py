@@ -47,8 +47,8 @@ class Verifier:
     ) -> None:
         self._failed = failed
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="p2pmed-verify")
-        self._asked: deque[tuple[list[asyncio.Future[Answers]], Callable[[Answers], None]]]
-        self._asked = deque()
+        self._requested: deque[tuple[list[asyncio.Future[Answers]], Callable[[Answers], None]]]
+        self._requested = deque()
         self._beside = _Beside(process and (os.cpu_count() or 1) > 1)
         self._run = 0
         """Checks since the last pause."""
@@ -56,7 +56,7 @@ class Verifier:
 
     def check(self, checks: Sequence[SignatureCheck], then: Callable[[Answers], None]) -> None:
         """Check all; ``then`` is called with the answers in their order."""
-        if len(checks) <= IN_PLACE_MAX and not self._asked:
+        if len(checks) <= IN_PLACE_MAX and not self._requested:
             then(_verify(checks))
             return
         loop = asyncio.get_running_loop()
@@ -66,13 +66,13 @@ class Verifier:
         else:
             chunks = [checks[at : at + CHUNK] for at in range(0, len(checks) or 1, CHUNK)]
             parts = [loop.run_in_executor(self._pool, _verify, chunk) for chunk in chunks]
-        self._asked.append((parts, then))
+        self._requested.append((parts, then))
         for part in parts:
             part.add_done_callback(self._answer)
 
     def _answer(self, _: object) -> None:
-        while self._asked and all(part.done() for part in self._asked[0][0]):
-            parts, then = self._asked.popleft()
+        while self._requested and all(part.done() for part in self._requested[0][0]):
+            parts, then = self._requested.popleft()
             try:
                 then(tuple(answer for part in parts for answer in part.result()))
             except Exception as error:  # ours, whatever it is: the node stops over it
@@ -99,8 +99,8 @@ class Verifier:
         pause, self._pause = self._pause, None
         if pause is not None:
             pause.cancel()
-        while self._asked:
-            for part in self._asked.popleft()[0]:
+        while self._requested:
+            for part in self._requested.popleft()[0]:
                 part.cancel()
         self._pool.shutdown(wait=False, cancel_futures=True)
         try:

@@ -171,7 +171,7 @@ def _own_write_lock() -> WriteLock | None:
 def without_write_lock() -> AbstractAsyncContextManager[None]:
     """Let other operations run while a block waits, as for a peer. Check again afterwards.
 
-    Only those that name the same subject go on waiting, but see ``asking_once``.
+    Only those that name the same subject go on waiting, but see ``requesting_once``.
     """
     return (
         write_lock.paused(write_lock.kept_in_waits)
@@ -181,7 +181,7 @@ def without_write_lock() -> AbstractAsyncContextManager[None]:
 
 
 @contextmanager
-def asking_once(question: Hashable) -> Iterator[bool]:
+def requesting_once(question: Hashable) -> Iterator[bool]:
     """Let the subject's other calls run too, while a block waits for a peer's answer.
 
     It yields whether ``question`` is new in this turn. Otherwise the block must not ask again:

@@ -112,7 +112,7 @@ async def life_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult
         await village.close()
     async with open_node(home, passphrase=PASSPHRASE, config=config, network=False) as node:
         patient = authors[0].patients[0]
-        asked = _ask(node, patient)
+        requested = _run_queries(node, patient)
     rates = [size.life / STEPS / step for step in steps]
     details = {"blocks": height, "rates": [round(each) for each in rates]}
     return [
@@ -127,7 +127,7 @@ async def life_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchResult
         ),
         BenchResult(name="memory of an open node", value=ready["rss_mb"], unit="MB"),
         BenchResult(name="on the disk, each", value=bytes_each, unit="B"),
-        *asked,
+        *requested,
     ]  # fmt: skip
 
 
@@ -171,7 +171,7 @@ async def _settled(node: Node, pending_max: int) -> None:
         await asyncio.sleep(0.005)
 
 
-def _ask(node: Node, patient: bytes) -> list[BenchResult]:
+def _run_queries(node: Node, patient: bytes) -> list[BenchResult]:
     """Questions as the faces ask them, without what opening a record costs."""
     logs = node.inner.core.logs
     ids = [entry.id for _, entry in zip(range(LOOKS), _spread(node), strict=False)]

@@ -83,11 +83,13 @@ async def records_bench(machine: BenchMachine, size: SuiteSize) -> list[BenchRes
             "open_s": round(opened, 2),
             "home_mb": round(_bytes(home) / 1e6),
         }
-        asked = await _asked(machine, node, [people[n] for n in chosen], cards, patient, details)
-    return [*asked, *of_views]
+        requested = await _time_queries(
+            machine, node, [people[n] for n in chosen], cards, patient, details
+        )
+    return [*requested, *of_views]
 
 
-async def _asked(
+async def _time_queries(
     machine: BenchMachine,
     node: Node,
     people: Sequence[Villager],
@@ -169,10 +171,10 @@ async def _timed(
 ) -> list[BenchResult]:
     """Median and 95th percentile of some questions, each by a session that just began."""
     found, worked = [], []
-    for ask in questions:
+    for request in questions:
         node.patients._forget_keys()
         start, work = time.perf_counter(), CPU()
-        await ask()
+        await request()
         found.append((time.perf_counter() - start) * 1_000)
         worked.append((CPU() - work) * 1_000)
     words = f"<= {goal} ms" if goal else ""

@@ -24,7 +24,7 @@ from p2pmed.node.home.config import Config
 GTIN: Final = "09506000134352"
 EXPIRY: Final = 40_000
 LOTS: Final = 10
-ASKED: Final = 20
+QUERY_COUNT: Final = 20
 IN_FLIGHT: Final = 8
 
 
@@ -84,11 +84,11 @@ async def _fill(node: Node, packs: int) -> None:
     await written[-1].final()
 
 
-def _median_ms(ask: Callable[[], Any], times: int = ASKED) -> float:
+def _median_ms(query: Callable[[], Any], times: int = QUERY_COUNT) -> float:
     found = []
     for _ in range(times):
         start = time.perf_counter()
-        ask()
+        query()
         found.append((time.perf_counter() - start) * 1_000)
     return median_of(found)
 

@@ -99,8 +99,9 @@ class _Top(Parser):
         return [f"help {each}" if each in GROUPS else each for each in close]
 
 
-def build_parser(asked: str = "", verb: str = "") -> argparse.ArgumentParser:
-    """The whole command line, or as much of it as the command ``asked`` and its ``verb`` need."""
+def build_parser(requested: str = "", verb: str = "") -> argparse.ArgumentParser:
+    """The whole command line, or as much of it as the command ``requested`` and its ``verb``
+    need."""
     from p2pmed import __version__
 
     parser = _Top(prog="p2pmed")
@@ -109,14 +110,14 @@ def build_parser(asked: str = "", verb: str = "") -> argparse.ArgumentParser:
         title="commands", metavar="COMMAND", required=True, parser_class=Parser
     )
     installed = installed_rows()
-    if not asked:
+    if not requested:
         add_all(commands)
-    elif not claims(installed, [asked, verb]):
+    elif not claims(installed, [requested, verb]):
         from p2pmed.cli.table import read_names
 
-        if _add_asked(commands, own := _command_of(asked)):
-            commands.choices[asked] = commands.choices[own]
-            installed = [row for row in installed if row["name"] == asked]
+        if _add_requested(commands, own := _command_of(requested)):
+            commands.choices[requested] = commands.choices[own]
+            installed = [row for row in installed if row["name"] == requested]
         else:  # a request for help, or a word that is no command: names are enough
             for name, row in read_names().items():
                 commands.add_parser(name, aliases=row.get("also", ()), add_help=False)
@@ -125,20 +126,20 @@ def build_parser(asked: str = "", verb: str = "") -> argparse.ArgumentParser:
     return parser
 
 
-def _add_asked(commands: Any, asked: str) -> bool:
+def _add_requested(commands: Any, requested: str) -> bool:
     """Declare the family of one command; ``False`` if p2pmed has none of that name."""
     for family, names in FAMILIES.items():
-        if asked in names:
+        if requested in names:
             import_module(f"p2pmed.cli.{family}").add(commands)
             return True
     from p2pmed.cli.table import names_of, read_names
 
-    if asked not in read_names():
+    if requested not in read_names():
         return False
     from p2pmed.cli.derived_commands import add_function
 
     for row in _derived():
-        if asked in names_of(row):
+        if requested in names_of(row):
             add_function(commands, row)
     return True
 
@@ -233,12 +234,12 @@ def _is_node_outdated(parsed: argparse.Namespace) -> bool:
 
 def _say_who(parsed: argparse.Namespace, patients: Sequence[bytes]) -> None:
     """Name those who may be meant, for the person who has to choose."""
-    from p2pmed.cli.session import ask_node
+    from p2pmed.cli.session import call_node
     from p2pmed.functions.columns import people_lines
 
     with suppress(P2pmedError, OSError):
-        asked = {"patients": [patient.hex() for patient in patients]}
-        for line in people_lines(ask_node(parsed, "patient.who", asked)["patients"]):
+        requested = {"patients": [patient.hex() for patient in patients]}
+        for line in people_lines(call_node(parsed, "patient.who", requested)["patients"]):
             print(f"        {harmless(line)}", file=sys.stderr)
 
 

@@ -8,12 +8,12 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
+from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
 from p2pmed.cli.destination import add_same_disk, destination
 from p2pmed.cli.session import (
     add_flag,
     add_json,
-    can_be_asked,
+    can_be_called,
     command,
     confirmed,
     home_of,
@@ -62,7 +62,7 @@ def _backup(parsed: argparse.Namespace) -> int:
 
     def copy(path: Path) -> dict[str, Any]:
         if running:
-            return ask_act(parsed, file=str(path))
+            return call_operation(parsed, file=str(path))
         return back_up_stopped(home, path, force=parsed.force)
 
     if parsed.daily:
@@ -92,7 +92,7 @@ def ask_what_ended(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> int
     from p2pmed.app.staff.tokens import valid_tokens
     from p2pmed.node.home.staff_files import every_staff
 
-    if not can_be_asked(parsed) or not (answer["valid_tokens"] or answer["valid_staff"][1:]):
+    if not can_be_called(parsed) or not (answer["valid_tokens"] or answer["valid_staff"][1:]):
         return 0
     home = Path(answer["home"])
     result = ["Tokens and staff are valid as they were at the backup."]

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
+from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
 from p2pmed.cli.destination import add_same_disk, destination
 from p2pmed.cli.session import add_json, command, print_answer
 from p2pmed.cli.table import read_table
@@ -24,7 +24,9 @@ def add(commands: Any) -> None:
 
 def _export(parsed: argparse.Namespace) -> int:
     path, same_disk = destination(parsed, SUFFIX)
-    return show_operation(parsed, {**ask_act(parsed, file=str(path)), "same_disk": same_disk})
+    return show_operation(
+        parsed, {**call_operation(parsed, file=str(path)), "same_disk": same_disk}
+    )
 
 
 def _inspect(parsed: argparse.Namespace) -> int:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from p2pmed.cli.codes import check_output, write_code
-from p2pmed.cli.derived_commands import add_function, ask_act
+from p2pmed.cli.derived_commands import add_function, call_operation
 from p2pmed.cli.own_keys import make_own_keys
 from p2pmed.cli.session import add_json, command, print_answer
 from p2pmed.cli.table import read_table
@@ -28,7 +28,7 @@ def add(commands: Any) -> None:
 
 def _print(parsed: argparse.Namespace) -> int:
     check_output(parsed.out)
-    answer = ask_act(parsed)
+    answer = call_operation(parsed)
     write_code(parsed.out, answer.pop("text"))
     return print_answer(parsed, answer)
 

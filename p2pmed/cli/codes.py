@@ -57,8 +57,8 @@ def card_values(parsed: argparse.Namespace, name: str = "card") -> dict[str, Any
     if file is None:
         return {}
     question = f"the {name.replace('_', ' ')}'s PIN: "
-    asked = ask_pin(question, what="PIN") if getattr(parsed, pin) else ""
-    return {name: read_code(file), pin: asked}
+    requested = ask_pin(question, what="PIN") if getattr(parsed, pin) else ""
+    return {name: read_code(file), pin: requested}
 
 
 def read_code(path: Path) -> str:

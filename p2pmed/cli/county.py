@@ -17,9 +17,9 @@ from p2pmed.cli.session import (
     add_flag,
     add_home,
     add_json,
-    ask_status,
     command,
     confirmed,
+    fetch_status,
     group,
     home_of,
     passphrase_of,
@@ -81,9 +81,9 @@ def _is_stop_requested() -> asyncio.Event:
 
     from p2pmed.system.processes import on_stop
 
-    asked = asyncio.Event()
-    on_stop(asked.set)
-    return asked
+    requested = asyncio.Event()
+    on_stop(requested.set)
+    return requested
 
 
 # --- processes ------------------------------------------------------------------------------
@@ -97,12 +97,12 @@ def _trial(parsed: argparse.Namespace) -> int:
     async def run() -> None:
         import asyncio
 
-        asked = {name: number for name in SIZES if (number := getattr(parsed, name))}
-        sizes = {name: usual for name, (usual, _) in SIZES.items()} | asked
+        requested = {name: number for name in SIZES if (number := getattr(parsed, name))}
+        sizes = {name: usual for name, (usual, _) in SIZES.items()} | requested
         async with trial(parsed.folder, **sizes) as running:
             print_answer(parsed, _describe(running), lines=_trial_lines)
             sys.stdout.flush()
-            if any(len(getattr(running, name)) != number for name, number in asked.items()):
+            if any(len(getattr(running, name)) != number for name, number in requested.items()):
                 _print_line(
                     say("this trial keeps its first size: for other numbers, name a new folder")
                 )
@@ -175,14 +175,14 @@ def _gateway(parsed: argparse.Namespace) -> int:
         from contextlib import nullcontext
 
         async with open_gateway(home, keys) as gateway:
-            port, asked = gateway.config.web, _is_stop_requested()
+            port, requested = gateway.config.web, _is_stop_requested()
             async with serve_gateway(gateway, port) if port else nullcontext(0) as web:
                 ready = {"ready": True, "device": gateway.key.hex(), "port": gateway.links.port}
                 said = ready_line(gateway.links.port, web, is_practice=gateway.manifest.is_practice)
                 ready |= {"web": web} if web else {}
                 print(json.dumps(ready) if parsed.json else said, flush=True)
                 notify_supervisor("READY=1", f"STATUS={said}")
-                await asked.wait()
+                await requested.wait()
 
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(name)s %(message)s")
     shield()
@@ -246,7 +246,7 @@ def _rebuild(parsed: argparse.Namespace) -> int:
     from p2pmed.node.home.setup import load_keys
 
     home = home_of(parsed)
-    status = ask_status(parsed)
+    status = fetch_status(parsed)
     if not status["ledger"]:
         raise ConfigError("only a seat can fill the database again")
     if passphrase := "" if is_running(home) else passphrase_of(parsed):
@@ -328,7 +328,7 @@ def own_ledger(parsed: argparse.Namespace) -> list[bytes]:
     from p2pmed.storage.home import DATABASE
 
     with suppress(P2pmedError):
-        if (home_of(parsed) / DATABASE).exists() and (ledger := ask_status(parsed)["ledger"]):
+        if (home_of(parsed) / DATABASE).exists() and (ledger := fetch_status(parsed)["ledger"]):
             return [bytes.fromhex(ledger)]
     return []
 

@@ -15,7 +15,7 @@ from p2pmed.cli.parser import OWN_PLACE, Parser
 from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.session import (
     add_home,
-    ask_node,
+    call_node,
     command,
     confirmed,
     group,
@@ -160,27 +160,27 @@ def _place(operation: Mapping[str, Any], row: Mapping[str, Any]) -> str:
 
 def run_operation(parsed: argparse.Namespace) -> int:
     """Do what was typed, and show the answer."""
-    return show_operation(parsed, ask_act(parsed))
+    return show_operation(parsed, call_operation(parsed))
 
 
-def ask_act(parsed: argparse.Namespace, **known: Any) -> dict[str, Any]:
+def call_operation(parsed: argparse.Namespace, **known: Any) -> dict[str, Any]:
     """The answer to what was typed; ``known`` are arguments that are brought already."""
     operation = parsed.act
     if "confirm" in operation:  # before a passphrase is typed
         _confirm(parsed, operation["confirm"])
     values = values_of(parsed, **known)
     with progress_bar(quiet=parsed.json or not operation["progress"]) as report:
-        asking = partial(ask_node, parsed, parsed.operation, report=report)
+        requesting = partial(call_node, parsed, parsed.operation, report=report)
         forms = {
             row["name"]: row["form"]
             for row in operation["parameters"]
             if row.get("form") in ("path", "new") and values.get(row["name"])
         }
         if not forms:
-            return asking(values)
-        from p2pmed.cli.passed_files import ask_with_files
+            return requesting(values)
+        from p2pmed.cli.passed_files import call_with_files
 
-        return ask_with_files(home_of(parsed), forms, values, asking)
+        return call_with_files(home_of(parsed), forms, values, requesting)
 
 
 def values_of(
@@ -200,10 +200,10 @@ def values_of(
                 file = getattr(parsed, row["file"].replace("-", "_"))
                 values[row["name"]] = read_secret(file, f"{row['help']}: ")
             case "secret":
-                asked = "needed" in row or getattr(parsed, row["name"])
+                requested = "needed" in row or getattr(parsed, row["name"])
                 what = "PIN" if row["name"].endswith("pin") else "passphrase"
                 values[row["name"]] = (
-                    ask_pin(f"{row['help']}: ", new=True, what=what) if asked else ""
+                    ask_pin(f"{row['help']}: ", new=True, what=what) if requested else ""
                 )
             case _:
                 values[row["name"]] = _given(parsed, row)
@@ -248,7 +248,7 @@ def _with_encoding(parsed: argparse.Namespace, answer: Mapping[str, Any]) -> Map
 
 def _confirm(parsed: argparse.Namespace, first: Mapping[str, Any]) -> None:
     """Tell what the act would do, and ask. Raises ``ConfigError`` if the answer is no."""
-    result = ask_node(parsed, first["operation"], values_of(parsed, first["asks"]))
+    result = call_node(parsed, first["operation"], values_of(parsed, first["asks"]))
     lines = _lines(first["words"])
     if not confirmed(parsed, lines(result) if lines else [], "do it all the same?"):
         raise ConfigError("nothing was written")

@@ -33,9 +33,9 @@ from p2pmed.cli.doctor_peers import (
 from p2pmed.cli.session import (
     PASSPHRASE_VARIABLE,
     add_home,
-    ask_node,
-    ask_status,
+    call_node,
     command,
+    fetch_status,
     home_of,
     passphrase_of,
     print_answer,
@@ -124,8 +124,8 @@ def _node(patient: Patient) -> Iterator[Line]:
     from p2pmed.app.admin.control_client import runs_another_program, serving
 
     try:
-        patient.status = ask_node(patient.parsed, "general.status")
-        patient.told = ask_node(patient.parsed, "general.peers")
+        patient.status = call_node(patient.parsed, "general.status")
+        patient.told = call_node(patient.parsed, "general.peers")
     except P2pmedError as error:
         yield Line("node", FAIL, str(error), error.command_hint or "look at its log, or restart it")
         return
@@ -190,7 +190,7 @@ def _findings(patient: Patient) -> Iterator[Line]:
     """The node's own findings and a county's places, as ``status`` has them."""
     if not patient.network:
         return
-    status = patient.status or ask_status(patient.parsed)
+    status = patient.status or fetch_status(patient.parsed)
     sound = patient.sound
     sound["clock"] = utc_text(_now_ms())
     if status["recoverable"] and not (patient.home / NO_MEDICINE).exists():
@@ -215,9 +215,9 @@ def _tables(patient: Patient) -> Iterator[Line]:
         return
     if (patient.home / NO_MEDICINE).exists():
         return
-    parts = ask_node(patient.parsed, "medicines.starter")["parts"]
+    parts = call_node(patient.parsed, "medicines.starter")["parts"]
     published = {each["part"]: each["published"] for each in parts}
-    published["products"] = bool(ask_node(patient.parsed, "product.list")["products"])
+    published["products"] = bool(call_node(patient.parsed, "product.list")["products"])
     for name, (what, do) in COUNTY_TABLES.items():
         if not published[name]:
             yield Line("tables", WARN, f"the villages have no published {what}", do)

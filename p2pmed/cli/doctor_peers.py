@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.app.admin.peer_formatters import alarm_text, names_of
-from p2pmed.cli.session import ask_node, run_async
+from p2pmed.cli.session import call_node, run_async
 from p2pmed.errors import counted_noun
 from p2pmed.functions.columns import utc_text
 from p2pmed.values import Mutable, Value, field, replace
@@ -93,9 +93,9 @@ def check_peers(patient: Patient) -> Iterator[Line]:
     yield from _credentials(result, time.time_ns() // 1_000_000)
     yield from _filtered(received, has_ipv4=any(link.ipv4 for link in _interfaces(patient)))
     yield from _strangers(patient, received, alone=not rows)
-    asked = {f"{address}:{node.port}" for node in received for address in node.addresses}
+    requested = {f"{address}:{node.port}" for node in received for address in node.addresses}
     addresses = _doubtful(patient, result, _ours(patient, received))
-    yield from _probe(patient, addresses[:PROBES_MAX], frozenset(asked))
+    yield from _probe(patient, addresses[:PROBES_MAX], frozenset(requested))
     if not rows and not received and not addresses:
         yield from _nobody(patient)
 
@@ -202,18 +202,18 @@ def _nobody(patient: Patient) -> Iterator[Line]:
 # --- probes -----------------------------------------------------------------------------------
 
 
-def _asked(patient: Patient) -> list[str]:
+def _given_addresses(patient: Patient) -> list[str]:
     """The addresses of ``--peer``."""
     from p2pmed.discovery.invitation import is_invitation, read_invitation
     from p2pmed.discovery.records import network_tag
 
-    asked: list[str] = []
+    requested: list[str] = []
     for text in patient.parsed.peer:
         if is_invitation(text) and patient.network:
-            asked += read_invitation(text, network_tag(patient.network))
+            requested += read_invitation(text, network_tag(patient.network))
         else:
-            asked.append(_spelled(text))
-    return asked
+            requested.append(_spelled(text))
+    return requested
 
 
 def _spelled(address: str) -> str:
@@ -234,11 +234,11 @@ def _doubtful(patient: Patient, result: Mapping[str, Any], received: list[Any]) 
         if row.get("kind") != "other" or any(row["address"] in each for each in announced)
     ]
     if result["peers"]:
-        return list(dict.fromkeys([*_asked(patient), *missing]))
+        return list(dict.fromkeys([*_given_addresses(patient), *missing]))
     named = {*missing, *_other_addresses(result)}
     found = [each[0] for each in announced if each and named.isdisjoint(each)]
     typed = filterfalse(named.__contains__, map(_spelled, patient.config.peers))
-    return list(dict.fromkeys([*_asked(patient), *typed, *missing, *found]))
+    return list(dict.fromkeys([*_given_addresses(patient), *typed, *missing, *found]))
 
 
 def _other_addresses(result: Mapping[str, Any]) -> list[str]:
@@ -261,7 +261,9 @@ def _probe(patient: Patient, addresses: list[str], received: frozenset[str]) -> 
         level = OK if diagnosis.cause is Cause.NONE else WARN
         row = rows.get(found.address, {})
         who = f" ({row['name']})" if row.get("name") else ""
-        is_repeat = level == WARN and row.get("finding") and found.address not in _asked(patient)
+        is_repeat = (
+            level == WARN and row.get("finding") and found.address not in _given_addresses(patient)
+        )
         repeats = row["finding"] if is_repeat else ""
         says = f"{found.address}{who}: {diagnosis.says}"
         yield Line("peer", level, says, diagnosis.do, repeats=repeats)
@@ -275,7 +277,7 @@ async def _look_at(patient: Patient, address: str) -> Probe:
 
     rows = (row for row in patient.told["trying"] if row["address"] == address)
     row = next((each for each in rows if each.get("kind") == "line"), None)
-    if row is not None and address not in _asked(patient):
+    if row is not None and address not in _given_addresses(patient):
         line = Probe(address=address, on_our_lan=False, is_line=True)
         return _with_dial(line, row)
     found = await probe_address(address, _interfaces(patient), has_proxy=bool(patient.config.proxy))
@@ -291,7 +293,7 @@ def _dialled(patient: Patient, found: Probe) -> Probe:
     may_answer = found.port is Port.OPEN or (found.port is Port.SILENT and not found.on_our_lan)
     if patient.status is None or found.handshake or not (may_answer and found.routed):
         return found
-    result = ask_node(patient.parsed, "general.attempt", {"address": found.address})
+    result = call_node(patient.parsed, "general.attempt", {"address": found.address})
     has_answered = result.get("cause") in ("stalls", "turned away")
     is_silent = result["why"] in ("timeout", "unreachable") and not has_answered
     return _with_dial(found if is_silent else replace(found, port=Port.OPEN), result)

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.cli.derived_commands import add_function
-from p2pmed.cli.session import add_flag, add_home, ask_node, command, print_answer
+from p2pmed.cli.session import add_flag, add_home, call_node, command, print_answer
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError, counted_noun
 from p2pmed.sentences import say
@@ -56,7 +56,7 @@ def _take(parsed: argparse.Namespace) -> int:
         "patient": parsed.patient,
         "same_person": parsed.same_person,
     }
-    return print_answer(parsed, ask_node(parsed, "import.card", values), lines=_shown)
+    return print_answer(parsed, call_node(parsed, "import.card", values), lines=_shown)
 
 
 def _text(given: str) -> str:

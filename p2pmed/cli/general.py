@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.cli.derived_commands import add_function
-from p2pmed.cli.session import ask_node, ask_status, home_of, print_answer
+from p2pmed.cli.session import call_node, fetch_status, home_of, print_answer
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.functions.columns import field_lines, finding_lines, place_checks
@@ -32,8 +32,8 @@ def _status(parsed: argparse.Namespace) -> int:
     if parsed.storage:
         from p2pmed.app.admin.formatters import storage
 
-        return print_answer(parsed, ask_node(parsed, "storage.report"), lines=storage)
-    status = ask_status(parsed)
+        return print_answer(parsed, call_node(parsed, "storage.report"), lines=storage)
+    status = fetch_status(parsed)
     if not status["running"] and _is_held(parsed):
         # A node within a program, one that starts, or another command: the lock does not say which.
         unknown = say("perhaps: a program has this home open, and answers no commands")

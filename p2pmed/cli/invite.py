@@ -10,7 +10,7 @@ from p2pmed.cli.session import (
     add_flag,
     add_json,
     add_passphrase,
-    ask_node,
+    call_node,
     command,
     passphrase_of,
     print_answer,
@@ -68,6 +68,8 @@ def _close(parsed: argparse.Namespace) -> int:
             "reason": body.reason.value,
             "text": body.text,
         }
-        answer = ask_node(parsed, "general.submit", {"kind": "credential.revoke", "fields": fields})
+        answer = call_node(
+            parsed, "general.submit", {"kind": "credential.revoke", "fields": fields}
+        )
         closed(parsed.home, body)
     return show_written(parsed, answer)

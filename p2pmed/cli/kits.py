@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
+from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
 from p2pmed.cli.network import cheap_keystores, show_enrolled
 from p2pmed.cli.session import (
     add_file,
@@ -48,7 +48,7 @@ def _make(parsed: argparse.Namespace) -> int:
         if parsed.slips.resolve().is_relative_to(Path(parsed.file).resolve()):
             raise ConfigError("the slips must not travel with the kits", hint="name another folder")
     words = read_secret(parsed.clerk_file, "passphrase for adding laptops: ", new=False)
-    answer = ask_act(parsed, words=words)
+    answer = call_operation(parsed, words=words)
     if parsed.slips:
         from p2pmed.app.provisioning.kits.answers import Slip
         from p2pmed.app.web.pages.kits import slips_file

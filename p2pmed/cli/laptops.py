@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
+from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
 from p2pmed.cli.network import cheap_keystores, show_enrolled
 from p2pmed.cli.output import harmless
 from p2pmed.cli.session import (
@@ -43,7 +43,7 @@ def add(commands: Any) -> None:
 
 def _open(parsed: argparse.Namespace) -> int:
     words = read_secret(parsed.clerk_file, "passphrase for adding laptops: ", new=False)
-    return show_operation(parsed, ask_act(parsed, words=words))
+    return show_operation(parsed, call_operation(parsed, words=words))
 
 
 def _key(parsed: argparse.Namespace) -> int:

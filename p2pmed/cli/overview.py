@@ -108,14 +108,14 @@ def first_page(installed: Iterable[str]) -> str:
     )
 
 
-def group_page(asked: str) -> str:
+def group_page(requested: str) -> str:
     """The commands of one group, or of all; those that this home's place does not need, by name."""
     result = sentence_translator() or str
     is_needed, all_offered = _needs_of(os.environ.get("P2PMED_HOME"))
     parts: list[list[str]] = []
     others: list[str] = []
     for title, group in GROUPS.items():
-        if asked in (title, ALL):
+        if requested in (title, ALL):
             commands = group.commands.split()
             shown = {name: _described(name, result) for name in commands if is_needed(name)}
             others += [name for name in commands if name not in shown]

@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from p2pmed.app.admin.control_client import ask, is_served
+from p2pmed.app.admin.control_client import call_running_node, is_served
 from p2pmed.errors import P2pmedError, class_of
 from p2pmed.node.control.socket_file import PASSING, view_of
 from p2pmed.sentences import from_parts, to_parts
@@ -25,22 +25,22 @@ from p2pmed.storage.new_file import NewFile
 from p2pmed.system.files import FOLDER_MODE
 
 
-def ask_with_files(
+def call_with_files(
     home: Path,
     forms: Mapping[str, str],
     values: Mapping[str, Any],
-    asking: Callable[[Mapping[str, Any]], dict[str, Any]],
+    requesting: Callable[[Mapping[str, Any]], dict[str, Any]],
 ) -> dict[str, Any]:
-    """What ``asking`` answers to ``values``. ``forms`` names those that are paths: ``"path"`` of
-    what is read, ``"new"`` of what is written. Raises ``P2pmedError`` or ``OSError``.
+    """What ``requesting`` answers to ``values``. ``forms`` names those that are paths: ``"path"``
+    of what is read, ``"new"`` of what is written. Raises ``P2pmedError`` or ``OSError``.
     """
     named = [(form, path) for name, form in forms.items() for path in _listed(values[name])]
     hidden = asyncio.run(_out_of_reach(home, named))
     if not hidden:
-        return asking(values)
+        return requesting(values)
     (home / PASSING).mkdir(mode=FOLDER_MODE, exist_ok=True)
     with TemporaryDirectory(dir=home.absolute() / PASSING) as folder:
-        copies, asked = {}, dict(values)
+        copies, requested = {}, dict(values)
         for number, (form, path) in enumerate(hidden):
             copy = Path(folder, str(number), Path(path).name)
             copy.parent.mkdir()
@@ -48,10 +48,10 @@ def ask_with_files(
             copies[form, path] = str(copy)
         for name, form in forms.items():
             paths = [copies.get((form, path), path) for path in _listed(values[name])]
-            asked[name] = paths if isinstance(values[name], list) else paths[0]
+            requested[name] = paths if isinstance(values[name], list) else paths[0]
         back = {copy: path for (_, path), copy in copies.items()}
         try:
-            answer = asking(asked)
+            answer = requesting(requested)
         except P2pmedError as error:
             parts = [to_parts(error.sentence), to_parts(error.command_hint)]
             says, hint = map(from_parts, _as_named(parts, back))
@@ -78,7 +78,9 @@ async def _out_of_reach(home: Path, named: list[tuple[str, str]]) -> list[tuple[
     if not await is_served(home) or not _is_mine(home):
         return []
     try:
-        result = await ask(home, "view", {"paths": [path for _, path in named]}, lambda _: None)
+        result = await call_running_node(
+            home, "view", {"paths": [path for _, path in named]}, lambda _: None
+        )
     except P2pmedError:  # an older node knows no such question
         return []
     found = []

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from p2pmed.cli.codes import ask_pin, check_label, check_output, write_code
-from p2pmed.cli.derived_commands import add_function, ask_act, show_operation, values_of
+from p2pmed.cli.derived_commands import add_function, call_operation, show_operation, values_of
 from p2pmed.cli.parser import machine_words
 from p2pmed.cli.recovery import NOT_REPORTED
-from p2pmed.cli.session import add_file, add_flag, ask_node, can_be_asked, confirmed, show_written
+from p2pmed.cli.session import add_file, add_flag, call_node, can_be_called, confirmed, show_written
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.functions.columns import lines_in
@@ -42,7 +42,7 @@ def _register(parsed: argparse.Namespace) -> int:
     _ask_whether_new(parsed, values)
     if parsed.card is not None:
         return _enrol(parsed, values)
-    answer = ask_node(parsed, parsed.operation, values)
+    answer = call_node(parsed, parsed.operation, values)
     status = show_operation(parsed, answer)
     if not answer["recoverable"] and not parsed.json:
         print(NOT_REPORTED)
@@ -55,12 +55,12 @@ def _ask_whether_new(parsed: argparse.Namespace, values: dict[str, Any]) -> None
     Raises ``ConfigError`` if it is one of these.
     """
     parsed.yes = parsed.another_person
-    if not can_be_asked(parsed):
+    if not can_be_called(parsed):
         return
     from p2pmed.medical.patient.search import alike
 
-    asked = {name: values[name] for name in values if name not in NOT_COMPARED}
-    answer = ask_node(parsed, "patient.alike", asked)
+    requested = {name: values[name] for name in values if name not in NOT_COMPARED}
+    answer = call_node(parsed, "patient.alike", requested)
     if not confirmed(parsed, alike(answer), "is this somebody else, to be registered?"):
         raise ConfigError(
             "nobody was registered",
@@ -75,7 +75,7 @@ def _enrol(parsed: argparse.Namespace, values: dict[str, Any]) -> int:
     name = [_name(values)] if parsed.label else []
     check_label(parsed.card, name)
     values["pin"] = ask_pin("PIN of the new card: ", new=True, what="PIN") if parsed.pin else ""
-    answer = ask_node(parsed, "card.enrol", values)
+    answer = call_node(parsed, "card.enrol", values)
     printed, family = answer.pop("printed"), answer.pop("family")
     answer["number"] = printed["number"]
     label = [*name, str(printed["number"])] if name else ()
@@ -104,7 +104,7 @@ def _name(values: Mapping[str, Any]) -> str:
 
 def _passphrase(parsed: argparse.Namespace) -> int:
     words = "" if parsed.remove else ask_pin("the patient's passphrase: ", new=not parsed.open)
-    status = show_operation(parsed, ask_act(parsed, words=words))
+    status = show_operation(parsed, call_operation(parsed, words=words))
     if parsed.remove and not parsed.json:
         print("what was written under it stays closed: --open, with the old passphrase")
     return status
@@ -137,7 +137,7 @@ def _make(parsed: argparse.Namespace) -> int:
         check_output(parsed.qr)
     if not any((parsed.ips, parsed.pdf, parsed.qr, parsed.json)):
         parsed.with_closed = True  # only its lines are shown, on the nurse's own screen
-    answer = ask_act(parsed)
+    answer = call_operation(parsed)
     person = answer["person"]
     label = [person["name"], f"born {person['birth_date'] or 'unknown'}"] if parsed.label else ()
     check_label(parsed.qr, label)

@@ -148,11 +148,11 @@ async def _write_year(home: Path, stopping: Event, *, quiet: bool) -> None:
     with suppress(TimeoutError):
         await asyncio.wait_for(stopping.wait(), FIRST_PAGE_S)
         return
-    from p2pmed.app.admin.control_client import ask
+    from p2pmed.app.admin.control_client import call_running_node
     from p2pmed.cli.demo.history import is_unwritten, write_year
 
     async def asked(operation: str, /, **values: Any) -> dict[str, Any]:
-        return await ask(home, operation, values, lambda progress: None)
+        return await call_running_node(home, operation, values, lambda progress: None)
 
     def tell(line: str) -> None:
         if not quiet:
@@ -187,7 +187,7 @@ async def _office(clinic: Path) -> AsyncIterator[Offices]:
         home = Path(scratch) / "shan"
         await asyncio.to_thread(_enrol, home, parsed, "office")
         async with open_node(home, passphrase=PASSPHRASE, network=False) as office:
-            yield Offices(place, ask := partial(_ask, office), ask)
+            yield Offices(place, request := partial(_query, office), request)
 
 
 def _make(home: Path, parsed: argparse.Namespace) -> None:
@@ -254,11 +254,11 @@ async def _furnish(home: Path, scratch: Path, village: Village, parsed: argparse
 
     async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
         switches.begin(node)
-        await _ask(node, "find.begin")
-        waiting = await open_clinic(partial(_ask, node), village)
+        await _query(node, "find.begin")
+        waiting = await open_clinic(partial(_query, node), village)
         await _insure(node, waiting, scratch, village.currency, parsed)
-        await register(partial(_ask, node), home, village, parsed.people)
-        await _ask(node, "find.index")
+        await register(partial(_query, node), home, village, parsed.people)
+        await _query(node, "find.index")
 
 
 async def _stock(home: Path, village: Village) -> None:
@@ -267,7 +267,7 @@ async def _stock(home: Path, village: Village) -> None:
     from p2pmed.node.node import open_node
 
     async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
-        await fill_store(partial(_ask, node), village)
+        await fill_store(partial(_query, node), village)
 
 
 async def _insure(
@@ -279,7 +279,7 @@ async def _insure(
     from p2pmed.node.node import open_node
 
     async def carry(source: Any, target: Any) -> None:
-        await offices.carry(partial(_ask, source), partial(_ask, target))
+        await offices.carry(partial(_query, source), partial(_query, target))
 
     _enrol(home := scratch / "village-fund", parsed, "insurer")
     async with open_node(home, passphrase=PASSPHRASE, network=False) as fund:
@@ -305,7 +305,7 @@ async def _insure(
         await carry(fund, clinic)
 
 
-async def _ask(node: Any, operation: str, /, **values: Any) -> dict[str, Any]:
+async def _query(node: Any, operation: str, /, **values: Any) -> dict[str, Any]:
     from p2pmed.node.operations import Arguments, operation_of
 
     return await operation_of(node, operation)(node, Arguments(values), lambda progress: None)

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.cli.derived_commands import add_function, ask_act, show_operation
+from p2pmed.cli.derived_commands import add_function, call_operation, show_operation
 from p2pmed.cli.session import add_json, add_passphrase, command, passphrase_of, print_answer
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
@@ -72,7 +72,7 @@ def _retire(parsed: argparse.Namespace) -> int:
 
     if parsed.successor:
         parsed.successor = Path(parsed.successor) / SUCCESSOR_FILE
-    answer = ask_act(parsed)
+    answer = call_operation(parsed)
     parsed.out.write_bytes(bytes.fromhex(answer.pop("statement")))
     return show_operation(parsed, {"statement": str(parsed.out), **answer})
 

@@ -138,8 +138,8 @@ async def serve(
         idle_s=parsed.idle or None,
         patience_s=0 if await is_served(home) else STARTING_S_MAX,
     )
-    asked, again = asyncio.Event(), asyncio.Event()
-    on_stop(asked.set)
+    requested, again = asyncio.Event(), asyncio.Event()
+    on_stop(requested.set)
     ports = {"web": 0}
     async with (
         opening as node,
@@ -167,7 +167,7 @@ async def serve(
         if on_ready is not None:
             await on_ready(site, web)
         async with meanwhile or nullcontext():  # it ends while the node still answers
-            await _until_stop_signal(node, asked, again)
+            await _until_stop_signal(node, requested, again)
     return passphrase if again.is_set() else ""
 
 

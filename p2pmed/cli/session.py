@@ -152,10 +152,10 @@ def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: 
             hint=say("give --passphrase-file FILE, or set {0}", PASSPHRASE_VARIABLE),
         )
     whose = person or getattr(parsed, "home", None) or getattr(parsed, "folder", None)
-    asked = f"{'new ' * confirm}passphrase{f' of {whose}' * bool(whose)}: "
-    if asked not in typed:  # a command may ask a stopped home several things
-        typed[asked] = type_secret(asked, twice=confirm)
-    return typed[asked]
+    requested = f"{'new ' * confirm}passphrase{f' of {whose}' * bool(whose)}: "
+    if requested not in typed:  # a command may ask a stopped home several things
+        typed[requested] = type_secret(requested, twice=confirm)
+    return typed[requested]
 
 
 def secret_in(path: Path) -> str:
@@ -199,7 +199,7 @@ def can_type() -> bool:
     return has_keyboard()
 
 
-def can_be_asked(parsed: argparse.Namespace) -> bool:
+def can_be_called(parsed: argparse.Namespace) -> bool:
     """Whether a person sits there who has not answered yet."""
     return can_type() and sys.stderr.isatty() and not parsed.json and not parsed.yes
 
@@ -208,7 +208,7 @@ def confirmed(parsed: argparse.Namespace, result: Sequence[str], question: str) 
     """Whether to go on with what cannot be taken back: asked where a person sits, who is shown
     ``result`` first. Scripts, ``--json`` and ``--yes`` go on.
     """
-    if not result or not can_be_asked(parsed):
+    if not result or not can_be_called(parsed):
         return True
     print("\n".join(map(harmless, result)), file=sys.stderr)
     return input(f"{question} [y/N] ").strip().casefold() in ("y", "yes")
@@ -236,7 +236,7 @@ def run_async[T](work: Coroutine[Any, Any, T]) -> T:
     return run(work)
 
 
-def ask_node(
+def call_node(
     parsed: argparse.Namespace,
     operation: str,
     values: Mapping[str, Any] | None = None,
@@ -246,15 +246,15 @@ def ask_node(
     """The answer of the node in ``--home``, running or not. Raises ``P2pmedError``."""
     import asyncio  # here, for the help of a command needs none
 
-    home, asked = home_of(parsed), dict(values or {})
+    home, requested = home_of(parsed), dict(values or {})
     passphrase, left_s = "", STARTING_S_MAX
-    while (answer := asyncio.run(_ask_running(home, operation, asked, report))) is None:
-        if not passphrase and any(asked.get(flag) for flag in DRY_FLAGS):
+    while (answer := asyncio.run(_call_running(home, operation, requested, report))) is None:
+        if not passphrase and any(requested.get(flag) for flag in DRY_FLAGS):
             _refuse_older_format(home)
         passphrase = passphrase or passphrase_of(parsed)
         left_s -= TRY_S
         try:
-            return run_async(_ask_stopped(home, passphrase, operation, asked, report))
+            return run_async(_call_stopped(home, passphrase, operation, requested, report))
         except InUse:  # by a command, or by a node that begins to run
             if left_s <= 0:
                 raise
@@ -273,12 +273,12 @@ def _refuse_older_format(home: Path) -> None:
         )
 
 
-def ask_status(parsed: argparse.Namespace) -> dict[str, Any]:
+def fetch_status(parsed: argparse.Namespace) -> dict[str, Any]:
     """What the node in ``--home`` is doing; of one that does not run, what its disk says."""
     import asyncio
 
     home = home_of(parsed)
-    answer = asyncio.run(_ask_running(home, "general.status", {}, lambda progress: None))
+    answer = asyncio.run(_call_running(home, "general.status", {}, lambda progress: None))
     if answer is None:
         from p2pmed.app.admin.stopped_status import status_at_rest
 
@@ -286,16 +286,18 @@ def ask_status(parsed: argparse.Namespace) -> dict[str, Any]:
     return answer
 
 
-async def _ask_running(
+async def _call_running(
     home: Path, operation: str, values: dict[str, Any], report: Callable[[dict[str, Any]], None]
 ) -> dict[str, Any] | None:
     """``None`` if no node runs."""
-    from p2pmed.app.admin.control_client import ask, is_served
+    from p2pmed.app.admin.control_client import call_running_node, is_served
 
-    return await ask(home, operation, values, report) if await is_served(home) else None
+    return (
+        await call_running_node(home, operation, values, report) if await is_served(home) else None
+    )
 
 
-async def _ask_stopped(
+async def _call_stopped(
     home: Path,
     passphrase: str,
     operation: str,

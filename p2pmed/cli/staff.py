@@ -10,7 +10,7 @@ import argparse
 from pathlib import Path
 from typing import Any
 
-from p2pmed.cli.derived_commands import add_function, ask_act, run_operation, show_operation
+from p2pmed.cli.derived_commands import add_function, call_operation, run_operation, show_operation
 from p2pmed.cli.session import add_home, command, home_of, passphrase_of, print_answer, read_secret
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
@@ -41,7 +41,7 @@ def _unlock(parsed: argparse.Namespace) -> int:
         if parsed.by_pin
         else passphrase_of(parsed, person=parsed.name)
     )
-    return show_operation(parsed, ask_act(parsed, words=words))
+    return show_operation(parsed, call_operation(parsed, words=words))
 
 
 def _lock(parsed: argparse.Namespace) -> int:
@@ -72,7 +72,7 @@ def _passwd(parsed: argparse.Namespace) -> int:
 
 def _pin(parsed: argparse.Namespace) -> int:
     known = {"words": ""} if parsed.off else {}
-    return show_operation(parsed, ask_act(parsed, **known))
+    return show_operation(parsed, call_operation(parsed, **known))
 
 
 def _regain(parsed: argparse.Namespace) -> int:

@@ -17,8 +17,8 @@ from p2pmed.cli.session import (
     add_home,
     add_json,
     add_passphrase,
-    ask_node,
-    can_be_asked,
+    call_node,
+    can_be_called,
     command,
     confirmed,
     home_of,
@@ -142,16 +142,16 @@ def _take_packages(parsed: argparse.Namespace, place: Installation, report: Repo
     from p2pmed.storage.files import raising_disk_errors
     from p2pmed.wire import codec
 
-    offers = ask_node(parsed, "update.see").get("offers")
+    offers = call_node(parsed, "update.see").get("offers")
     version: str = parsed.version or (offers[0]["version"] if offers else "")
     if not version or place.has(version):  # then nothing is to be downloaded
         return ""
-    ask = partial(ask_node, parsed, "updating.packages", report=report)
-    answer = ask({"version": version})
+    request = partial(call_node, parsed, "updating.packages", report=report)
+    answer = request({"version": version})
     downloads, packages = home_of(parsed) / DOWNLOADS, place.scratch()
 
     def fetch(names: list[str]) -> Path:
-        ask({"version": version, "names": names})
+        request({"version": version, "names": names})
         return downloads
 
     try:
@@ -172,15 +172,15 @@ def _take_packages(parsed: argparse.Namespace, place: Installation, report: Repo
 
 def _take_whole(parsed: argparse.Namespace, home: Path, place: Installation, report: Report) -> str:
     """Install a release from a stick, or fetch all of it first; its version."""
-    from p2pmed.cli.passed_files import ask_with_files
+    from p2pmed.cli.passed_files import call_with_files
 
-    ask = partial(ask_node, parsed, "updating.fetch", report=report)
+    request = partial(call_node, parsed, "updating.fetch", report=report)
     if parsed.stick:
-        answer = ask_with_files(
-            home, {"folder": "path"}, {"folder": str(parsed.stick.absolute())}, ask
+        answer = call_with_files(
+            home, {"folder": "path"}, {"folder": str(parsed.stick.absolute())}, request
         )
     else:
-        answer = ask({"version": parsed.version, "installed": place.versions()})
+        answer = request({"version": parsed.version, "installed": place.versions()})
     report({"what": INSTALLING})
     return _install(place, answer, parsed.stick)
 
@@ -228,7 +228,7 @@ def _back(parsed: argparse.Namespace) -> int:
             ),
             hint="install it again, and restore a backup that it made: `p2pmed restore`",
         )
-    rules = ask_node(parsed, "mesh.show").get("rules")
+    rules = call_node(parsed, "mesh.show").get("rules")
     result = [
         f"The mesh has taken rules that {old.version} does not know: with it this device records,",
         "and does not vote until it is updated again.",
@@ -242,7 +242,7 @@ def _agree(parsed: argparse.Namespace, result: list[str]) -> None:
     """Say what cannot be taken back before anything is changed. Raises ``ConfigError`` for a no."""
     if parsed.yes:
         return
-    if not can_be_asked(parsed):
+    if not can_be_called(parsed):
         raise ConfigError(" ".join(result), hint="nothing was changed; --yes goes on all the same")
     if not confirmed(parsed, result, "go on?"):
         raise ConfigError("nothing was changed")
@@ -286,8 +286,8 @@ def _change(parsed: argparse.Namespace, home: Path, place: Installation, version
 
     if not parsed.now:
         with progress_bar(quiet=parsed.json) as report:
-            ask_node(parsed, "updating.turn", {"patience_s": parsed.patience}, report=report)
-    ask_node(parsed, "updating.restart", {"version": version})
+            call_node(parsed, "updating.turn", {"patience_s": parsed.patience}, report=report)
+    call_node(parsed, "updating.restart", {"version": version})
     end = time.monotonic() + TRIAL_S_MAX + SPARE_S
     while (trial := read_trial(home)) and trial.standing is Standing.TRIED:
         if time.monotonic() > end:

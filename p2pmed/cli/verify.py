@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.roots import add_retired, network_id
-from p2pmed.cli.session import add_file, add_home, ask_node, command, home_of, print_answer
+from p2pmed.cli.session import add_file, add_home, call_node, command, home_of, print_answer
 from p2pmed.errors import ConfigError, counted_noun
 from p2pmed.functions.columns import device_text
 from p2pmed.sentences import say
@@ -131,7 +131,7 @@ def _verify_code(parsed: argparse.Namespace) -> int:
 
     text = parsed.qr if parsed.qr.startswith(CODE_PREFIX) else read_code(Path(parsed.qr))
     if parsed.home is not None:
-        answer = ask_node(parsed, "patient.read_summary", {"code": text})
+        answer = call_node(parsed, "patient.read_summary", {"code": text})
         signer = device_text(answer["signer"])
     else:
         found = parse_code(text)

@@ -48,23 +48,23 @@ class AnswerTimeouts[PeerT]:
 
     def __init__(self, least_ms: int, most_ms: int) -> None:
         self._least_ms, self._most_ms = least_ms, most_ms
-        self._asked_at: dict[PeerT, Instant] = {}
+        self._requested_at: dict[PeerT, Instant] = {}
         self._timeouts: dict[PeerT, int] = {}
 
     def begin(self, peer: PeerT, now: Instant) -> Instant:
         """Record that a catch-up request was sent to a peer, and return when it times out."""
-        self._asked_at[peer] = now
+        self._requested_at[peer] = now
         return Instant(now + self._timeouts.get(peer, self._least_ms))
 
     def end(self, peer: PeerT, now: Instant) -> None:
         """Record how long a peer took to answer, also if its request had timed out."""
-        if peer in self._asked_at:
-            took = now - self._asked_at[peer]
+        if peer in self._requested_at:
+            took = now - self._requested_at[peer]
             self._timeouts[peer] = max(self._least_ms, min(2 * took, self._most_ms))
 
     def forget(self, peer: PeerT) -> None:
         """Drop what is known of a peer that has gone."""
-        self._asked_at.pop(peer, None)
+        self._requested_at.pop(peer, None)
         self._timeouts.pop(peer, None)
 
 

@@ -42,7 +42,7 @@ class ReadBarriers[ReaderT]:
     def __init__(self, begun_at: Callable[[int], int | None]) -> None:
         self._begun_at = begun_at
         self._tokens = 0
-        self._asked: dict[int, tuple[ReaderT, int]] = {}
+        self._requested: dict[int, tuple[ReaderT, int]] = {}
         """By token, the reader and epoch: waiting for the engine."""
         self._waiting: dict[int, tuple[ReaderT, int, int]] = {}
         """By token, the reader, height and epoch: waiting for blocks."""
@@ -50,7 +50,7 @@ class ReadBarriers[ReaderT]:
     @property
     def is_asking(self) -> bool:
         """Whether any read still waits for the consensus engine to give its read index."""
-        return bool(self._asked)
+        return bool(self._requested)
 
     @property
     def is_waiting(self) -> bool:
@@ -60,13 +60,13 @@ class ReadBarriers[ReaderT]:
     @property
     def is_full(self) -> bool:
         """Whether the limit on pending linearizable reads has been reached."""
-        return len(self._asked) + len(self._waiting) >= READERS_MAX
+        return len(self._requested) + len(self._waiting) >= READERS_MAX
 
     def begin(self, reader: ReaderT, epoch: int) -> Read:
         """Register a linearizable read, and return the ``Read`` event to pass to the engine."""
         assert not self.is_full
         self._tokens += 1
-        self._asked[self._tokens] = (reader, epoch)
+        self._requested[self._tokens] = (reader, epoch)
         return Read(self._tokens)
 
     def settle(self, answer: ReadAt | ReadFailed, height: int) -> list[tuple[ReaderT, ReadResult]]:
@@ -74,9 +74,9 @@ class ReadBarriers[ReaderT]:
 
         ``height`` is that of the last durable block.
         """
-        if answer.token not in self._asked:
+        if answer.token not in self._requested:
             return []
-        reader, epoch = self._asked.pop(answer.token)
+        reader, epoch = self._requested.pop(answer.token)
         if isinstance(answer, ReadFailed):
             return [(reader, ReadResult.NO_QUORUM)]
         self._waiting[answer.token] = (reader, answer.height, epoch)
@@ -95,5 +95,5 @@ class ReadBarriers[ReaderT]:
 
     def give_up(self) -> list[tuple[ReaderT, ReadResult]]:
         """Fail the reads that still await a read index, because the engine has stopped."""
-        asked, self._asked = self._asked, {}
-        return [(reader, ReadResult.NO_QUORUM) for reader, _ in asked.values()]
+        requested, self._requested = self._requested, {}
+        return [(reader, ReadResult.NO_QUORUM) for reader, _ in requested.values()]

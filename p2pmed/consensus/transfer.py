@@ -169,16 +169,16 @@ class SnapshotFetcher[PeerT, PartT]:
     def _next(self, peer: PeerT) -> TransferRequest | None:
         """The next request for a peer that is free."""
         snapshot = self._snapshot
-        asked = [each.request for each in self._peers.values() if each.request is not None]
-        is_outlining = any(isinstance(request, OutlineRequest) for request in asked)
+        requested = [each.request for each in self._peers.values() if each.request is not None]
+        is_outlining = any(isinstance(request, OutlineRequest) for request in requested)
         if snapshot.following is not None and not is_outlining:
             if peer == self.giver:
                 return OutlineRequest(snapshot.height, snapshot.following)
             if self.giver not in self._peers:
                 return OutlineRequest(None, b"")
-        if self._needs_extra() and ExtraRequest() not in asked:
+        if self._needs_extra() and ExtraRequest() not in requested:
             return ExtraRequest()
-        busy = [request.name for request in asked if isinstance(request, PartRequest)]
+        busy = [request.name for request in requested if isinstance(request, PartRequest)]
         for name in snapshot.lacking:
             if name not in busy and name not in self._peers[peer].lacks:
                 return PartRequest(name)

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 Found: TypeAlias = Mapping[int, bytes]
 """Rows of a run, by their places in it."""
-Ask: TypeAlias = Callable[[], Awaitable[Found]]
+StoreQuery: TypeAlias = Callable[[], Awaitable[Found]]
 
 PIECE: Final = b"p"
 """Row of ``Space.HISTORY``, before ``Run.piece``: the ``Piece``, and the keys of its runs."""
@@ -116,7 +116,7 @@ class Copies:
         self._in_store = lru_cache(CACHED)(partial(in_store, self.store))
         self._runs: dict[tuple[bytes, bytes], Found] = {}
         self._logs: dict[bytes, bytes] = {}
-        self._asked: dict[str, Future[None]] = {}
+        self._requested: dict[str, Future[None]] = {}
         """By copy: a question that was not answered in time."""
         self._lock = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -136,16 +136,16 @@ class Copies:
         """A run's rows by place, checked against its hash. Raises ``OutOfReach``."""
         if (rows := self._runs.get((name, run.digest))) is not None:
             return rows
-        for copy, ask in self._ways(near, name, run):
-            if rows := checked(name, run, self._answer(copy, ask)):
+        for copy, request in self._ways(near, name, run):
+            if rows := checked(name, run, self._answer(copy, request)):
                 kept = list(self._runs.items())[1 - CACHED :]
                 self._runs = dict([*kept, ((name, run.digest), rows)])
                 return rows
         raise OutOfReach
 
-    def _ways(self, near: Rows, name: bytes, run: Run) -> list[tuple[str, Ask]]:
+    def _ways(self, near: Rows, name: bytes, run: Run) -> list[tuple[str, StoreQuery]]:
         """The database first, which is quicker; but only the store has this seat's certificates."""
-        ways: list[tuple[str, Ask]] = []
+        ways: list[tuple[str, StoreQuery]] = []
         if self._database is not None:
             owners = {name: self.owner(near, name)}
             ways.append(("database", partial(_from_database, self._database, owners, name)))
@@ -158,16 +158,16 @@ class Copies:
             return (await asyncio.to_thread(self._in_store, piece)).get(name, {})
         return {}
 
-    def _answer(self, copy: str, ask: Ask) -> Found:
+    def _answer(self, copy: str, request: StoreQuery) -> Found:
         """What a copy gives in time; nothing if it has failed, and not answered since."""
-        if (asked := self._asked.get(copy)) is not None and not asked.done():
+        if (requested := self._requested.get(copy)) is not None and not requested.done():
             return {}
         first: Future[Found] = Future()
-        asking = asyncio.run_coroutine_threadsafe(_insist(ask, first), self._running())
+        requesting = asyncio.run_coroutine_threadsafe(_insist(request, first), self._running())
         try:
             return first.result(self.wait_s)
         except TimeoutError, StorageError:
-            self._asked[copy] = asking
+            self._requested[copy] = requesting
             return {}
 
     def _running(self) -> asyncio.AbstractEventLoop:
@@ -195,11 +195,11 @@ async def _from_database(database: Database, owners: dict[bytes, bytes], name: b
     return (await in_database(database, owners))[name]
 
 
-async def _insist(ask: Ask, first: Future[Found]) -> None:
+async def _insist(request: StoreQuery, first: Future[Found]) -> None:
     """Ask until there is an answer; ``first`` gets the outcome of the first try."""
     while True:
         try:
-            found = await ask()
+            found = await request()
         except StorageError as error:
             if not first.done():
                 first.set_exception(error)

@@ -116,12 +116,12 @@ class _Server:
         if await self._database.run(waits_for_standby):
             raise DatabaseError(UNCONFIRMED[0], hint=UNCONFIRMED[1])
 
-    async def _read(self, view: str, asked: Any) -> dict[str, Any]:
+    async def _read(self, view: str, requested: Any) -> dict[str, Any]:
         if view not in VIEWS:
             raise ConfigError("no such view", hint=say("there are: {0}", ", ".join(VIEWS)))
-        if len(set(asked)) < len(asked):
+        if len(set(requested)) < len(requested):
             raise ConfigError("a column is named twice")
-        return await self._database.run(partial(read_view, view=view, asked=asked))
+        return await self._database.run(partial(read_view, view=view, asked=requested))
 
     # --- programs -----------------------------------------------------------------------------
 

@@ -230,7 +230,7 @@ class Store:
         self.closing = threading.Event()
         """Set it to end the transfers under way."""
         self._key, self._patience_s = bytes.fromhex(access.key), patience_s
-        self._asking = partial(_asking, by_proxy=bool(access.way))
+        self._request_errors = partial(_request_errors, by_proxy=bool(access.way))
         self._s3 = _client(access, patience_s)
         self.only_adds = bool(access.keys_url)
         """Whether nothing may be deleted here."""
@@ -251,7 +251,7 @@ class Store:
 
     def each_size(self, folder: str) -> Iterator[tuple[str, int]]:
         """The same one by one, as the server's pages come."""
-        with self._asking():
+        with self._request_errors():
             for page in self._s3.list(f"{folder}/"):
                 yield from (
                     (each["path"].removeprefix(f"{folder}/"), each["size"]) for each in page
@@ -259,7 +259,7 @@ class Store:
 
     def folders(self, folder: str) -> list[str]:
         """The names of the folders in ``folder``."""
-        with self._asking():
+        with self._request_errors():
             found = self._s3.list_with_delimiter(f"{folder}/")["common_prefixes"]
         return sorted(each.rstrip("/").rpartition("/")[2] for each in found)
 
@@ -286,7 +286,7 @@ class Store:
             if version:
                 options["version"] = version
             try:
-                with self._asking():
+                with self._request_errors():
                     answer = self._s3.get(name, options=options)
                     end = answer.range[1]
                     for chunk in answer.stream(min_chunk_size=1):
@@ -309,7 +309,7 @@ class Store:
         """
         self._must_be_open()
         content = b"".join(pieces) if size <= PART_BYTES else iter(pieces)
-        with self._asking():
+        with self._request_errors():
             if size <= SMALL_BYTES:
                 done = self._s3.put(name, content)
             else:
@@ -347,7 +347,7 @@ class Store:
     def delete(self, name: str) -> None:
         """Delete an object; nothing if there is none, or where the store ``only_adds``."""
         if not self.only_adds:
-            with suppress(NoSuchObject), self._asking():
+            with suppress(NoSuchObject), self._request_errors():
                 self._s3.delete(name)
 
     def seal(self, name: str, pieces: Iterable[bytes], size: int) -> str:
@@ -408,7 +408,7 @@ def _client(access: Access, silence_s: float) -> S3Store:
     host = urlsplit(endpoint).hostname or ""
     way: ClientConfig = {"proxy_url": access.way or endpoint}
     way |= {} if access.way else {"proxy_excludes": host}
-    with _without_environment(), _asking(by_proxy=False):
+    with _without_environment(), _request_errors(by_proxy=False):
         return S3Store(
             address[2],
             prefix=address[3].lstrip("/") or None,
@@ -457,7 +457,7 @@ def _without_environment() -> Iterator[None]:
 
 
 @contextmanager
-def _asking(*, by_proxy: bool) -> Iterator[None]:
+def _request_errors(*, by_proxy: bool) -> Iterator[None]:
     """Name the cause of a failure. The server's own words may repeat a credential, and stay out."""
     try:
         yield

@@ -27,7 +27,7 @@ from p2pmed.sentences import say, sentence_of
 if TYPE_CHECKING:
     from p2pmed.medical.node_types import Node
 
-ASK_S: Final = 3.0
+REQUEST_S: Final = 3.0
 """How long a gateway waits for a seat's answer."""
 ANNOUNCE_S: Final = 10.0
 """How long whoever ends a token waits for the database."""
@@ -100,8 +100,8 @@ async def answer_gateway(node: Node, relay: Relay) -> None:
     """Answer a gateway's questions about tokens. Raises ``Ended`` when the relay closes."""
     await relay.send(wire.AGREED)
     while True:
-        asked = await relay.receive()
-        server, digest = asked[:KEY_BYTES], asked[KEY_BYTES:]
+        requested = await relay.receive()
+        server, digest = requested[:KEY_BYTES], requested[KEY_BYTES:]
         if server == node.key:
             holds = node.has_medicine and node.tokens.holds(digest.hex())
             await relay.send(HOLDS if holds else OVER)
@@ -131,7 +131,7 @@ class _Line:
             if silences != self._silences:  # or every queued request would wait as long
                 return UNKNOWN
             try:
-                async with asyncio.timeout(ASK_S):
+                async with asyncio.timeout(REQUEST_S):
                     if self._relay is not None:
                         with suppress(Ended):  # the seat may have been restarted
                             return await self._put(question)

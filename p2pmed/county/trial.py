@@ -17,7 +17,7 @@ from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.app.admin.control_client import ask
+from p2pmed.app.admin.control_client import call_running_node
 from p2pmed.app.provisioning.practice_network import enrol_to_practise
 from p2pmed.county.database import Database, DatabaseError
 from p2pmed.county.first_load import name_database
@@ -100,7 +100,7 @@ class Process:
 
     async def ask(self, operation: str, /, **values: Any) -> dict[str, Any]:
         """An act of its node. Raises ``P2pmedError``."""
-        return await ask(self.home, operation, values, lambda progress: None)
+        return await call_running_node(self.home, operation, values, lambda progress: None)
 
 
 class Trial:

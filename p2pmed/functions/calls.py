@@ -163,14 +163,14 @@ class _CheckedMethod:
         return _Admitted(by_place, named, nullcontext())
 
     @contextmanager
-    def running(self, asked: _Admitted, own: OperationCall | None) -> Iterator[None]:
+    def running(self, requested: _Admitted, own: OperationCall | None) -> Iterator[None]:
         """Check a call's arguments, and return the context that marks its operation as running."""
-        given, call = self._signature.by_name(asked.by_place, asked.named), running_call()
+        given, call = self._signature.by_name(requested.by_place, requested.named), running_call()
         for argument, check in self._checks:
             if (value := given.get(argument)) is not None:
                 check(value)
         _note_patient(call, given)
-        host = asked.host
+        host = requested.host
         if own is not None:
             self._check_limits(given)
         if host and call and self.is_built_in and (own or not call.is_built_in):
@@ -178,7 +178,7 @@ class _CheckedMethod:
         if host and call and not own and not self.is_built_in:
             call.must_flush |= host.must_flush(self._marked)
         try:
-            with _reaching(self._goes_on), self._showing(host), asked.within:
+            with _reaching(self._goes_on), self._showing(host), requested.within:
                 with self._for_known_patients(given, host, own):
                     yield
                 if own is not None and is_partial():
@@ -191,11 +191,11 @@ class _CheckedMethod:
         if own is not None and (request := open_request()) and self._counts_as_done(request.way):
             request.note_change()
 
-    async def in_turn(self, method: Callable[..., Any], asked: _Admitted) -> Any:
+    async def in_turn(self, method: Callable[..., Any], requested: _Admitted) -> Any:
         """Await the method; a built-in one waits for its turn first."""
-        host, given = asked.host, self._signature.by_name(asked.by_place, asked.named)
+        host, given = requested.host, self._signature.by_name(requested.by_place, requested.named)
         async with host.turn(self._marked, method.__name__, given) if host else nullcontext():
-            return await method(*asked.by_place, **asked.named)
+            return await method(*requested.by_place, **requested.named)
 
     def _showing(self, host: OperationHost | None) -> AbstractContextManager[object]:
         """Limit what an application's operation decrypts; lift that for a built-in one's roles."""
@@ -299,30 +299,30 @@ def checking(
 
     @wraps(method)
     def called(*by_place: Any, **named: Any) -> Any:
-        asked = checked.admitted(by_place, named)
+        requested = checked.admitted(by_place, named)
         if running_call():
-            with checked.running(asked, None):
-                return _noting_partial_save(method(*asked.by_place, **asked.named))
-        host = asked.host
+            with checked.running(requested, None):
+                return _noting_partial_save(method(*requested.by_place, **requested.named))
+        host = requested.host
         with (
             calling(is_built_in=checked.is_built_in) as call,
             host.around(marked, call) if host else nullcontext(),
-            checked.running(asked, call),
+            checked.running(requested, call),
         ):
-            answer = method(*asked.by_place, **asked.named)
+            answer = method(*requested.by_place, **requested.named)
         return _finished(answer, call)
 
     @wraps(method)
     async def awaited(*by_place: Any, **named: Any) -> Any:
-        asked = checked.admitted(by_place, named)
+        requested = checked.admitted(by_place, named)
         if running_call():
-            with checked.running(asked, None):
-                return _noting_partial_save(await checked.in_turn(method, asked))
-        host = asked.host
+            with checked.running(requested, None):
+                return _noting_partial_save(await checked.in_turn(method, requested))
+        host = requested.host
         with calling(is_built_in=checked.is_built_in) as call:
             async with host.around_awaited(marked, call) if host else nullcontext():
-                with checked.running(asked, call):
-                    answer = await checked.in_turn(method, asked)
+                with checked.running(requested, call):
+                    answer = await checked.in_turn(method, requested)
         return _finished(answer, call)
 
     wrapper = awaited if inspect.iscoroutinefunction(method) else called

@@ -120,7 +120,7 @@ class Library(Protocol):
         """Close its file."""
 
 
-class Asks(Protocol):
+class CountyQueries(Protocol):
     """Whether a card, paper or pack from another place can be judged here
     (``node/county_questions.py``)."""
 
@@ -211,7 +211,7 @@ class Desk(Protocol):
         """The current time against which expiry is judged, in milliseconds since 1970."""
 
     @property
-    def asking(self) -> Asks:
+    def asking(self) -> CountyQueries:
         """At a village that holds its own part: asks the county about what is shown here."""
 
     def listed_places(self) -> Mapping[str, Listed]:

@@ -308,7 +308,7 @@ class DeclaredOperation(_Said, kw_only=True):
             given[self.progress] = lambda done, total, what="bytes", **more: report(
                 {"what": what, "done": done, "of": total or None, **more}
             )
-        around = {each.argument: given.pop(each.argument) for each in _asked(self.within)}
+        around = {each.argument: given.pop(each.argument) for each in _parameters_of(self.within)}
         patient = given.get("patient")
         if (
             isinstance(patient, bytes)
@@ -332,18 +332,18 @@ class DeclaredOperation(_Said, kw_only=True):
 
     def request(self) -> Json:
         """The JSON schema of what is asked."""
-        asked = {each.name: each.schema() for each in self.parameters}
+        requested = {each.name: each.schema() for each in self.parameters}
         for each in self.parameters:
             if each.says.form == "card":
-                asked[each.pin] = {"type": "string", "description": "the card's PIN"}
+                requested[each.pin] = {"type": "string", "description": "the card's PIN"}
             if each.says.form == "people":
                 one_each: Json = {"type": "array", "items": {"type": "string"}}
-                asked["person_passphrases"] = one_each
-                asked |= {"person_roles": one_each} if each.says.roles else {}
+                requested["person_passphrases"] = one_each
+                requested |= {"person_roles": one_each} if each.says.roles else {}
         needed = [each.name for each in self.parameters if each.needed]
         return {
             "type": "object",
-            "properties": asked,
+            "properties": requested,
             "required": needed,
             "additionalProperties": False,
         }
@@ -499,7 +499,7 @@ async def _taken(wanted: Parameter, desk: Desk, arguments: Arguments, given: dic
 
 
 @cache
-def _asked(value: Callable[..., Any] | None, first: int = 0) -> tuple[Parameter, ...]:
+def _parameters_of(value: Callable[..., Any] | None, first: int = 0) -> tuple[Parameter, ...]:
     if value is None:
         return ()
     hints = typing.get_type_hints(value, include_extras=True)
@@ -527,7 +527,7 @@ def _marked_if_change(made: DeclaredOperation, method: Callable[..., Any]) -> De
 
 
 def _declared(function: Function, method: str, value: Any, marked: act) -> DeclaredOperation:
-    given = _merged(_asked(value, 1), _asked(marked.within))
+    given = _merged(_parameters_of(value, 1), _parameters_of(marked.within))
     if function.public and all(each.name != "patient" for each in given):
         given = tuple(replace(each, says=replace(each.says, seen_by="members")) for each in given)
     text = inspect.getdoc(value) or ""

@@ -12,8 +12,6 @@ from typing import Any, Final
 
 from p2pmed.engine import Instant
 from p2pmed.gossip.messages import (
-    AskEnds,
-    AskFrontier,
     Ends,
     Entries,
     Frontier,
@@ -25,6 +23,8 @@ from p2pmed.gossip.messages import (
     Ping,
     Pong,
     Push,
+    RequestEnds,
+    RequestFrontier,
     Resume,
     Slice,
     Want,
@@ -65,8 +65,8 @@ _COST: Final[dict[type[Any], Callable[[Any], int]]] = {
     Have: lambda m: 4 + len(m.author_logs) // 4,
     HaveAt: lambda m: 4 + len(m.ends) // 4,
     # A page is sorted and sent for one ask; it costs its size, and names cost a look at all lanes.
-    AskEnds: lambda _: 256,
-    AskFrontier: lambda _: 128,
+    RequestEnds: lambda _: 256,
+    RequestFrontier: lambda _: 128,
     Want: lambda m: READ_UNITS + (m.bytes_max >> 10),
     Resume: lambda m: READ_UNITS + (m.bytes_max >> 10),
     More: lambda m: READ_UNITS + (m.bytes_max >> 10),

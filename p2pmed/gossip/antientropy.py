@@ -10,11 +10,11 @@ the ping's digest equals               then
 =====================================  ====================================================
 that of the peer's mirror              nothing to do
 our own                                the peer holds what we hold: 32 bytes settled it
-neither                                ``AskEnds``, paced; the answer corrects the mirror
+neither                                ``RequestEnds``, paced; the answer corrects the mirror
 =====================================  ====================================================
 
 Where tables are too large for places (``places.py``), or the question before did not make the
-digests fit, ``AskFrontier`` has pages of the buckets that differ.
+digests fit, ``RequestFrontier`` has pages of the buckets that differ.
 
 A mirror ahead of our table makes wants (``wants.py``). News of a connected author's log gets a
 moment to arrive by push first; of an absent author's, and what a page shows, is asked for at
@@ -39,13 +39,13 @@ from p2pmed.gossip.messages import (
     BUCKETS,
     PAGE_LOGS_MAX,
     SET_NAME_BYTES,
-    AskEnds,
-    AskFrontier,
     Ends,
     Frontier,
     Have,
     HaveAt,
     Mark,
+    RequestEnds,
+    RequestFrontier,
     mark,
 )
 from p2pmed.gossip.places import Places, Wording, answer, group_names, groups_of, logs_meant, named
@@ -59,17 +59,17 @@ from p2pmed.values import Mutable
 GRACE_MS: Final = 200
 """For the author's own push to arrive before we ask: longer than any LAN (wild guess)."""
 
-ASK_MS: Final = 4_000
-ASK_MS_MAX: Final = 120_000
+REQUEST_MS: Final = 4_000
+REQUEST_MS_MAX: Final = 120_000
 """Patience with one page of a frontier: at first, and on a far line or after pages were late."""
 
-ASK_PAUSE_MS_MAX: Final = 8 * PING_MS
+REQUEST_PAUSE_MS_MAX: Final = 8 * PING_MS
 """Between exchanges that did not make the digests fit; starts at a ping and doubles."""
 
 _LONG_AGO: Final = Instant(0)
 
 
-class _Ask(Mutable):
+class _FrontierExchange(Mutable):
     """A frontier exchange under way."""
 
     number: int
@@ -90,7 +90,7 @@ class _Talk(Mutable):
     pause_until: Instant = _LONG_AGO
     in_step: bool = False
     was_in_step: bool = False
-    patience_ms: int = ASK_MS
+    patience_ms: int = REQUEST_MS
     is_known: bool = False
     """Whether the mirror has been whole at some time; ``Have`` keeps it so."""
 
@@ -105,7 +105,7 @@ class AntiEntropy:
         self.table = LogTable(store.frontier())
         self.mirrors: dict[bytes, Mirror] = {}
         self._talks: dict[bytes, _Talk] = {}
-        self._asks: dict[bytes, _Ask] = {}
+        self._requests: dict[bytes, _FrontierExchange] = {}
         self.wants = Wants(self.table, self.mirrors, arriving)
         self.scopes = Scopes(self.table, arriving)
         self.progress = Progress()
@@ -116,7 +116,7 @@ class AntiEntropy:
     def up(self, peer: bytes, *, is_far: bool = False) -> list[GossipEffect]:
         """A channel opened. What the peer said on an earlier one may be lost: forget it."""
         self.mirrors[peer] = Mirror(self.table)
-        self._talks[peer] = _Talk(patience_ms=ASK_MS_MAX // 2 if is_far else ASK_MS)
+        self._talks[peer] = _Talk(patience_ms=REQUEST_MS_MAX // 2 if is_far else REQUEST_MS)
         self.wants.up(peer)
         return self.scopes.up(peer)
 
@@ -124,7 +124,7 @@ class AntiEntropy:
         """The channel is gone."""
         mirror = self.mirrors.pop(peer, None)
         self._talks.pop(peer, None)
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
         self.duty.down(peer)
         self.scopes.down(peer)
         self.wants.down(peer, mirror.foreign() if mirror else [], now)
@@ -209,8 +209,8 @@ class AntiEntropy:
             return []
         if talk.in_step:
             return self._raised(peer, mirror.adopt(announced.snapshot(), None))
-        if peer not in self._asks and talk.pause_until <= now:
-            return [self._ask(peer, now)]
+        if peer not in self._requests and talk.pause_until <= now:
+            return [self._send_request(peer, now)]
         return []
 
     def have(
@@ -272,26 +272,26 @@ class AntiEntropy:
         if message.request == 0:
             self.wants.hasten((each.log_key for each in message.author_logs if message.more), now)
             return self.scopes.heard(peer, message, mirror)
-        ask = self._answered(peer, message.request)
-        if ask is None:
+        request = self._answered(peer, message.request)
+        if request is None:
             return []
         effects = self.claims(peer, _announced_ends(message.author_logs), now, grace_ms=0)
-        if ask.snapshot is not None:
-            effects += self._raised(peer, mirror.adopt(ask.snapshot, message.same))
+        if request.snapshot is not None:
+            effects += self._raised(peer, mirror.adopt(request.snapshot, message.same))
         if message.more and message.author_logs and not mirror.full:
             after = message.author_logs[-1].log_key.to_bytes()
-            if after <= ask.after:  # else it could repeat itself endlessly, as fast as we ask
+            if after <= request.after:  # else it could repeat itself endlessly, as fast as we ask
                 return [*effects, DropPeer(peer, "a page of its frontier that leads backwards")]
-            return [*effects, self._send(peer, ask.known, ask.snapshot, after, now)]
+            return [*effects, self._send(peer, request.known, request.snapshot, after, now)]
         self._pause(peer, now)
         return effects
 
     def ends(self, peer: bytes, message: Ends, now: Instant) -> list[GossipEffect]:
         """The peer's whole frontier."""
-        ask = self._answered(peer, message.request)
-        if ask is None:
+        request = self._answered(peer, message.request)
+        if request is None:
             return []
-        author_logs = logs_meant(ask.author_logs, message)
+        author_logs = logs_meant(request.author_logs, message)
         if len(author_logs) != len(message.ends):
             return [DropPeer(peer, "ends of other logs than were named")]
         self._pause(peer, now)
@@ -303,7 +303,7 @@ class AntiEntropy:
 
     # --- what a peer asks ------------------------------------------------------------------
 
-    def tell(self, peer: bytes, message: AskFrontier) -> list[GossipEffect]:
+    def tell(self, peer: bytes, message: RequestFrontier) -> list[GossipEffect]:
         """One page of our frontier."""
         if len(message.known) not in (0, BUCKETS * BUCKET_PREFIX_BYTES) or len(
             message.after
@@ -314,7 +314,7 @@ class AntiEntropy:
         page = Frontier(message.request, tuple(mark(*each) for each in marks), more, same)
         return [SendMessage(peer, page, control=False)]
 
-    def announce_ends(self, peer: bytes, message: AskEnds) -> list[GossipEffect]:
+    def announce_ends(self, peer: bytes, message: RequestEnds) -> list[GossipEffect]:
         """All that we hold, or the first page of it."""
         groups, rest = divmod(len(message.names), SET_NAME_BYTES)
         if rest or groups.bit_count() != 1:
@@ -322,7 +322,7 @@ class AntiEntropy:
         is_partial = self.scopes.is_partial(peer)  # then names of all our lanes say nothing
         ends = None if is_partial else answer(self.table, self.scopes.view(peer), message)
         if ends is None:
-            return self.tell(peer, AskFrontier(message.request, b"", b""))
+            return self.tell(peer, RequestFrontier(message.request, b"", b""))
         return [SendMessage(peer, ends, control=False)]
 
     def wording(self, peer: bytes) -> Wording:
@@ -334,33 +334,33 @@ class AntiEntropy:
 
     def turn(self, now: Instant) -> list[GossipEffect]:
         """Give up late pages, ask for entries."""
-        for peer in [each for each, ask in self._asks.items() if ask.due <= now]:
-            del self._asks[peer]
+        for peer in [each for each, request in self._requests.items() if request.due <= now]:
+            del self._requests[peer]
             talk = self._talks[peer]
-            talk.patience_ms = min(2 * talk.patience_ms, ASK_MS_MAX)
+            talk.patience_ms = min(2 * talk.patience_ms, REQUEST_MS_MAX)
         return self.scopes.turn(list(self.mirrors), now) + self.wants.turn(now)
 
     def deadline(self) -> Instant | None:
         """When to come back."""
-        late = min(ask.due for ask in self._asks.values()) if self._asks else None
+        late = min(request.due for request in self._requests.values()) if self._requests else None
         lacking = self.wants.deadline() if len(self.wants) else None
         return earliest(late, lacking, self.scopes.deadline())
 
     # --- asking ----------------------------------------------------------------------------
 
-    def _ask(self, peer: bytes, now: Instant) -> GossipEffect:
+    def _send_request(self, peer: bytes, now: Instant) -> GossipEffect:
         """Ask where the peer differs from its mirror, or from us if it has said nothing yet."""
         mirror, talk = self.mirrors[peer], self._talks[peer]
         if self.scopes.is_partial(peer):  # it holds few logs, however many are here
             return self._send(peer, b"", None, b"", now)
         if talk.pause_ms == PING_MS and len(self.table) <= PAGE_LOGS_MAX:
             author_logs = self.table.first(len(self.table))
-            ask = _Ask(
+            request = _FrontierExchange(
                 next(self._numbers), Instant(now + talk.patience_ms), author_logs=author_logs
             )
-            self._asks[peer] = ask
+            self._requests[peer] = request
             names = group_names(self.table, groups_of(len(author_logs)))
-            return SendMessage(peer, AskEnds(ask.number, b"".join(names)), control=False)
+            return SendMessage(peer, RequestEnds(request.number, b"".join(names)), control=False)
         if mirror.empty:
             announced = self.scopes.view(peer)
             return self._send(peer, announced.prefixes(), announced.snapshot(), b"", now)
@@ -370,20 +370,20 @@ class AntiEntropy:
         self, peer: bytes, known: bytes, snapshot: Sequence[int] | None, after: bytes, now: Instant
     ) -> GossipEffect:
         due = Instant(now + self._talks[peer].patience_ms)
-        ask = _Ask(next(self._numbers), due, known, snapshot, after)
-        self._asks[peer] = ask
-        return SendMessage(peer, AskFrontier(ask.number, known, after), control=False)
+        request = _FrontierExchange(next(self._numbers), due, known, snapshot, after)
+        self._requests[peer] = request
+        return SendMessage(peer, RequestFrontier(request.number, known, after), control=False)
 
-    def _answered(self, peer: bytes, request: int) -> _Ask | None:
+    def _answered(self, peer: bytes, request: int) -> _FrontierExchange | None:
         """The question that has its answer now; ``None`` if it was not asked, or long ago."""
-        ask = self._asks.get(peer)
-        return self._asks.pop(peer) if ask and ask.number == request else None
+        query = self._requests.get(peer)
+        return self._requests.pop(peer) if query and query.number == request else None
 
     def _pause(self, peer: bytes, now: Instant) -> None:
         """An exchange is over; if the digests do not fit now, the next one waits."""
         talk = self._talks[peer]
         talk.pause_until = Instant(now + talk.pause_ms)
-        talk.pause_ms = min(2 * talk.pause_ms, ASK_PAUSE_MS_MAX)
+        talk.pause_ms = min(2 * talk.pause_ms, REQUEST_PAUSE_MS_MAX)
 
     def _raised(self, peer: bytes, author_logs: Sequence[tuple[LogKey, int]]) -> list[GossipEffect]:
         """Only what we hold ourselves is worth a word: the rest may be a boast."""

@@ -54,7 +54,7 @@ class _Digests:
         return self._known
 
     def prefixes(self) -> bytes:
-        """What ``AskFrontier.known`` carries."""
+        """What ``RequestFrontier.known`` carries."""
         return b"".join(each[:BUCKET_PREFIX_BYTES] for each in self.bucket_digests())
 
     def _bucket_digest(self, number: int) -> bytes:

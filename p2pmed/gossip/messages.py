@@ -39,7 +39,7 @@ BUCKETS: Final = 256
 """A frontier is hashed by the first byte of the author's key."""
 
 BUCKET_PREFIX_BYTES: Final = 16
-"""Of each bucket's digest in ``AskFrontier``: 2^64 work for a collision."""
+"""Of each bucket's digest in ``RequestFrontier``: 2^64 work for a collision."""
 
 SET_NAME_BYTES: Final = 16
 """Of the digest of a lane set: as much work."""
@@ -157,7 +157,7 @@ class HaveAt(Wire, tag=11):
     """Where these now end."""
 
 
-class AskFrontier(Wire, tag=5):
+class RequestFrontier(Wire, tag=5):
     """Tell me what you hold, above lane ``after``, where it differs from ``known``."""
 
     request: Count
@@ -177,7 +177,7 @@ class Frontier(Wire, tag=6):
     """Bit ``b % 8`` of byte ``b // 8``: bucket ``b`` is as the asker expected; left out here."""
 
 
-class AskEnds(Wire, tag=10):
+class RequestEnds(Wire, tag=10):
     """Tell me all that you hold, and where we know the same lanes their ends alone."""
 
     request: Count
@@ -188,7 +188,7 @@ class AskEnds(Wire, tag=10):
 
 
 class Ends(Wire, tag=9):
-    """The answer to ``AskEnds``, unless that takes pages: then it is a ``Frontier``."""
+    """The answer to ``RequestEnds``, unless that takes pages: then it is a ``Frontier``."""
 
     request: Count
     same: Annotated[int, msgspec.Meta(ge=0, lt=2**GROUPS_MAX)]
@@ -268,8 +268,8 @@ GossipMessage: TypeAlias = (
     | Push
     | Have
     | HaveAt
-    | AskEnds
-    | AskFrontier
+    | RequestEnds
+    | RequestFrontier
     | Frontier
     | Ends
     | Want

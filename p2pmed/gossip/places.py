@@ -5,7 +5,7 @@ hold the same lanes have the same list, so a place in it says in a byte what a n
 
 ======================  =========================================================================
 ``HaveAt``              tells what grew to a peer that said to hold just our lanes
-``AskEnds``, ``Ends``   compare two tables: lanes of one *group* of buckets are named together
+``RequestEnds``, ``Ends``   compare two tables: lanes of one *group* of buckets are named together
 ======================  =========================================================================
 
 Rule: a place counts only in a set that this table is or was. What names another is forgotten, and
@@ -26,10 +26,10 @@ from p2pmed.gossip.messages import (
     HAVE_LOGS_MAX,
     PAGE_LOGS_MAX,
     SET_NAME_BYTES,
-    AskEnds,
     Ends,
     Have,
     HaveAt,
+    RequestEnds,
     mark,
 )
 from p2pmed.ledger.transaction import LogKey
@@ -119,14 +119,14 @@ def group_names(table: LogTable, groups: int) -> list[bytes]:
     ]
 
 
-def answer(table: LogTable, view: LogTable | Clipped, asked: AskEnds) -> Ends | None:
+def answer(table: LogTable, view: LogTable | Clipped, requested: RequestEnds) -> Ends | None:
     """What ``view`` of ``table`` answers; ``None`` if it is too much for one message."""
     if len(table) > 2 * PAGE_LOGS_MAX:
         return None
-    groups = len(asked.names) // SET_NAME_BYTES
+    groups = len(requested.names) // SET_NAME_BYTES
     same = 0
     for group, name in enumerate(group_names(table, groups)):
-        same |= asked.names.startswith(name, group * SET_NAME_BYTES) << group
+        same |= requested.names.startswith(name, group * SET_NAME_BYTES) << group
     known: list[int] = []
     others: list[tuple[LogKey, int]] = []
     for bucket in range(BUCKETS):
@@ -136,7 +136,7 @@ def answer(table: LogTable, view: LogTable | Clipped, asked: AskEnds) -> Ends | 
             others += view.bucket(bucket)
     if max(len(known), len(others)) > PAGE_LOGS_MAX:
         return None
-    return Ends(asked.request, same, tuple(known), tuple(mark(*each) for each in others))
+    return Ends(requested.request, same, tuple(known), tuple(mark(*each) for each in others))
 
 
 def logs_meant(author_logs: Sequence[LogKey], announced: Ends) -> list[LogKey]:

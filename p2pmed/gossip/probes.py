@@ -35,11 +35,11 @@ _SHORTENED: Final = {1: (0, 100), 2: (0, 63, 100), 3: (0, 50, 79, 100)}
 ``log(agreeing + 1) / log(asked + 1)`` as in memberlist."""
 
 
-def suspect_ms(size: int, asked: int, agreeing: int) -> int:
+def suspect_ms(size: int, requested: int, agreeing: int) -> int:
     """How long a silent peer of a cell of ``size`` is suspected before its channel is closed."""
     shortest = next((ms for most, ms in _SHORTEST if size <= most), _SHORTEST[-1][1])
     longest = SUSPECT_STRETCH * shortest
-    return longest - (longest - shortest) * _SHORTENED[asked][agreeing] // 100
+    return longest - (longest - shortest) * _SHORTENED[requested][agreeing] // 100
 
 
 class _Suspicion(Mutable):
@@ -71,14 +71,14 @@ class Probes:
         if peer in self._suspicions:
             return []
         left = [each for each in others if each != peer]
-        asked: dict[bytes, None] = {}
-        while left and len(asked) < PROBES:
-            asked[left.pop(self._rng.randint(0, len(left) - 1))] = None
-        suspicion = _Suspicion(now, len(others) + 1, asked, len(asked), due=now)
-        if asked:
+        requested: dict[bytes, None] = {}
+        while left and len(requested) < PROBES:
+            requested[left.pop(self._rng.randint(0, len(left) - 1))] = None
+        suspicion = _Suspicion(now, len(others) + 1, requested, len(requested), due=now)
+        if requested:
             suspicion.settle()
         self._suspicions[peer] = suspicion
-        return [SendMessage(each, Probe(peer, QUESTION), control=True) for each in asked]
+        return [SendMessage(each, Probe(peer, QUESTION), control=True) for each in requested]
 
     def heard(self, peer: bytes) -> None:
         """It spoke, or its channel is gone."""

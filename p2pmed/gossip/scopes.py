@@ -32,7 +32,7 @@ from p2pmed.gossip.events import GossipEffect, LeavesOut, SendMessage
 from p2pmed.gossip.frontier import Clipped, LogTable, Mirror
 from p2pmed.gossip.messages import BUCKETS, PAGE_LOGS_MAX, Frontier, mark
 from p2pmed.gossip.places import named
-from p2pmed.gossip.sources import ASK_NOTHING, SCOPE_MS
+from p2pmed.gossip.sources import REQUEST_NOTHING, SCOPE_MS
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX
 from p2pmed.values import Mutable
@@ -65,7 +65,8 @@ class _UnannouncedLogs:
 
 
 class Scopes:
-    """Ours, and those of peers. ``arriving(lane)`` is ``ASK_NOTHING`` for a log left out here."""
+    """Ours, and those of peers. ``arriving(lane)`` is ``REQUEST_NOTHING`` for a log left out
+    here."""
 
     def __init__(self, table: LogTable, arriving: Callable[[LogKey], int]) -> None:
         self.views: dict[bytes, Clipped] = {}
@@ -231,7 +232,7 @@ class Scopes:
         return {
             log_key: self._table.get(log_key)
             for log_key in author_logs
-            if self._arriving(log_key) == ASK_NOTHING
+            if self._arriving(log_key) == REQUEST_NOTHING
         }
 
     def _say(self, peer: bytes, wanted: Mapping[LogKey, int]) -> list[GossipEffect]:

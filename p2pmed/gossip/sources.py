@@ -20,8 +20,8 @@ from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import BATCH_BYTES_MAX
 from p2pmed.values import Mutable, field
 
-ASK_NOTHING: Final = -1
-ASK_FIRST: Final = -2
+REQUEST_NOTHING: Final = -1
+REQUEST_FIRST: Final = -2
 """Said in place of how far a log reaches here: fetch nothing of it, or its first entry."""
 SCOPE_MS: Final = 30_000
 """How often is looked whether a log has come into the node's scope."""
@@ -78,8 +78,8 @@ class Request(Mutable):
     @property
     def left(self) -> int:
         """Entries that may still come."""
-        asked = sum(each.end - each.start for each in self.ranges[self.at :])
-        return asked - (self.came[self.at] if len(self.came) > self.at else 0)
+        requested = sum(each.end - each.start for each in self.ranges[self.at :])
+        return requested - (self.came[self.at] if len(self.came) > self.at else 0)
 
     def count(self, counts: Sequence[int]) -> bool:
         """Note a part's counts; ``False`` if they cannot be those of an answer."""
@@ -156,16 +156,16 @@ class Source(Mutable):
 
     def heard(self, request: Request, size: int, entries: int, now: Instant) -> None:
         """A part came: let the next ones follow the line's speed."""
-        asked_at, asked = request.under_way.popleft()
+        asked_at, requested = request.under_way.popleft()
         self.answer_ms = (3 * self.answer_ms + now - asked_at) // 4
         if entries:
             self.entry_bytes = max(1, (7 * self.entry_bytes + size // entries) // 8)
-        self._fit(request, size, asked, now)
+        self._fit(request, size, requested, now)
         request.heard_at = now
         request.part += 1
         request.due = Instant(now + self.patience_ms)
 
-    def _fit(self, request: Request, size: int, asked: int, now: Instant) -> None:
+    def _fit(self, request: Request, size: int, requested: int, now: Instant) -> None:
         """Let the size of parts follow what came in the last while."""
         if request.part == 0:  # it took the way there and back, which says nothing of the width
             self.measured_from, self.measured = now, 0
@@ -177,7 +177,7 @@ class Source(Mutable):
             self.part_bytes = max(PART_BYTES_MIN, min(fits, 2 * self.part_bytes, BATCH_BYTES_MAX))
         elif (
             self.measured >= (PARTS_MEASURED * self.part_bytes * 3) // 4
-            and asked >= self.part_bytes
+            and requested >= self.part_bytes
         ):
             if took < PARTS_MEASURED * PART_MS // 2:
                 self.part_bytes = min(2 * self.part_bytes, BATCH_BYTES_MAX)

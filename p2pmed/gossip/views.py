@@ -56,7 +56,7 @@ LEGS_MIN: Final = 4
 PASSIVE_HOPS: Final = 3
 """Where on its walk a new member is noted (HyParView, section 5.1)."""
 
-ASKED_MAX: Final = 16
+REQUESTED_MAX: Final = 16
 DIAL_MS: Final = 3_000
 ANSWER_MS: Final = 1_500
 """Members asked at once if no neighbour is left; patience with a dial, and with an answer."""
@@ -107,7 +107,7 @@ class Views:
         self._rng = rng
         self._doubted = doubted
         self._merit = merit
-        self._asked: dict[bytes, Instant] = {}
+        self._requested: dict[bytes, Instant] = {}
         self._awake = self._joined = self._alone = False
         self._walks = 0
         self._pause_ms = SEEK_MS_MIN
@@ -130,7 +130,7 @@ class Views:
         self._awake = False
         self._due = _NEVER
         self.lost.clear()
-        self._asked.clear()
+        self._requested.clear()
         return [effect for peer in list(self.active) for effect in self._leave(peer)]
 
     def look(self) -> None:
@@ -150,16 +150,16 @@ class Views:
         if address:
             self.contacts.remember(peer, address)
         if peer in self.lost:
-            return self._ask(peer, Wish.URGE, now)
-        if peer in self._asked:
-            return self._ask(peer, self._wish(), now)
+            return self._send_request(peer, Wish.URGE, now)
+        if peer in self._requested:
+            return self._send_request(peer, self._wish(), now)
         self.look()
         return []
 
     def unlinked(self, peer: bytes) -> None:
         """The channel is gone; the member is not."""
         address = self.links.pop(peer, "")
-        self._asked.pop(peer, None)
+        self._requested.pop(peer, None)
         if self.active.pop(peer, None) is not None:
             self._seek_at, self._pause_ms = Instant(0), SEEK_MS_MIN
             if len(self.lost) >= LOST_MAX:
@@ -171,7 +171,7 @@ class Views:
 
     def is_busy(self, peer: bytes) -> bool:
         """Whether the channel to ``peer`` serves a neighbour, or somebody who may become one."""
-        return peer in self.active or peer in self._asked
+        return peer in self.active or peer in self._requested
 
     # --- what members say --------------------------------------------------------------------
 
@@ -200,7 +200,7 @@ class Views:
         """A refusal, a farewell, or the request to leave."""
         if message.parting is Parting.PLEASE:
             return self._leave(peer) if peer in self.active and self._legs() > LEGS_MIN else []
-        self._asked.pop(peer, None)
+        self._requested.pop(peer, None)
         self.lost.pop(peer, None)
         if self.active.pop(peer, None) is not None and self.links.get(peer):
             self.contacts.note(peer, self.links[peer])
@@ -219,9 +219,9 @@ class Views:
             onward = ForwardJoin(message.joiner, message.hops - 1)
             return [SendMessage(self.contacts.pick(others), onward, control=True)]
         self.contacts.remember(joiner, address)
-        if self.is_busy(joiner) or len(self._asked) >= ASKED_MAX:
+        if self.is_busy(joiner) or len(self._requested) >= REQUESTED_MAX:
             return []
-        return self._ask(joiner, Wish.ASK, now)
+        return self._send_request(joiner, Wish.ASK, now)
 
     def shuffle(self, peer: bytes, message: Shuffle) -> list[GossipEffect]:
         """Hand a shuffle on, or answer it with as many of ours."""
@@ -258,8 +258,8 @@ class Views:
         """Give up who does not answer, replace who is missing, look for the lost, shuffle."""
         if now < self._due:
             return []
-        for peer in [each for each, due in self._asked.items() if due <= now]:
-            del self._asked[peer]
+        for peer in [each for each, due in self._requested.items() if due <= now]:
+            del self._requested[peer]
             self.contacts.passive.pop(peer, None)  # still a member: asked when these run out
         before, self._alone = self._alone, self._joined and not self._legs()
         if self._alone and not before:  # however long it had sought others of few
@@ -270,7 +270,7 @@ class Views:
         if self._stranger_at <= now:
             self._stranger_at = self._soon(self._paced(STRANGER_MS), now)
             if free := self._free(self.contacts.members):
-                effects += self._ask(self.contacts.pick(free), Wish.URGE, now)
+                effects += self._send_request(self.contacts.pick(free), Wish.URGE, now)
         if self._shuffle_at <= now:
             early = now < self._early_until
             self._shuffle_at = self._soon(
@@ -282,7 +282,7 @@ class Views:
         return effects
 
     def _next(self, now: Instant) -> Instant:
-        dues = [self._shuffle_at, self._stranger_at, *self._asked.values()]
+        dues = [self._shuffle_at, self._stranger_at, *self._requested.values()]
         if self.lost:
             dues.append(self._lost_at)
         if len(self.active) > NEIGHBOURS:
@@ -304,7 +304,7 @@ class Views:
         return sum(not self._doubted(peer) for peer in self.active)
 
     def _missing(self) -> int:
-        return (ASKED_MAX if self._alone else NEIGHBOURS - self._legs()) - len(self._asked)
+        return (REQUESTED_MAX if self._alone else NEIGHBOURS - self._legs()) - len(self._requested)
 
     def _wish(self) -> Wish:
         if not self._joined:
@@ -321,7 +321,7 @@ class Views:
         rings = [self.links, self.contacts.passive, self.contacts.members, self.lost]
         for _ in range(missing):
             if free := next(filter(None, map(self._free, rings)), None):
-                effects += self._ask(self.contacts.pick(free), self._wish(), now)
+                effects += self._send_request(self.contacts.pick(free), self._wish(), now)
         self._seek_at = self._soon(self._pause_ms, now)
         self._pause_ms = min(2 * self._pause_ms, self._paced(SEEK_MS_MAX))
         return effects
@@ -331,16 +331,18 @@ class Views:
         lost = {} if ring is self.lost and self._alone else self.lost
         return [peer for peer in ring if not self.is_busy(peer) and peer not in lost]
 
-    def _ask(self, peer: bytes, wish: Wish, now: Instant) -> list[GossipEffect]:
+    def _send_request(self, peer: bytes, wish: Wish, now: Instant) -> list[GossipEffect]:
         """Ask over the channel, or dial first; ``linked`` then asks."""
         if peer in self.links:
-            self._asked[peer] = Instant(now + (FAR_ANSWER_MS if self.is_far(peer) else ANSWER_MS))
+            self._requested[peer] = Instant(
+                now + (FAR_ANSWER_MS if self.is_far(peer) else ANSWER_MS)
+            )
             self.look()
             return [SendMessage(peer, Neighbor(wish, self.port), control=True)]
         address = self.contacts.passive.get(peer) or self.contacts.members.get(peer)
         if not address:
             return []
-        self._asked[peer] = Instant(now + DIAL_MS)
+        self._requested[peer] = Instant(now + DIAL_MS)
         self.look()
         return [Dial(peer, address)]
 
@@ -348,20 +350,20 @@ class Views:
         self._lost_at = self._soon(LOST_MS, now)
         peer = next(iter(self.lost))
         self.lost[peer] = self.lost.pop(peer)  # the others have their turn first
-        return [] if self.is_busy(peer) else self._ask(peer, Wish.URGE, now)
+        return [] if self.is_busy(peer) else self._send_request(peer, Wish.URGE, now)
 
     def _agreed(self, peer: bytes, now: Instant) -> list[GossipEffect]:
         """Where no place is left, a requested peer gets that of the one that brings least."""
         effects: list[GossipEffect] = []
         if peer not in self.active and len(self.active) >= NEIGHBOURS_MAX:
-            if peer not in self._asked:
+            if peer not in self._requested:
                 return [SendMessage(peer, Disconnect(Parting.LEAVING), control=True)]
             effects = self._leave(min(self.active, key=lambda each: self._merit(each, now)))
         self._take(peer, now)
         return effects
 
     def _take(self, peer: bytes, now: Instant) -> None:
-        self._asked.pop(peer, None)
+        self._requested.pop(peer, None)
         self.contacts.passive.pop(peer, None)
         self.lost.pop(peer, None)
         self._joined = True

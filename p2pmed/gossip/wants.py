@@ -33,7 +33,7 @@ from p2pmed.gossip.messages import (
 )
 from p2pmed.gossip.scopes import NO_END
 from p2pmed.gossip.slices import Slices
-from p2pmed.gossip.sources import ASK_FIRST, ASK_NOTHING, SCOPE_MS, Request, Source
+from p2pmed.gossip.sources import REQUEST_FIRST, REQUEST_NOTHING, SCOPE_MS, Request, Source
 from p2pmed.ledger.transaction import LogKey
 from p2pmed.limits import AUTHOR_LOGS_MAX, FAR_BULK_MS, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
 from p2pmed.values import Mutable
@@ -133,12 +133,12 @@ class Wants:
         """
         source = self._sources.pop(peer, None)
         if source:
-            asked = source.request.ranges if source.request else ()
-            hopes = {each.log_key: each.end for each in asked}
+            requested = source.request.ranges if source.request else ()
+            hopes = {each.log_key: each.end for each in requested}
             self._lines[peer] = source.part_bytes, hopes or source.hopes
             if len(self._lines) > LINES_MAX:
                 del self._lines[next(iter(self._lines))]
-            self._give_back(asked, now)
+            self._give_back(requested, now)
         for log_key in foreign:
             if not any(mirror.get(log_key) for mirror in self._mirrors.values()):
                 self._lacks.pop(log_key, None)
@@ -260,7 +260,7 @@ class Wants:
             self._give_back(request.ranges, now)
         self._switched_at = now
         self._wake(now)
-        return self._ask(now) if self.ready else []
+        return self._send_request(now) if self.ready else []
 
     def _has_other(self, peer: bytes, request: Request) -> bool:
         """Whether somebody else could answer as well."""
@@ -284,7 +284,7 @@ class Wants:
 
     # --- asking ----------------------------------------------------------------------------
 
-    def _ask(self, now: Instant) -> list[GossipEffect]:
+    def _send_request(self, now: Instant) -> list[GossipEffect]:
         free: dict[bytes, list[LogRange]] = {
             peer: []
             for peer, source in self._sources.items()
@@ -303,7 +303,7 @@ class Wants:
                 continue
             # Whoever failed least, then whoever has least to do: several sources share a backlog.
             peer = min(able, key=lambda p: (self._sources[p].failures, len(free[p])))
-            most = 1 if self._arriving(log_key) == ASK_FIRST else WANT_ENTRIES_MAX
+            most = 1 if self._arriving(log_key) == REQUEST_FIRST else WANT_ENTRIES_MAX
             end = min(
                 self._claimed(peer, log_key), start + most, max(start + 1, self.ceiling(log_key))
             )
@@ -401,7 +401,7 @@ class Wants:
             if lack is None or lack.asked or lack.due != due:
                 continue
             reaches = self._arriving(log_key)
-            if reaches == ASK_NOTHING or (
+            if reaches == REQUEST_NOTHING or (
                 lack.held < HOLDS_MAX and reaches > self._table.get(log_key)
             ):
                 lack.held += reaches >= 0

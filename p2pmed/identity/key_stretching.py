@@ -88,12 +88,12 @@ def stretch(words: str, *, salt: bytes, cost: Cost) -> bytes:
 
 def argon2id(spelled: bytes, salt: bytes, passes: int, memory_bytes: int) -> bytes:
     """32 bytes, at a cost that the caller has bounded. Raises ``CryptoError`` without memory."""
-    known, asked = _known.get(None), (spelled, salt, passes, memory_bytes)
-    if known and asked in known[0]:
-        return known[0][asked]
-    key = bindings.crypto_pwhash_alg(32, *asked, bindings.crypto_pwhash_ALG_ARGON2ID13)
+    known, requested = _known.get(None), (spelled, salt, passes, memory_bytes)
+    if known and requested in known[0]:
+        return known[0][requested]
+    key = bindings.crypto_pwhash_alg(32, *requested, bindings.crypto_pwhash_ALG_ARGON2ID13)
     if known:
-        known[0][asked] = key
+        known[0][requested] = key
     return key
 
 

@@ -47,7 +47,7 @@ from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
 from p2pmed.wire.hashing import digest
 
 SINCE: Final = 11
-ASK: Final = "facility.ask"
+FACILITY_REQUEST: Final = "facility.ask"
 ADMIT: Final = "facility.admit"
 JOIN: Final = "facility.join"
 KEEP: Final = "facility.keep"
@@ -56,7 +56,7 @@ DEVICES_MAX: Final = 64
 _Devices: TypeAlias = Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=DEVICES_MAX)]
 
 
-class FacilityAsk(Wire):
+class FacilityRequest(Wire):
     """``facility.ask``: the author wants to belong to the clinic at ``place``."""
 
     place: Text

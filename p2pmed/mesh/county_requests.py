@@ -27,8 +27,8 @@ from p2pmed.mesh.membership import member
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Count, Text, TimeMs, Wire
 
-ASK: Final = "county.ask"
-ASK_MS: Final = 30 * DAY_MS
+COUNTY_REQUEST: Final = "county.ask"
+REQUEST_MS: Final = 30 * DAY_MS
 """For how long an ask brings news: long enough for a drive to go to the county and back."""
 KEYS_MAX: Final = 4
 ROWS_MAX: Final = 256
@@ -46,7 +46,7 @@ def signed_thing(state: Readable, signer: bytes, subject: bytes = b"") -> Thing:
     return Thing(subject=subject, signer=signer, kept_at=known.place if known else "")
 
 
-class CountyAsk(Wire):
+class CountyRequest(Wire):
     """``county.ask``: the subject was shown here; send the logs that speak of it."""
 
     signer: _Signer
@@ -55,38 +55,44 @@ class CountyAsk(Wire):
     """Whether those logs came here already, so that only the newest entries may lack."""
 
 
-class Ask(Newest):
+class CountyRequestRow(Newest):
     """A place's last ask about one thing."""
 
     place: Text
     asked: TimeMs
     log: bytes
     seq: Count
-    body: CountyAsk
+    body: CountyRequest
 
 
-_ASKS: Final = Table("county_ask", Ask, b"Cq")
+_REQUESTS: Final = Table("county_ask", CountyRequestRow, b"Cq")
 """Key: subject (16) + ``again`` (1) + the asking place in UTF-8."""
 
 
-def last_ask(state: Readable, name: bytes, place: str, *, again: bool) -> Ask | None:
+def last_request(
+    state: Readable, name: bytes, place: str, *, again: bool
+) -> CountyRequestRow | None:
     """What ``place`` asked last about a thing that it followed already, or that it did not."""
-    return _ASKS.get(state, name, bytes([again]), place.encode())
+    return _REQUESTS.get(state, name, bytes([again]), place.encode())
 
 
-def has_asked(state: Readable, name: bytes, place: str, at_ms: int) -> bool:
+def has_requested(state: Readable, name: bytes, place: str, at_ms: int) -> bool:
     """Whether an ask of ``place`` about a thing still brings logs."""
-    return any(e.place == place and at_ms < e.asked + ASK_MS for _, e in _ASKS.scan(state, name))
+    return any(
+        e.place == place and at_ms < e.asked + REQUEST_MS for _, e in _REQUESTS.scan(state, name)
+    )
 
 
-def sources_asked(state: Readable, name: bytes, at_ms: int) -> list[bytes] | None:
+def requested_sources(state: Readable, name: bytes, at_ms: int) -> list[bytes] | None:
     """Keys of devices and ids of entries to which the asks about a thing lead; ``None``: no ask."""
-    asks = [row.body for _, row in _ASKS.scan(state, name) if at_ms < row.asked + ASK_MS]
-    found = [each.signer for each in asks if each.signer]
-    for key in dict.fromkeys(key for each in asks for key in each.keys):
+    requests = [
+        row.body for _, row in _REQUESTS.scan(state, name) if at_ms < row.asked + REQUEST_MS
+    ]
+    found = [each.signer for each in requests if each.signer]
+    for key in dict.fromkeys(key for each in requests for key in each.keys):
         for _, raw in islice(state.scan(key), ROWS_MAX):
             found += names_in(cbor.decode(raw))
-    return list(dict.fromkeys(found)) if asks else None
+    return list(dict.fromkeys(found)) if requests else None
 
 
 def names_in(value: object) -> Iterator[bytes]:
@@ -98,31 +104,33 @@ def names_in(value: object) -> Iterator[bytes]:
             yield from names_in(each)
 
 
-def _asked(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
     """An ask that has run out leaves nothing to end, so it is forgotten."""
-    for rest, row in _ASKS.scan(state, first):
-        if at_ms is None or at_ms < row.asked + ASK_MS:
+    for rest, row in _REQUESTS.scan(state, first):
+        if at_ms is None or at_ms < row.asked + REQUEST_MS:
             yield Opening((first + rest)[:16], _ANYWHERE, row.place, holds=True)
 
 
-def _check(act: Act[CountyAsk], view: View) -> Checked:
+def _check(act: Act[CountyRequest], view: View) -> Checked:
     return None if len(act.entry.envelope.subject) == 16 else Rejection.MALFORMED
 
 
 @transaction(
-    ASK,
-    CountyAsk,
+    COUNTY_REQUEST,
+    CountyRequest,
     _check,
-    concerns=Concerns(opens=_asked),
+    concerns=Concerns(opens=_request_openings),
     ordered=False,
     since=7,
     traits=(Trait.AUTOMATIC, NotSealed.PUBLIC),
 )
-def _ask(act: Act[CountyAsk], view: View) -> None:
+def _record_request(act: Act[CountyRequest], view: View) -> None:
     """Refused unless it has a subject, which need not be known yet."""
     entry, said, place = act.entry, act.entry.envelope, act.member.place
-    row = Ask(said.hlc, entry.id, place, said.wall, entry.log_key.to_bytes(), entry.seq, act.body)
-    put_newest(_ASKS, view, row, said.subject, bytes([act.body.again]), place.encode())
+    row = CountyRequestRow(
+        said.hlc, entry.id, place, said.wall, entry.log_key.to_bytes(), entry.seq, act.body
+    )
+    put_newest(_REQUESTS, view, row, said.subject, bytes([act.body.again]), place.encode())
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_ask,)
+KINDS: Final[tuple[Kind[Any], ...]] = (_record_request,)

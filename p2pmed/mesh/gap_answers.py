@@ -54,7 +54,7 @@ class GapAnswer(Wire):
     """The answers that its author knew, so that no clock decides."""
 
 
-class GapAsked(Wire):
+class GapRequested(Wire):
     """``gap.asked``: as ``patient.asked``, which would tell everybody that she was named."""
 
     gap: Bytes16
@@ -71,7 +71,7 @@ class AnswerRow(Wire):
 
 
 _ANSWERS: Final = Table("gap_answer", AnswerRow, b"yA")
-_ASKED: Final = Table("gap_asked", GapAsked, b"yQ")
+_GAP_REQUESTS: Final = Table("gap_asked", GapRequested, b"yQ")
 """Key of both: the gap's id (16) + the transaction's id (32)."""
 
 
@@ -110,9 +110,9 @@ def gap_answers(view: Readable, device: bytes, incarnation: bytes = b"") -> GapA
     return GapAnswers(gap, {name: row for name, row in rows.items() if name not in replaced})
 
 
-def mark_of(secret: bytes, gap: bytes, asked: str = "") -> bytes:
+def mark_of(secret: bytes, gap: bytes, requested: str = "") -> bytes:
     """The mark by which only the holders of ``secret`` see that an answer names its owner."""
-    return digest("gap mark", secret + gap + asked.encode())[:16]
+    return digest("gap mark", secret + gap + requested.encode())[:16]
 
 
 def may_answer(view: Readable, author: bytes, place: str, device: bytes) -> bool:
@@ -135,7 +135,7 @@ def gap_entries(view: Readable) -> int:
 
 def asked_marks(view: Readable, gap: bytes) -> tuple[bytes, ...]:
     """The marks which say that a named patient was asked about something."""
-    return tuple(mark for _, row in _ASKED.scan(view, gap) for mark in row.marks)
+    return tuple(mark for _, row in _GAP_REQUESTS.scan(view, gap) for mark in row.marks)
 
 
 @transaction(GAP_ANSWER, GapAnswer, no_patient, ordered=False, since=11, traits=(Trait.UPKEEP,))
@@ -147,16 +147,16 @@ def _answer(act: Act[GapAnswer], view: View) -> None:
 
 @transaction(
     "gap.asked",
-    GapAsked,
+    GapRequested,
     no_patient,
     ordered=False,
     roles=CARE_ROLES,
     since=11,
     traits=(Trait.UPKEEP,),
 )
-def _asked(act: Act[GapAsked], view: View) -> None:
+def _record_request(act: Act[GapRequested], view: View) -> None:
     """It names no patient."""
-    _ASKED.put(view, act.body, act.body.gap, act.entry.id)
+    _GAP_REQUESTS.put(view, act.body, act.body.gap, act.entry.id)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_answer, _asked)
+KINDS: Final[tuple[Kind[Any], ...]] = (_answer, _record_request)

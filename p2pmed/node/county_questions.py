@@ -27,7 +27,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import Layer, Readable
 from p2pmed.ledger.transaction import Entry, LogKey
 from p2pmed.mesh.copies import EntryWant
-from p2pmed.mesh.county_requests import ASK, CountyAsk, last_ask, signed_thing
+from p2pmed.mesh.county_requests import COUNTY_REQUEST, CountyRequest, last_request, signed_thing
 from p2pmed.mesh.gap_answers import (
     ANY_PAPER,
     GAP_ANSWER,
@@ -37,7 +37,7 @@ from p2pmed.mesh.gap_answers import (
     may_answer,
 )
 from p2pmed.mesh.membership import MEMBERS
-from p2pmed.mesh.places import PlaceAsk, last_listed_ms
+from p2pmed.mesh.places import PlaceRequest, last_listed_ms
 from p2pmed.mesh.questions import RESULT, question_of
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.replica.county_sync.copies.need_mode import TAKES_LISTINGS, listings_thing
@@ -49,7 +49,7 @@ from p2pmed.replica.county_sync.questions.signed_answers import News
 from p2pmed.replica.county_sync.scope import VILLAGE_ROLES
 from p2pmed.replica.county_sync.sync_times import FRESH_MS, SyncTimes
 from p2pmed.replica.county_sync.whole_logs.shared_logs import SharedLogs
-from p2pmed.replica.events import AskQuestion
+from p2pmed.replica.events import SendQuestion
 from p2pmed.values import Moment, Mutable, replace
 from p2pmed.wire import codec
 
@@ -72,14 +72,14 @@ VERDICTS_S: Final = 10.0
 class _Reading(Mutable):
     """The answer that a block of one node reads."""
 
-    asking: Asking
+    asking: CountyQuestions
     rows: Rows | None
 
 
 _READING: Final[ContextVar[_Reading | None]] = ContextVar("reading", default=None)
 
 
-class Asking:
+class CountyQuestions:
     """``desk.asking``."""
 
     def __init__(
@@ -145,7 +145,7 @@ class Asking:
         kept = self._kept(thing)
         force = (force or self._is_before_gap_news(kept)) and self._desk.has_peers
         if self.is_foreign(thing.kept_at) and (force or not (kept and self._is_recent(kept))):
-            await self._node.inner.ask(lambda request: AskQuestion(request, thing))
+            await self._node.inner.ask(lambda request: SendQuestion(request, thing))
             await self._until(lambda: not self._questions.is_flying(slot_of(thing)))
         await self._desk.catch_up()
         return self.is_checked(thing)
@@ -174,12 +174,12 @@ class Asking:
     async def fetch_devices(self, place: str) -> None:
         """Have the county send a listed place's devices; wait if it is on the line."""
         desk = self._desk
-        await desk.write_by_itself([Draft(body=PlaceAsk(place))])
+        await desk.write_by_itself([Draft(body=PlaceRequest(place))])
         if desk.scope.counties():
             await self._until(lambda: any(e.place == place for _, e in MEMBERS.scan(desk.state())))
             await desk.catch_up()
 
-    async def ask_for_news(self, places: Iterable[str]) -> None:
+    async def request_news(self, places: Iterable[str]) -> None:
         """Ask when the county last heard from these places, if it is on the line.
 
         The answer only dates what is here, so nobody waits long for it.
@@ -187,7 +187,7 @@ class Asking:
         things = self._news_things(places) if self._desk.scope.counties() else ()
         due = [e for e in things if not (self.is_awaited(e) or self.is_checked(e))]
         for thing in due:
-            await self._node.inner.ask(partial(AskQuestion, thing=thing))
+            await self._node.inner.ask(partial(SendQuestion, thing=thing))
         if due:
             await self._node.inner.changes.until(
                 lambda: not any(map(self.is_awaited, due)), NEWS_WAIT_MS / 1000
@@ -237,18 +237,20 @@ class Asking:
         Only until the county has answered a question, or for a ledger under rules before edition 8.
         """
         desk, scope = self._desk, self._desk.scope
-        if not scope.limited or not desk.knows(ASK, 1):
+        if not scope.limited or not desk.knows(COUNTY_REQUEST, 1):
             return
         name = thing.name(scope.own_place)
         again = scope.follows(name)
-        asks = (last_ask(desk.state(), name, scope.own_place, again=e) for e in (False, True))
-        if any(each and 0 <= desk.clock.wall_ms() - each.asked < SHOWING_MS for each in asks):
+        requests = (
+            last_request(desk.state(), name, scope.own_place, again=e) for e in (False, True)
+        )
+        if any(each and 0 <= desk.clock.wall_ms() - each.asked < SHOWING_MS for each in requests):
             return
         with suppress(P2pmedError):  # a full disk, say
             await self._write(
-                [Draft(body=CountyAsk(thing.signer, thing.keys, again), subject=name)]
+                [Draft(body=CountyRequest(thing.signer, thing.keys, again), subject=name)]
             )
-        last = last_ask(desk.state(), name, scope.own_place, again=again)
+        last = last_request(desk.state(), name, scope.own_place, again=again)
         if last is not None and scope.held and desk.has_peers:
             await self._until(lambda: scope.answered(LogKey.from_bytes(last.log)) > last.seq)
         await desk.catch_up()
@@ -297,7 +299,7 @@ class Asking:
         is_due = self.has_county and self._desk.has_peers and verdicts.is_due()
         return verdicts.thing() if is_due else None
 
-    async def ask_for_verdicts(self) -> None:
+    async def request_verdicts(self) -> None:
         """Ask which of this place's transactions the county has refused; many callers ask once."""
         if thing := self.verdicts_due():
             slot = slot_of(thing)
@@ -308,7 +310,7 @@ class Asking:
     async def _ask_about_listings(self) -> None:
         """Ask early which neighbours take listings: a parcel is packed when there is no line."""
         if self._desk.syncs_by_need and self._are_listings_due():
-            await self._node.inner.ask(partial(AskQuestion, thing=listings_thing()))
+            await self._node.inner.ask(partial(SendQuestion, thing=listings_thing()))
 
     def _are_listings_due(self) -> bool:
         """Daily, and at doubling pauses after the county has listed a village that takes none.
@@ -329,7 +331,7 @@ class Asking:
         while True:
             await asyncio.sleep(VERDICTS_S)
             with suppress(P2pmedError):  # a damaged row, say: the next round asks again
-                await self.ask_for_verdicts()
+                await self.request_verdicts()
                 await self._ask_about_listings()
 
     # --- the answer -------------------------------------------------------------------------
@@ -346,8 +348,8 @@ class Asking:
 
     def _is_recent(self, kept: Kept) -> bool:
         assert kept.statement is not None  # it is answered
-        asked, now = kept.statement.asked, self._desk.clock.wall_ms()
-        return asked >= kept.asked.time and 0 <= now - asked < SHOWING_MS
+        requested, now = kept.statement.asked, self._desk.clock.wall_ms()
+        return requested >= kept.asked.time and 0 <= now - requested < SHOWING_MS
 
     def is_checked(self, thing: Thing) -> bool:
         """Whether this node knows all that the county knew of ``thing`` when it was shown."""
@@ -620,8 +622,8 @@ def _with_gaps(dated: AsOf, lost: Iterable[LostPeriod]) -> AsOf:
 
 def _covers(kept: Kept, thing: Thing) -> bool:
     """The arguments of a record's question are subjects, so an answer about more will do."""
-    asked, wanted = kept.asked.arguments, question_of(thing)[1]
-    return {*wanted} <= {*asked} if thing.is_record else wanted == asked
+    requested, wanted = kept.asked.arguments, question_of(thing)[1]
+    return {*wanted} <= {*requested} if thing.is_record else wanted == requested
 
 
 def with_answer(desk: object, state: Readable) -> Readable:

@@ -52,7 +52,7 @@ from p2pmed.mesh.places import listed
 from p2pmed.mesh.programs import PROGRAM
 from p2pmed.node.admin.lookup import FACILITY, find_device, find_entry_id, find_place, find_reader
 from p2pmed.node.admin.restored_device import RESTORED, TAKEN_IN, accounts_logs, has_caught_up
-from p2pmed.node.county_questions import Asking
+from p2pmed.node.county_questions import CountyQuestions
 from p2pmed.node.functions import no_medicine
 from p2pmed.node.hosting.bundled import (
     FACILITY_KEYS,
@@ -528,9 +528,9 @@ class NodeDesk:
         return count_left_out(self._node.inner.core, subject)
 
     @cached_property
-    def asking(self) -> Asking:
+    def asking(self) -> CountyQuestions:
         """Asks the county about what comes from another place."""
-        return Asking(self._node, self._node.submit_drafts)
+        return CountyQuestions(self._node, self._node.submit_drafts)
 
     def listed_places(self) -> dict[str, Listed]:
         """At a village that holds its own part: the other places that its county lists."""

@@ -87,11 +87,11 @@ class Commands:
                     self._ledgers.import_chain(effects, command)
                 case events.ImportState():
                     self._state_import.take(effects, command)
-                case events.AskQuestion(request, thing):
+                case events.SendQuestion(request, thing):
                     self._questions.ask(effects, thing)
                     _reply_when_durable(effects, request)
-                case events.AskRules(ledger):
-                    self._rule_outlines.ask_validators(effects, ledger)
+                case events.RequestRules(ledger):
+                    self._rule_outlines.request_from_validators(effects, ledger)
                 case events.FromDrive(request, take):
                     take(effects)
                     _reply_when_durable(effects, request)
@@ -100,7 +100,7 @@ class Commands:
                 case events.Prune():
                     self._pruning.begin(effects, command)
                 case events.ReadBarrier() | events.Leave():
-                    self._ledgers.ask_home(effects, command)
+                    self._ledgers.request_from_home(effects, command)
                 case events.AboutFiles(event):
                     self._attachment_driver.run(effects, event)
         except StorageError, InvariantError:

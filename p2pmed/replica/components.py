@@ -211,7 +211,7 @@ def make_filter_server(node: Replica, disk: Disk) -> FilterServer:
 def make_by_need(node: Replica, disk: Disk) -> ByNeed:
     def on_begun(effects: StepEffects) -> None:
         node.stranger_keys.soon(effects)
-        node.copy_client.ask_neighbours(effects)
+        node.copy_client.request_from_neighbours(effects)
 
     return ByNeed(
         node.basics,

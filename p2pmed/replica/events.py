@@ -195,7 +195,7 @@ class ImportState(Value):
     """The file did not bring what the blocks order that lack here."""
 
 
-class AskQuestion(Value):
+class SendQuestion(Value):
     """Ask the county about a thing; answered once the question is durable."""
 
     request: int
@@ -236,7 +236,7 @@ class Leave(Value):
     """The validator that shall lead; empty for the one whose log is longest."""
 
 
-class AskRules(Value):
+class RequestRules(Value):
     """Learn from another ledger's validators which rules it was founded with. No answer."""
 
     ledger: bytes
@@ -267,8 +267,8 @@ Command: TypeAlias = (
     | ImportEntries
     | ImportChain
     | ImportState
-    | AskQuestion
-    | AskRules
+    | SendQuestion
+    | RequestRules
     | FromDrive
     | ResumeVoting
     | ReadBarrier

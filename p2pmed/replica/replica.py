@@ -312,7 +312,7 @@ class Replica:
             holds=self.gossip.peer_next_seq,
             write=self._write_anchors,
             fetch_back=lambda effects, wanted: self.snapshots.backfill.fetch_back(effects, wanted),
-            ask_blocks=lambda *asked: self.ledgers.ask_blocks(*asked),
+            request_blocks=lambda *requested: self.ledgers.request_blocks(*requested),
             own_part=self._has_own_part(),
         )
         self.ledgers = self.ledgers_type(

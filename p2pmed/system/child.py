@@ -44,12 +44,12 @@ class Child:
         assert self.process.stdout
         self._requests, self._answers = self.process.stdin, self.process.stdout
         self._bytes_max, self._has_greeted, self._looks = bytes_max, False, 0
-        self._asking, self._closed = threading.Lock(), threading.Event()
+        self._request_lock, self._closed = threading.Lock(), threading.Event()
         threading.Thread(target=self._watch, args=(wait_s,), name=module, daemon=True).start()
 
     def ask(self, request: bytes) -> bytes:
         """The answer. A child that fails, or needs more than ``wait_s``, is ended for good."""
-        with self._asking:
+        with self._request_lock:
             self._looks = 0
             try:
                 if not self._has_greeted:
@@ -74,7 +74,7 @@ class Child:
     def _watch(self, wait_s: float) -> None:
         """Pipes have no timeout on Windows. Looks are counted, so a machine's sleep is only one."""
         while not self._closed.wait(wait_s / LOOKS):
-            self._looks += self._asking.locked()
+            self._looks += self._request_lock.locked()
             if self._looks > LOOKS:
                 self.process.kill()
 

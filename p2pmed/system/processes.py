@@ -135,8 +135,8 @@ def _options(orphan: Orphan, *, apart: bool = False) -> dict[str, Any]:
     """This system's arguments of ``Popen``."""
     options: dict[str, Any] = {}
     if sys.platform != "win32":
-        ask = None if orphan == "left" else die_with_parent(at_once=orphan == "killed")
-        options = {"start_new_session": apart, "preexec_fn": ask}
+        request = None if orphan == "left" else die_with_parent(at_once=orphan == "killed")
+        options = {"start_new_session": apart, "preexec_fn": request}
     elif apart or not windows.KERNEL.GetConsoleCP():  # without our console it would open one
         options = {"creationflags": subprocess.CREATE_NO_WINDOW}
     return options

@@ -140,8 +140,10 @@ if sys.platform == "win32":
         _check(volume != -1)
         found, size = (c_uint32 * 3)(), c_uint32()
         try:
-            asked = c_void_p(volume), IOCTL_STORAGE_GET_DEVICE_NUMBER, None, 0
-            _check(KERNEL.DeviceIoControl(*asked, found, ctypes.sizeof(found), byref(size), None))
+            requested = c_void_p(volume), IOCTL_STORAGE_GET_DEVICE_NUMBER, None, 0
+            _check(
+                KERNEL.DeviceIoControl(*requested, found, ctypes.sizeof(found), byref(size), None)
+            )
         finally:
             _winapi.CloseHandle(volume)
         return int(found[1])
@@ -168,8 +170,8 @@ if sys.platform == "win32":
         power, handle = ctypes.WinDLL("powrprof"), c_void_p()
         routine = ctypes.WINFUNCTYPE(c_uint32, c_void_p, c_uint32, c_void_p)(notice)
         subscription = (c_void_p * 2)(ctypes.cast(routine, c_void_p), None)
-        asked = CONSOLE_DISPLAY_STATE, DEVICE_NOTIFY_CALLBACK, subscription, byref(handle)
-        if error := power.PowerSettingRegisterNotification(*asked):
+        requested = CONSOLE_DISPLAY_STATE, DEVICE_NOTIFY_CALLBACK, subscription, byref(handle)
+        if error := power.PowerSettingRegisterNotification(*requested):
             raise ctypes.WinError(error)
         end = power.PowerSettingUnregisterNotification
         atexit.register(lambda *_kept: end(handle), routine, subscription)

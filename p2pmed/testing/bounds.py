@@ -33,7 +33,7 @@ from p2pmed.gossip.scopes import LEFT_OUT_MAX
 from p2pmed.gossip.slices import SLICED_MAX
 from p2pmed.gossip.sources import FLIGHT_BYTES_MAX, LATE_REQUESTS_MAX, PART_BYTES_MIN
 from p2pmed.gossip.tree import RELAYED_LOGS_MAX
-from p2pmed.gossip.views import ASKED_MAX, LOST_MAX, NEIGHBOURS_MAX, WAYS_BACK_MAX
+from p2pmed.gossip.views import LOST_MAX, NEIGHBOURS_MAX, REQUESTED_MAX, WAYS_BACK_MAX
 from p2pmed.gossip.wants import LINES_MAX
 from p2pmed.identity.retired_roots import RETIREMENTS_MAX
 from p2pmed.ledger import copies
@@ -72,7 +72,7 @@ from p2pmed.replica.attachments.file_client import FETCHES_MAX
 from p2pmed.replica.attachments.window import PIECES_MAX
 from p2pmed.replica.county_sync import urgent_entries
 from p2pmed.replica.county_sync.anchors.announced_logs import OWED_MAX
-from p2pmed.replica.county_sync.anchors.proofs import ASKS_MAX
+from p2pmed.replica.county_sync.anchors.proofs import REQUESTS_MAX
 from p2pmed.replica.county_sync.anchors.rounds import ROUND_VILLAGES_MAX, UNREADY_MAX
 from p2pmed.replica.county_sync.copies.copy_keeper import ARRIVED_MAX
 from p2pmed.replica.county_sync.copies.copy_server import LATE_MAX
@@ -125,7 +125,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (
         PEERS_MAX,
         """
-        gossip.antientropy.AntiEntropy _asks _talks mirrors
+        gossip.antientropy.AntiEntropy _requests _talks mirrors
         gossip.broadcast.Broadcast _behind _pushed
         gossip.duty.Duty _merits
         replica.network.blocks.BlockExchange _followers
@@ -140,19 +140,19 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.tree.Tree _neighbours relayed
         gossip.views.Views links
         gossip.wants.Wants _mirrors _sources
-        replica.county_sync.anchors.proofs.AnchorProofServer _asks
+        replica.county_sync.anchors.proofs.AnchorProofServer _requests
         replica.logs.forks.Forks _answered
-        replica.county_sync.whole_logs.extracts.ExtractServer _asks
+        replica.county_sync.whole_logs.extracts.ExtractServer _requests
         replica.county_sync.whole_logs.filters.FilterServer _villages
-        replica.county_sync.whole_logs.filters.FilterClient _asked _is_listing _silent_peers neighbours
+        replica.county_sync.whole_logs.filters.FilterClient _requested _is_listing _silent_peers neighbours
         replica.county_sync.copies.copy_client.CopyClient _sources
         replica.county_sync.copies.copy_keeper.CopyKeeper _passed_over
-        replica.county_sync.copies.copy_server.CopyServer _asks
-        replica.network.reconciliation.Reconciliation _asked
-        replica.logs.key_backfill.KeyBackfill _asked _answered
+        replica.county_sync.copies.copy_server.CopyServer _requests
+        replica.network.reconciliation.Reconciliation _requested
+        replica.logs.key_backfill.KeyBackfill _requested _answered
         replica.county_sync.whole_logs.shared_logs.SharedLogs _announced
         replica.county_sync.device_news.DeviceNews _caught_up
-        replica.county_sync.sync_times.SyncTimes _asks _sources
+        replica.county_sync.sync_times.SyncTimes _requests _sources
         replica.maintenance.pruner._Pass asked
         replica.replica.Replica links
         replica.network.dispatch.Dispatcher _versions
@@ -170,9 +170,9 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         replica.attachments.file_client._Fetch refused no_relays
         replica.attachments.file_server.Giving _serving
         replica.attachments.eviction.Releasing _answering
-        consensus.catch_up.AnswerTimeouts _asked_at _timeouts
+        consensus.catch_up.AnswerTimeouts _requested_at _timeouts
         consensus.catch_up.BlockFetcher claims
-        replica.transfer.chains._Timeouts _asked_at _timeouts
+        replica.transfer.chains._Timeouts _requested_at _timeouts
         replica.transfer.entry_fetcher.Filling _peers
         replica.membership.mesh_founding.Formation _passed_over _seen
         consensus.transfer.SnapshotFetcher _peers
@@ -183,7 +183,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (
         AUTHOR_LOGS_MAX,
         """
-        gossip.antientropy._Ask lanes snapshot
+        gossip.antientropy._FrontierExchange lanes snapshot
         gossip.broadcast.Broadcast _grown
         gossip.frontier.Clipped authors shown
         gossip.frontier.LogTable numbers
@@ -374,7 +374,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (WANT_RANGES_MAX, "gossip.sources.Source hopes"),
     (LATE_REQUESTS_MAX, "gossip.sources.Source late"),
     (RELAYED_LOGS_MAX + BATCH_ENTRIES_MAX, "gossip.tree.Tree relayed[]"),
-    (ASKED_MAX + LOST_MAX + 1, "gossip.views.Views _asked"),
+    (REQUESTED_MAX + LOST_MAX + 1, "gossip.views.Views _requested"),
     (NEIGHBOURS_MAX, "gossip.views.Views active"),
     (LOST_MAX, "gossip.views.Views lost"),
     (WAYS_BACK_MAX, "gossip.views.Views ways_back"),
@@ -415,8 +415,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (EARLY_MAX, "replica.logs.resubmission.Resubmission _early"),
     (LEDGERS_MAX, "replica.county_sync.anchors.rounds.AnchorRounds _due watches"),
     (ROUND_VILLAGES_MAX, "replica.county_sync.anchors.rounds.AnchorRounds _written"),
-    (READERS_MAX, "consensus.reads.ReadBarriers _asked _waiting"),
-    (PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _asks _awaited _halted"),
+    (READERS_MAX, "consensus.reads.ReadBarriers _requested _waiting"),
+    (PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _requests _awaited _halted"),
     (DELAYED_MAX, "replica.network.dispatch.Dispatcher _delayed[]"),
     (HALTED_PEERS_MAX, "replica.ordering.rule_outlines.RuleOutlines _lacking"),
     (COMMANDS_MAX, "replica.ordering.rule_outlines.RuleOutlines _missing _announced"),
@@ -438,8 +438,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (AUTHOR_LOGS_MAX, "replica.county_sync.questions.answer_server.Answering _topics"),
     (ITEMS_MAX, "replica.network.reconciliation._Session need"),
     (LEDGERS_MAX, "replica.county_sync.anchors.anchor_tracker.AnchorWatch _proven _villages"),
-    (ASKS_MAX, "replica.county_sync.anchors.proofs.AnchorProofServer _asks[]"),
-    (PEERS_MAX * ASKS_MAX, "replica.county_sync.anchors.proofs.AnchorProofClient _asked"),
+    (REQUESTS_MAX, "replica.county_sync.anchors.proofs.AnchorProofServer _requests[]"),
+    (PEERS_MAX * REQUESTS_MAX, "replica.county_sync.anchors.proofs.AnchorProofClient _requested"),
     (BLOCK_ENTRIES_MAX, "replica.county_sync.anchors.proofs._Opened ids verdicts"),
     (VALIDATORS_MAX, "replica.membership.bootstrap.Bootstrap _kept"),
     (VALIDATORS_MAX, "replica.ordering.reach.ValidatorReach _lost"),
@@ -476,10 +476,10 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (ROOM_REQUESTS_MAX, "replica.attachments.engine.AttachmentEngine _for_room"),
     (2 * LOOK_MAX, "replica.attachments.engine.AttachmentEngine _look _news"),
     (FETCHES_MAX, "replica.attachments.file_client.Fetching _fetches"),
-    (CHUNKS_MAX * HASH_BYTES, "replica.attachments.file_client._Ask buffer"),
+    (CHUNKS_MAX * HASH_BYTES, "replica.attachments.file_client._ChunkRequest buffer"),
     (CHUNKS_MAX, "replica.attachments.file_client._Fetch leaves missing unwritten"),
     (PIECES_MAX, "replica.attachments.file_client._Source asks pieces"),
-    (PIECES_MAX + 1, "replica.attachments.file_client._Ask gaps"),
+    (PIECES_MAX + 1, "replica.attachments.file_client._ChunkRequest gaps"),
     (PIECES_MAX, "replica.attachments.engine.AttachmentEngine _relayed[]"),
     (FILE_JOBS_MAX, "replica.attachments.file_client._Fetch requests"),
     (AUTHOR_LOGS_MAX, "replica.attachments.copies.Copies _by_author _plain"),
@@ -491,7 +491,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (FILE_JOBS_MAX, "replica.attachments.step.Jobs _then"),
     (
         LEDGERS_MAX,
-        "replica.transfer.chains.Chains _asking _founded[] _known _moved _successors "
+        "replica.transfer.chains.Chains _requesting _founded[] _known _moved _successors "
         "_successors[] ledgers",
     ),
     (LEDGERS_MAX, "replica.transfer.chains.Chains _taking_room"),

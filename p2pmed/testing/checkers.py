@@ -232,7 +232,7 @@ _LENGTHS: Final = {0x18: 1, 0x19: 2, 0x1A: 4, 0x1B: 8, 0x58: 1, 0x59: 2, 0x5A: 4
 """Bytes after the head of a longer number or byte string (RFC 8949, 3)."""
 _BFT_VOTES: Final = (b"\x85\x02", b"\x82\x07")
 """Heads of one vote, and of several."""
-_RAFT_ASKS: Final = b"\x86\x03"
+_RAFT_REQUESTS: Final = b"\x86\x03"
 _RAFT_VOTE: Final = b"\x84\x04"
 
 
@@ -277,10 +277,10 @@ class VoteWatch:
         return fault
 
     def _raft(self, ledger: bytes, voter: str, target: str, body: bytes) -> str:
-        if not body.startswith((_RAFT_ASKS, _RAFT_VOTE)):
+        if not body.startswith((_RAFT_REQUESTS, _RAFT_VOTE)):
             return ""
         message = raft.decode(body)
-        if isinstance(message, raft.AskVote):
+        if isinstance(message, raft.RequestVote):
             return self._say(ledger, voter, message.term, 0, voter.encode())
         if isinstance(message, raft.Vote) and message.granted:
             return self._say(ledger, voter, message.term, 0, target.encode())

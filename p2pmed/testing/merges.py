@@ -433,7 +433,9 @@ class Merges:
         target = self._admit(host, guest, closes=True)
         self.simulation.oracle.admitted.add((guest[0].mesh.ledger, target))
         self._forge(self._dice.choice(self._honest(guest)), target)
-        asked = [(node, self._write(node, MeshClose(into=target))) for node in self._voices(guest)]
+        requested = [
+            (node, self._write(node, MeshClose(into=target))) for node in self._voices(guest)
+        ]
         self._live(4)
         while self.report().struck < FAULTS_MIN:
             self._live(1)
@@ -444,9 +446,9 @@ class Merges:
             is_there = all(node.mesh.ledger == target for node in self._honest(host))
             return is_there and self._is_at_rest()
 
-        self._calm(lambda: has_merged() or any(self._met_a_change(*each) for each in asked))
+        self._calm(lambda: has_merged() or any(self._met_a_change(*each) for each in requested))
         if not has_merged():  # people ask again after that refusal
-            for node in [node for node, request in asked if self._met_a_change(node, request)]:
+            for node in [node for node, request in requested if self._met_a_change(node, request)]:
                 self._write(node, MeshClose(into=target))
             self._calm(has_merged)
 

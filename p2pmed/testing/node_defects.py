@@ -50,11 +50,11 @@ _OWN: Final = Defects(found_within=30)
 
 
 @instead("p2pmed.replica.transfer.snapshot_server:Giving", "_part")
-def _as_it_is(self: Any, ask: Any, *_: Any) -> PartRows:
+def _as_it_is(self: Any, request: Any, *_: Any) -> PartRows:
     """What now stands where the part began."""
     home = self._home()
-    rows = [] if home is None else read_part(home.state.rows, ask.part.start)[0]
-    return PartRows(hash=ask.part.hash, part=pack(rows))
+    rows = [] if home is None else read_part(home.state.rows, request.part.start)[0]
+    return PartRows(hash=request.part.hash, part=pack(rows))
 
 
 _SMALL: Final = (

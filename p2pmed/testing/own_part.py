@@ -32,7 +32,7 @@ from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.mesh.copies import copy_verdict
 from p2pmed.mesh.discrepancies import DiscrepancyResolve, Ruling, is_decided, open_discrepancies
-from p2pmed.replica.county_sync.anchors.proofs import ASK_MS
+from p2pmed.replica.county_sync.anchors.proofs import REQUEST_MS
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.replica import Replica
 from p2pmed.testing.clock import seeded
@@ -45,8 +45,9 @@ from p2pmed.wire.codec import Wire
 
 FORM_MS: Final = 6_000
 FAULTS_MS: Final = 40_000
-WAIT_MS_MAX: Final = ASK_MS + SETTLE_MS_MAX
-"""A village whose question was lost just before the faults ceased asks again after ``ASK_MS``."""
+WAIT_MS_MAX: Final = REQUEST_MS + SETTLE_MS_MAX
+"""A village whose question was lost just before the faults ceased asks again after
+``REQUEST_MS``."""
 STRIKE_SHARE: Final = 0.1
 SETTLE_SHARE: Final = 0.3
 TREATED_AT: Final = (("shan/a",), ("shan/b",), ("shan/a", "shan/b"), ("shan/c",))

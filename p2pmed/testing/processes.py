@@ -39,7 +39,7 @@ END_S: Final = 15.0
 LOOK_S: Final = 0.1
 
 
-class NotAsked(Unavailable):
+class NotRequested(Unavailable):
     """The question never reached the node: nothing happened."""
 
 
@@ -177,13 +177,13 @@ class RealNode:
             port, key = (self.home / SOCKET).read_text(encoding="ascii").split()
             return aiohttp.TCPConnector(), f"127.0.0.1:{port}", {KEY_HEADER: key}
         if not (self.home / SOCKET).is_socket():
-            raise NotAsked(f"{self.name} does not listen")
+            raise NotRequested(f"{self.name} does not listen")
         return aiohttp.UnixConnector(path=stack.enter_context(socket_path(self.home))), "node", {}
 
     async def ask(self, operation: str, seconds: float, **values: Any) -> dict[str, Any]:
         """One operation, over the control socket.
 
-        Raises ``NotAsked`` (nothing happened), ``NotKnown`` (it may have) or ``Refused``.
+        Raises ``NotRequested`` (nothing happened), ``NotKnown`` (it may have) or ``Refused``.
         """
         with ExitStack() as stack:
             return await self._post(*self._control(stack), operation, seconds, values)
@@ -212,7 +212,7 @@ class RealNode:
                     if "error" in line:
                         raise Refused(line["error"], kind=line["type"])
         except aiohttp.ClientConnectorError as error:
-            raise NotAsked(f"{self.name} does not listen") from error
+            raise NotRequested(f"{self.name} does not listen") from error
         except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
             raise NotKnown(f"{self.name} did not answer ({type(error).__name__})") from error
         raise NotKnown(f"{self.name} closed before it answered")

@@ -41,8 +41,8 @@ from p2pmed.testing.faults import Fault, Mischief
 from p2pmed.testing.simulation import SimNode
 from p2pmed.wire.codec import Wire
 
-ASKS: Final = 4
-ASK_MS: Final = 2_500
+REQUEST_COUNT: Final = 4
+REQUEST_MS: Final = 2_500
 """Whoever wants a seat asks again so soon, so often."""
 AGREE_MS: Final = 1_500
 """Within this time others ask for the same."""
@@ -89,7 +89,7 @@ def _goes_on(
     )
 
 
-def _ask(mischief: Mischief, node: SimNode, home: LocalLedger, body: Wire) -> None:
+def _request_change(mischief: Mischief, node: SimNode, home: LocalLedger, body: Wire) -> None:
     """Write what ends the epoch that ``node`` lives in."""
     mischief.asked = max(mischief.asked, home.epoch.number)
     mischief.simulation.write(node, body)
@@ -99,7 +99,7 @@ def _move(
     mischief: Mischief, node: SimNode, home: LocalLedger, body: MeshChange | MeshElect
 ) -> None:
     """Ask for what others with a seat must want as well; now and then one too few does."""
-    _ask(mischief, node, home, body)
+    _request_change(mischief, node, home, body)
     dice, number = mischief.dice, home.epoch.number
     others = [
         other
@@ -136,11 +136,11 @@ def _validator_added(mischief: Mischief) -> None:
         return
     simulation.struck("seat given")
     guest = dice.choice(removed_validators)
-    for number in range(ASKS):
-        mischief.later(number * ASK_MS, lambda: _ask_for_seat(mischief, guest, dice))
+    for number in range(REQUEST_COUNT):
+        mischief.later(number * REQUEST_MS, lambda: _volunteer(mischief, guest, dice))
 
 
-def _ask_for_seat(mischief: Mischief, guest: SimNode, dice: Random) -> None:
+def _volunteer(mischief: Mischief, guest: SimNode, dice: Random) -> None:
     """The next thing that ``guest`` lacks for a seat."""
     home, found = guest.home, _speaker(mischief, dice)
     if home is None or home.seat is not None or guest.key in mischief.simulation.suspects:
@@ -193,7 +193,7 @@ def _validator_resigned(mischief: Mischief) -> None:
     faulty_count = min(home.epoch.liars, (len(left) - 1) // 3)
     if _goes_on(mischief, home, left, faulty_count):
         mischief.simulation.struck("seat given back")
-        _ask(mischief, node, home, MeshLeave(epoch=home.epoch.number))
+        _request_change(mischief, node, home, MeshLeave(epoch=home.epoch.number))
 
 
 # --- elections --------------------------------------------------------------------------------

@@ -48,8 +48,8 @@ from p2pmed.transport.compression import Packing
 from p2pmed.transport.events import (
     ChannelEffect,
     ChannelEvent,
-    CloseAsked,
     Closed,
+    CloseRequested,
     Deliver,
     Established,
     FrameIn,
@@ -290,7 +290,7 @@ class Channel:
                 self._on_writable(now, effects)
             elif isinstance(event, DeadlineReached):
                 self._on_deadline(now)
-            elif isinstance(event, CloseAsked):
+            elif isinstance(event, CloseRequested):
                 self._part(event.reason, now, effects)
             elif isinstance(event, PongIn):
                 self._on_pong(event.number, now)

@@ -45,14 +45,14 @@ class PongIn(Value):
     number: int
 
 
-class CloseAsked(Value):
+class CloseRequested(Value):
     """Our side wants to end it; ``reason`` in a few plain words, which the peer may see."""
 
     reason: str
 
 
 ChannelEvent: TypeAlias = (
-    Opened | FrameIn | SendMessage | Writable | PongIn | CloseAsked | DeadlineReached
+    Opened | FrameIn | SendMessage | Writable | PongIn | CloseRequested | DeadlineReached
 )
 
 

@@ -279,7 +279,7 @@ def test_a_node_that_is_starting_is_waited_for(
         return {"asked": asked[1]}
 
     monkeypatch.setattr("p2pmed.app.admin.control_client.is_served", is_served)
-    monkeypatch.setattr("p2pmed.app.admin.control_client.ask", ask)
+    monkeypatch.setattr("p2pmed.app.admin.control_client.call_running_node", ask)
     with lock_home(home):
         assert json.loads(typed("drugs stock --json")) == {"asked": "drugs.stock"}
         monkeypatch.setattr("p2pmed.cli.session.STARTING_S_MAX", 0)

@@ -27,7 +27,7 @@ def other(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     monkeypatch.setattr(update, "_known", lambda: known)
     monkeypatch.setattr(update, "_install", lambda *given: "0.3.0")
     monkeypatch.setattr(update, "_change", change)
-    monkeypatch.setattr(update, "ask_node", lambda *given, **more: {"rules": "new"})
+    monkeypatch.setattr(update, "call_node", lambda *given, **more: {"rules": "new"})
     return place
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from p2pmed.cli import passed_files
-from p2pmed.cli.passed_files import ask_with_files
+from p2pmed.cli.passed_files import call_with_files
 from p2pmed.errors import Conflict
 from p2pmed.node.control.socket_file import PASSING, view_of
 
@@ -33,7 +33,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         return {"views": views}
 
     monkeypatch.setattr(passed_files, "is_served", is_served)
-    monkeypatch.setattr(passed_files, "ask", ask)
+    monkeypatch.setattr(passed_files, "call_running_node", ask)
     for name in ("home", "owner", "temporary", "stick"):
         (tmp_path / name).mkdir()
     return tmp_path / "home"
@@ -52,7 +52,7 @@ def test_only_what_the_node_cannot_read_is_copied(home: Path) -> None:
         return {"read": values["paths"]}
 
     paths = [str(hidden), str(seen)]
-    assert ask_with_files(home, {"paths": "path"}, {"paths": paths}, node) == {"read": paths}
+    assert call_with_files(home, {"paths": "path"}, {"paths": paths}, node) == {"read": paths}
     assert not list((home / PASSING).iterdir())
 
 
@@ -70,7 +70,7 @@ def test_what_the_node_writes_arrives_where_it_was_named(home: Path, place: str)
         (into / "more/new").write_text("new")
         return {"file": str(into / "more/new")}
 
-    answer = ask_with_files(home, {"into": "new"}, {"into": str(folder)}, node)
+    answer = call_with_files(home, {"into": "new"}, {"into": str(folder)}, node)
     assert answer == {"file": str(folder / "more/new")}
     assert [(folder / name).read_text() for name in ("old", "more/new")] == ["old", "new"]
 
@@ -85,6 +85,6 @@ def test_a_refusal_names_the_file_that_was_typed(home: Path) -> None:
         raise Conflict(f"{values['file']} is there")
 
     with pytest.raises(Conflict) as caught:
-        ask_with_files(home, {"file": "new"}, {"file": str(file)}, node)
+        call_with_files(home, {"file": "new"}, {"file": str(file)}, node)
     assert (str(caught.value), file.read_text()) == (f"{file} is there", "kept")
     assert not list((home / PASSING).iterdir())

@@ -66,7 +66,7 @@ def test_another_node_of_this_machine_is_not_this_one() -> None:
 
 def test_a_node_that_resets_ipv6_callers_is_not_taken_for_a_dead_line(monkeypatch) -> None:
     monkeypatch.setattr(
-        seeing, "ask_node", lambda *_: {"why": "unreachable", "cause": "turned away"}
+        seeing, "call_node", lambda *_: {"why": "unreachable", "cause": "turned away"}
     )
     patient = Patient(argparse.Namespace(), Path(), status={})
     far = Probe(address="[2a0f:fff0:1::2]:7420", port=Port.SILENT, on_our_lan=False, is_line=True)

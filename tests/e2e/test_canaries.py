@@ -26,7 +26,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.app.admin.control_client import ask
+from p2pmed.app.admin.control_client import call_running_node
 from p2pmed.errors import REQUEST_ERRORS
 from p2pmed.identity.staff import open_staff
 from p2pmed.node.home.config import Config
@@ -50,7 +50,7 @@ class Running:
     log: Path
 
     def ask(self, operation: str, **values: Any) -> dict[str, Any]:
-        return asyncio.run(ask(self.home, operation, values, lambda progress: None))
+        return asyncio.run(call_running_node(self.home, operation, values, lambda progress: None))
 
 
 @contextlib.contextmanager

@@ -74,7 +74,7 @@ from p2pmed.medical.fhir.json import gunzip_bounded, parse_json
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest import changes, patches, subscription_request
 from p2pmed.medical.fhir.rest.outcomes import outcome_of
-from p2pmed.medical.fhir.rest.search_parser import pairs_of, read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import pairs_of, parse_search_pairs
 from p2pmed.medical.fhir.secrecy import hints_at, texts_in_file
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.insurance.fraud import table_file as fraud
@@ -613,12 +613,12 @@ def _county_answer_read(raw: bytes) -> object:
 def _drive_questions(n: int) -> bytes:
     asked = (county.Question("pack", (b"0950", b"%d" % at), 1, b"", bytes(8)) for at in range(n))
     head = drive._Head(1, (), bytes(32))
-    return codec.encode(drive._Asked((bytes(300),), codec.encode(head), tuple(asked)))
+    return codec.encode(drive._DriveQuestions((bytes(300),), codec.encode(head), tuple(asked)))
 
 
 def _drive_questions_read(raw: bytes) -> object:
     """As if a village had signed them."""
-    asked = codec.decode(raw, drive._Asked, limit=drive.BYTES_MAX)
+    asked = codec.decode(raw, drive._DriveQuestions, limit=drive.BYTES_MAX)
     names = [county.question_id(each.topic, each.arguments) for each in asked.questions]
     return codec.decode(asked.signed, drive._Head), names
 
@@ -742,7 +742,7 @@ PARSERS: Final[dict[str, Parser]] = {
         "component.repeat(code).aggregate($total + 1, 0) mod 3 = (4 'kg').toDecimal()",
     ),
     "FHIR search": Parser(
-        lambda raw: read_search_asked("Observation", pairs_of(_text(raw))),
+        lambda raw: parse_search_pairs("Observation", pairs_of(_text(raw))),
         lambda n: b"&".join([b"code=http://loinc.org|8867-4,a&date=ge2026-03"] * n),
         256 * 1024,
         usual=2,

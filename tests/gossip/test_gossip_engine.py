@@ -35,8 +35,6 @@ from p2pmed.gossip.membership import REST_PING_MS
 from p2pmed.gossip.messages import (
     HAVE_LOGS_MAX,
     WANT_RANGES_MAX,
-    AskEnds,
-    AskFrontier,
     Ends,
     Entries,
     Frontier,
@@ -49,6 +47,8 @@ from p2pmed.gossip.messages import (
     Ping,
     Pong,
     Push,
+    RequestEnds,
+    RequestFrontier,
     Want,
     mark,
 )
@@ -373,11 +373,11 @@ def test_steady_writing_needs_no_frontier_exchange() -> None:
     net = Net(4, 9)
     net.mesh()
     net.run(3_000)
-    before = sum(node.sent["AskFrontier"] for node in net.nodes.values())
+    before = sum(node.sent["RequestFrontier"] for node in net.nodes.values())
     for _ in range(500):
         net.write(net.rng.choice(list(net.nodes)))
         net.run(10)
-    assert sum(node.sent["AskFrontier"] for node in net.nodes.values()) == before
+    assert sum(node.sent["RequestFrontier"] for node in net.nodes.values()) == before
 
 
 def test_a_relay_answers_those_who_are_not_connected_to_the_author() -> None:
@@ -728,11 +728,11 @@ def random_message(rng: random.Random, sets: list[bytes]) -> GossipMessage:
         lambda: Pong(number()),
         lambda: Ends(rng.randrange(40), rng.randrange(2), ends(), marks(1_024)),
         lambda: HaveAt(rng.choice(sets), tuple(map(rng.randrange, (2, 2, 3))), ends()),
-        lambda: AskEnds(number(), rng.randbytes(16 * rng.randrange(1, 33))),
+        lambda: RequestEnds(number(), rng.randbytes(16 * rng.randrange(1, 33))),
         lambda: Push(raws()),
         lambda: Have(marks(HAVE_LOGS_MAX)),
-        lambda: AskFrontier(number(), rng.choice([b"", rng.randbytes(4_096)]), b""),
-        lambda: AskFrontier(number(), b"", rng.randbytes(48)),
+        lambda: RequestFrontier(number(), rng.choice([b"", rng.randbytes(4_096)]), b""),
+        lambda: RequestFrontier(number(), b"", rng.randbytes(48)),
         lambda: Frontier(rng.randrange(40), marks(1_024), rng.random() < 0.5, rng.randbytes(32)),
         lambda: Want(number(), BATCH_BYTES_MAX, ranges()),
         lambda: Entries(rng.randrange(40), counts(), raws()),
@@ -848,11 +848,11 @@ def test_a_lane_that_never_grows_is_asked_for_ever_more_rarely() -> None:
 @pytest.mark.parametrize(
     "message",
     [
-        AskFrontier(1, b"x" * 17, b""),
-        AskFrontier(1, b"", b"x" * 5),
-        AskFrontier(1, b"x" * 4_095, b""),
-        AskEnds(1, b"x" * 17),
-        AskEnds(1, b"x" * 48),
+        RequestFrontier(1, b"x" * 17, b""),
+        RequestFrontier(1, b"", b"x" * 5),
+        RequestFrontier(1, b"x" * 4_095, b""),
+        RequestEnds(1, b"x" * 17),
+        RequestEnds(1, b"x" * 48),
         HaveAt(bytes(16), (0,), ()),
     ],
 )
@@ -938,7 +938,7 @@ class Pair:
         effects = self.engines[first].step(
             Received(second, Ping(1, digest, 0, 0, 0, ())), Instant(1)
         )
-        answers = self.carry(first, effects, 2, AskEnds, AskFrontier)
+        answers = self.carry(first, effects, 2, RequestEnds, RequestFrontier)
         self.carry(second, answers, 3, Ends, Frontier)
         return self.bytes
 
@@ -996,7 +996,7 @@ def test_who_leaves_logs_out_is_told_by_places_of_the_others() -> None:
     assert (have.skips, have.ends) == ((5,), (9,))
     truth = dict.fromkeys(author_logs, 4) | {author_logs[5]: 9}
     assert engine.frontier_digest(second) == LogTable(truth.items()).digest()
-    (answer,) = sent(engine.step(Received(second, AskEnds(1, bytes(16))), Instant(11)), Ends)
+    (answer,) = sent(engine.step(Received(second, RequestEnds(1, bytes(16))), Instant(11)), Ends)
     assert {each.log_key: each.next_seq for each in answer.author_logs} == truth
     assert not sent(
         engine.step(Grew(((author_logs[3], 10),), (), None), Instant(99)), (Have, HaveAt)
@@ -1009,7 +1009,7 @@ def test_a_table_that_is_too_large_for_one_answer_comes_in_pages() -> None:
     pair = Pair(dict.fromkeys(author_logs[:5], 1), dict.fromkeys(author_logs, 1))
     first, second = pair.names
     pair.compare()
-    assert pair.kinds == Counter(AskEnds=1, Frontier=1)
+    assert pair.kinds == Counter(RequestEnds=1, Frontier=1)
     assert pair.engines[first].peer_next_seq(second, min(author_logs)) == 1
 
 
@@ -1019,8 +1019,8 @@ def test_what_ends_do_not_settle_is_asked_by_buckets() -> None:
     pair.compare()
     first, second = pair.names
     ping = Received(second, Ping(2, bytes(32), 0, 0, 0, ()))
-    (again,) = sent(pair.engines[first].step(ping, Instant(9_000)), (AskEnds, AskFrontier))
-    assert isinstance(again, AskFrontier)
+    (again,) = sent(pair.engines[first].step(ping, Instant(9_000)), (RequestEnds, RequestFrontier))
+    assert isinstance(again, RequestFrontier)
 
 
 def test_large_tables_exchange_only_the_buckets_that_differ() -> None:
@@ -1073,12 +1073,12 @@ def test_a_frontier_that_leads_backwards_ends_the_exchange() -> None:
     """Pages that tell the same for ever, each asked for at once, would keep us busy for ever."""
     engine, _, liar = lonely()
     effects = engine.step(Received(liar, Ping(1, b"x" * 32, 0, 0, 0, ())), Instant(0))
-    (ask,) = sent(effects, AskEnds)
+    (ask,) = sent(effects, RequestEnds)
     page = (mark(lane_of(key(9)), 1),)
     effects = engine.step(Received(liar, Frontier(ask.request, page, True, bytes(32))), Instant(1))
-    (ask,) = sent(effects, AskFrontier)
+    (ask,) = sent(effects, RequestFrontier)
     effects = engine.step(Received(liar, Frontier(ask.request, page, True, bytes(32))), Instant(2))
-    assert not sent(effects, AskFrontier)
+    assert not sent(effects, RequestFrontier)
     assert [each.peer for each in only(effects, DropPeer)] == [liar]
 
 

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from p2pmed.gossip.frontier import LogTable
-from p2pmed.gossip.messages import GROUP_LOGS, PAGE_LOGS_MAX, AskEnds, HaveAt
+from p2pmed.gossip.messages import GROUP_LOGS, PAGE_LOGS_MAX, HaveAt, RequestEnds
 from p2pmed.gossip.places import (
     LOG_SETS_MAX,
     Places,
@@ -92,7 +92,7 @@ def test_an_answer_by_places_is_the_whole_table(author_logs, others, dice) -> No
     truth = {log_key: dice.randint(1, 2**53) for log_key in others}
     other = LogTable(truth.items())
     groups = groups_of(len(author_logs))
-    told = answer(other, other, AskEnds(7, b"".join(group_names(asker, groups))))
+    told = answer(other, other, RequestEnds(7, b"".join(group_names(asker, groups))))
     assert told is not None
     known = dict(zip(logs_meant(sorted(author_logs), told), told.ends, strict=True))
     assert not known.keys() & {each.log_key for each in told.author_logs}
@@ -117,7 +117,7 @@ def test_what_does_not_fit_one_answer_is_none() -> None:
     ]
     for count, fits in ((PAGE_LOGS_MAX, True), (PAGE_LOGS_MAX + 1, False)):
         table = table_of(author_logs[:count])
-        assert (answer(table, table, AskEnds(1, bytes(16))) is not None) == fits
+        assert (answer(table, table, RequestEnds(1, bytes(16))) is not None) == fits
 
 
 def test_no_growth_is_no_message() -> None:

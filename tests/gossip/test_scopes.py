@@ -9,7 +9,7 @@ from p2pmed.gossip.events import LeavesOut, SendMessage
 from p2pmed.gossip.frontier import LogTable, Mirror
 from p2pmed.gossip.messages import Frontier, mark
 from p2pmed.gossip.scopes import NEW_MS, NO_END, REPEAT_MS, Scopes, opened_page
-from p2pmed.gossip.sources import ASK_NOTHING, SCOPE_MS
+from p2pmed.gossip.sources import REQUEST_NOTHING, SCOPE_MS
 from p2pmed.ledger.transaction import LogKey
 
 A, B = LogKey(b"a" * 32, bytes(16)), LogKey(b"b" * 32, bytes(16))
@@ -25,7 +25,7 @@ def pages(effects: object) -> list[Frontier]:
 
 def test_what_is_left_out_is_told_clipped_until_it_is_wanted_again() -> None:
     """Here a village leaves out log B, and later wants it after all."""
-    wanted = {A: 1, B: ASK_NOTHING}
+    wanted = {A: 1, B: REQUEST_NOTHING}
     village = Scopes(LogTable([(A, 7), (B, 1)]), lambda log_key: wanted[log_key])
     village.scoped = True
     table = LogTable([(A, 7), (B, 40)])
@@ -56,7 +56,7 @@ def test_what_is_left_out_is_told_clipped_until_it_is_wanted_again() -> None:
 def test_a_log_that_was_followed_once_is_left_out_from_where_it_ends() -> None:
     """Else who held some of it would never be found equal again."""
     mine = LogTable([(A, 7), (B, 13)])
-    village = Scopes(mine, lambda log_key: ASK_NOTHING if log_key == B else 1)
+    village = Scopes(mine, lambda log_key: REQUEST_NOTHING if log_key == B else 1)
     village.scoped = True
     table = LogTable([(A, 7), (B, 40)])
     county = Scopes(table, lambda log_key: 0)
@@ -99,7 +99,7 @@ def test_growth_shows_where_it_is_wanted() -> None:
 def test_a_log_that_is_new_is_judged_soon() -> None:
     """Else a whole backlog would be pushed before peers hear that it is not wanted."""
     table = LogTable([(A, 1)])
-    scopes = Scopes(table, lambda log_key: ASK_NOTHING if log_key == B else 1)
+    scopes = Scopes(table, lambda log_key: REQUEST_NOTHING if log_key == B else 1)
     scopes.scoped = True
     scopes.turn([PEER], NOW)
     table.grow(B, 1)
@@ -128,7 +128,7 @@ def test_pages_without_end_fill_no_table_of_a_peer_s_scope(monkeypatch: pytest.M
 
 @pytest.mark.parametrize("confirmed", [0, 1, 2])
 def test_changes_are_repeated_until_each_page_is_confirmed(confirmed):
-    wanted, table = {A: 1, B: ASK_NOTHING}, LogTable([(A, 7), (B, 1)])
+    wanted, table = {A: 1, B: REQUEST_NOTHING}, LogTable([(A, 7), (B, 1)])
     village, county = Scopes(table, wanted.get), Scopes(table, lambda log_key: 0)
     village.scoped = True
 
@@ -137,7 +137,7 @@ def test_changes_are_repeated_until_each_page_is_confirmed(confirmed):
             village.heard(PEER, *pages(county.heard(PEER, page, Mirror(table))), Mirror(table))
 
     first = pages(village.turn([PEER], NOW))
-    wanted.update({A: ASK_NOTHING, B: 1})
+    wanted.update({A: REQUEST_NOTHING, B: 1})
     deliver([*first, *pages(village.turn([PEER], Instant(SCOPE_MS)))][:confirmed])
     assert not village.turn([PEER], Instant(REPEAT_MS))
     deliver(again := pages(village.turn([PEER], Instant(SCOPE_MS + REPEAT_MS))))

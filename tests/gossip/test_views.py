@@ -21,10 +21,10 @@ from p2pmed.gossip.overlay_messages import (
     Wish,
 )
 from p2pmed.gossip.views import (
-    ASKED_MAX,
     LEGS_MIN,
     NEIGHBOURS,
     NEIGHBOURS_MAX,
+    REQUESTED_MAX,
     SHED_MS,
     Views,
 )
@@ -103,7 +103,7 @@ def test_who_has_no_neighbour_left_asks_many_at_once() -> None:
     assert len(dials) <= NEIGHBOURS  # one of them to a neighbour that was lost
     one.unlinked(PEERS[0])
     dials += one.turn(Instant(NOW + 1))
-    assert len(dials) >= ASKED_MAX
+    assert len(dials) >= REQUESTED_MAX
 
 
 def test_who_has_lost_everybody_it_knows_seeks_them_all_at_once() -> None:

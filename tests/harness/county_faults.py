@@ -81,7 +81,7 @@ def a_village_replays_a_pack_itself(patch):
     for name in ("as_of", "reading"):
         around(
             patch,
-            *(county_questions.Asking, name),
+            *(county_questions.CountyQuestions, name),
             lambda original, self, thing: original(
                 self,
                 replace(thing, kept_at=self._desk.scope.own_place)

@@ -27,7 +27,7 @@ from histories import History, Promise, prefix_faults, unlinearizable
 
 from p2pmed.errors import P2pmedError
 from p2pmed.testing.census import take_census
-from p2pmed.testing.processes import NotAsked, NotKnown, RealMesh, RealNode, Refused
+from p2pmed.testing.processes import NotKnown, NotRequested, RealMesh, RealNode, Refused
 from p2pmed.values import Mutable, Value, field
 
 __all__ = ["FAULTS", "Ordeal", "Report", "Stress"]
@@ -143,7 +143,7 @@ class Ordeal:
             begun = self.report.history.invoke(number, key, call)
             try:
                 output = await self._do(node, key, call)
-            except NotAsked as error:
+            except NotRequested as error:
                 self.report.history.end(begun, "fail", str(error))
                 await asyncio.sleep(REST_S)
             except NotKnown as error:
@@ -164,13 +164,15 @@ class Ordeal:
         return ("cas", seen, value) if kind == "cas" and seen else ("write", value)
 
     async def _do(self, node: RealNode, key: str, call: tuple[str, ...]) -> Any:
-        """Carry out one call. Raises ``NotAsked`` or ``NotKnown``."""
+        """Carry out one call. Raises ``NotRequested`` or ``NotKnown``."""
         if call[0] == "read":
             row = f"x/register/{key}"
             try:
                 told = await node.ask("rows.read", ANSWER_S, key=row, wait_s=PATIENCE_S)
             except (NotKnown, Refused) as error:
-                raise NotAsked(str(error)) from error  # a read without an answer changed nothing
+                raise NotRequested(
+                    str(error)
+                ) from error  # a read without an answer changed nothing
             return bytes.fromhex(told["value"] or "").decode() or None
         old, new = call[1] if call[0] == "cas" else "", call[-1]
         fields = {"key": key, "old": old, "new": new}
@@ -178,7 +180,7 @@ class Ordeal:
         try:
             told = await node.ask("general.submit", ANSWER_S, **values)
         except Refused as error:
-            raise (NotAsked if error.kind in UNWRITTEN else NotKnown)(str(error)) from error
+            raise (NotRequested if error.kind in UNWRITTEN else NotKnown)(str(error)) from error
         if told["height"] is None:
             raise NotKnown("not final yet")
         self._promised(node, told)
@@ -319,7 +321,7 @@ class Ordeal:
                 return
 
     async def _still(self, node: RealNode, said: Promise) -> None:
-        """Ask a node for what was said to be final. Raises ``NotAsked`` or ``NotKnown``."""
+        """Ask a node for what was said to be final. Raises ``NotRequested`` or ``NotKnown``."""
         try:
             told = await node.ask("general.show", ANSWER_S, id=said.entry)
         except Refused as error:

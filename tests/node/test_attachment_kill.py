@@ -14,7 +14,7 @@ import pytest
 
 from p2pmed.node.home.config import Config, write_config
 from p2pmed.node.node import Node
-from p2pmed.replica.attachments.messages import AskBytes
+from p2pmed.replica.attachments.messages import RequestBytes
 from p2pmed.replica.attachments.step import Step
 from p2pmed.storage.shelf import Shelf
 from p2pmed.testing.files import made_file
@@ -36,13 +36,13 @@ def count_given(node: Node) -> list[int]:
     engine = node.inner.replica.attachment_driver.engine
     assert engine is not None
     giving, given = engine._giving, [0]
-    on_ask = giving.on_ask
+    on_request = giving.on_request
 
-    def counted(step: Step, peer: bytes, ask: AskBytes) -> None:
+    def counted(step: Step, peer: bytes, ask: RequestBytes) -> None:
         given[0] += ask.length
-        on_ask(step, peer, ask)
+        on_request(step, peer, ask)
 
-    giving.on_ask = counted  # type: ignore[method-assign]
+    giving.on_request = counted  # type: ignore[method-assign]
     return given
 
 

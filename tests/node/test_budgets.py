@@ -35,7 +35,7 @@ def test_every_request_has_a_price() -> None:
     """Gossip apart, whose engine has prices of its own."""
     gossip = {*get_args(GossipMessage), *get_args(OverlayMessage)}
     free = {kind.__name__ for kind, price in PRICES.items() if not price and kind not in gossip}
-    assert {name for name in free if "Ask" in name} == {"AskBytes"}  # few are read at a time
+    assert {name for name in free if "Ask" in name} == {"RequestBytes"}  # few are read at a time
     assert PRICES[Ping] == 0
 
 

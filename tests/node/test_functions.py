@@ -250,7 +250,7 @@ def test_a_command_can_stand_alone_and_fail_by_its_answer(
     for clean, status in ((True, 0), (False, 1)):
         answer = {"clean": clean}
         monkeypatch.setattr(
-            "p2pmed.cli.derived_commands.ask_node", lambda *asked, told=answer, **more: told
+            "p2pmed.cli.derived_commands.call_node", lambda *asked, told=answer, **more: told
         )
         assert parsed.run(parsed) == status
         assert sheets.is_good(answer) is clean

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from terminal import work_as
 
-from p2pmed.app.admin.control_client import ask, is_served
+from p2pmed.app.admin.control_client import call_running_node, is_served
 from p2pmed.app.staff.guesses import FREE_TRIES, WAIT_S, Guesses
 from p2pmed.app.web.passphrase_wait import UNLOCK, wait_for_passphrase
 from p2pmed.functions.roles import EVERY_ROLE
@@ -79,7 +79,9 @@ async def test_a_node_that_waits_for_its_passphrase_counts_too() -> None:
         while not await is_served(home):
             assert not waiting.done()
             await asyncio.sleep(0)
-        said = await refusals(*(ask(home, UNLOCK, {"words": WRONG}, print) for _ in range(12)))
+        said = await refusals(
+            *(call_running_node(home, UNLOCK, {"words": WRONG}, print) for _ in range(12))
+        )
         waiting.cancel()
         await asyncio.wait([waiting])
     assert said.count(WAITS) == 12 - FREE_TRIES

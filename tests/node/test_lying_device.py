@@ -19,7 +19,7 @@ from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.discrepancies import DiscrepancyReport
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.replica import events
-from p2pmed.replica.logs.forks import BranchAsk, BranchEntries
+from p2pmed.replica.logs.forks import BranchEntries, BranchRequest
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.wire import codec
@@ -197,7 +197,7 @@ def test_a_branch_is_told_to_whoever_asks_and_not_too_often() -> None:
     (first,) = node.replica.logs.read(log_key, 0, 1, bytes_max=1)
     entry = node.replica.logs.entry(log_key, 0)
     assert entry is not None
-    ask = BranchAsk(author=log_key.author, incarnation=log_key.incarnation, seq=0, id=entry.id)
+    ask = BranchRequest(author=log_key.author, incarnation=log_key.incarnation, seq=0, id=entry.id)
     now = simulation.agenda.now
     effects = [node.replica.step(events.Frame(peer.key, codec.encode(ask)), now) for _ in range(3)]
     sent = [e for made in effects for e in made if isinstance(e, events.SendFrame)]

@@ -10,7 +10,7 @@ from p2pmed.errors import Conflict, Invalid
 from p2pmed.medical.patient.linking import service as linking
 from p2pmed.medical.record.access import visitor_records
 from p2pmed.medical.record.cards import fallback_number
-from p2pmed.mesh.county_requests import ASK
+from p2pmed.mesh.county_requests import COUNTY_REQUEST
 from p2pmed.replica.components import make_kept_answers
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
 from p2pmed.replica.county_sync.whole_logs import shared_logs
@@ -34,7 +34,9 @@ async def has_no_log_of(county, node, other):
     """Also after something that the county wrote later has come."""
     later = await county.office.vaccines.publish(since=0)
     await county.comes([node], [node], lambda: node.find(later.receipt.id))
-    own = node.desk.logs.of_kinds(log := node.desk.own_log, 0, node.desk.logs.next_seq(log), [ASK])
+    own = node.desk.logs.of_kinds(
+        log := node.desk.own_log, 0, node.desk.logs.next_seq(log), [COUNTY_REQUEST]
+    )
     return not node.desk.logs.of_author(other.key) and not list(own)
 
 

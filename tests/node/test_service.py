@@ -14,7 +14,7 @@ import pytest
 from served_pages import pages_of
 
 from p2pmed import invite, open_node
-from p2pmed.app.admin.control_client import ask, is_served
+from p2pmed.app.admin.control_client import call_running_node, is_served
 from p2pmed.app.provisioning import system_service
 from p2pmed.app.provisioning.system_service import unit_text
 from p2pmed.app.web.passphrase_wait import wait_for_passphrase
@@ -234,7 +234,7 @@ async def test_a_start_without_passphrase_waits_for_a_person(tmp_path: Path) -> 
     self_enrol(tmp_path / "authority", PASSPHRASE, home, PASSPHRASE)
 
     async def say(operation: str, **values: Any) -> dict[str, Any]:
-        return await ask(home, operation, values, lambda told: None)
+        return await call_running_node(home, operation, values, lambda told: None)
 
     waiting = asyncio.ensure_future(wait_for_passphrase(home))
     while not await is_served(home):

@@ -21,7 +21,7 @@ from p2pmed.medical.patient.registration.formatters import listed
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.replica.county_sync.copies.copy_client import CopyClient
-from p2pmed.replica.county_sync.sync_times import ASK_MS, STORE_MS, SyncTimes, received_on
+from p2pmed.replica.county_sync.sync_times import REQUEST_MS, STORE_MS, SyncTimes, received_on
 from p2pmed.testing import local_network
 from p2pmed.testing.homes import ACCEPTS
 from p2pmed.values import replace
@@ -416,7 +416,7 @@ def test_on_an_idle_line_the_answers_show_life_and_the_disk_follows_every_few_mi
                 assert mu.sync.now().received_ms - on_disk <= STORE_MS
                 live = mu.inner.core.gossip._members.get(county.key)
                 assert live.is_far
-                assert clock.now() - live.heard_at <= ASK_MS + 1_000
+                assert clock.now() - live.heard_at <= REQUEST_MS + 1_000
             assert len(stored) == 2
 
     skipping_time.run(story, 1)
@@ -430,7 +430,7 @@ def test_a_named_entry_that_does_not_come_dates_the_chart_before_the_time_is_old
             assert mu.desk.asking.as_of_own() == OWN
             never = mark(county.desk.own_log, 10_000)
             monkeypatch.setattr(county.inner.core.sync_times, "_missing", lambda peer: [never])
-            await asyncio.sleep(ASK_MS / 1_000 + 15)
+            await asyncio.sleep(REQUEST_MS / 1_000 + 15)
             assert mu.desk.asking.as_of_own().time
 
     skipping_time.run(story, 1)

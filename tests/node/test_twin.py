@@ -16,7 +16,7 @@ from twin_ways import ALink, AParcel, ASharedDrive, OldLogs, TheCountyIsAway
 from p2pmed.app.drives import parts
 from p2pmed.functions.as_of import NewsGap
 from p2pmed.medical.record.access import medicine_list, sending_home
-from p2pmed.node.county_questions import Asking
+from p2pmed.node.county_questions import CountyQuestions
 from p2pmed.replica.county_sync import routing
 from p2pmed.replica.county_sync.copies import omitted_copies, recipients
 from p2pmed.replica.county_sync.copies.recipients import Recipients
@@ -158,7 +158,7 @@ def only_a_county_lists(patch):
 
 
 def not_here_is_not_so(patch):
-    patch.setattr(Asking, "holds_all", lambda *_: True)
+    patch.setattr(CountyQuestions, "holds_all", lambda *_: True)
 
 
 def a_policy_is_not_wanted(patch):
@@ -168,7 +168,9 @@ def a_policy_is_not_wanted(patch):
 
 def a_gap_is_invented(patch):
     gap = NewsGap(place="shan/mu", since=Moment(1), until=Moment(2))
-    patch.setattr(Asking, "with_absent", lambda _, dated: replace(dated, old=True, gaps=(gap,)))
+    patch.setattr(
+        CountyQuestions, "with_absent", lambda _, dated: replace(dated, old=True, gaps=(gap,))
+    )
 
 
 def a_named_entry_stays_behind(patch):

@@ -29,7 +29,7 @@ from parts import Parts
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.testing.census import take_census
 from p2pmed.testing.namespaces import Loopback
-from p2pmed.testing.processes import NotAsked, NotKnown, RealMesh, RealNode, real_mesh, until
+from p2pmed.testing.processes import NotKnown, NotRequested, RealMesh, RealNode, real_mesh, until
 from p2pmed.world import Space
 
 APPLICATION = Path(__file__).with_name("application")
@@ -58,7 +58,7 @@ class Client:
         fields = {"key": self.node.name, "old": "", "new": str(len(self.acknowledged))}
         try:
             told = await self.node.ask("general.submit", 60, kind="register.set", fields=fields)
-        except NotAsked, NotKnown:
+        except NotRequested, NotKnown:
             return False
         self.acknowledged.append(bytes.fromhex(told["id"]))
         return True

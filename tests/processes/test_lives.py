@@ -23,7 +23,7 @@ from p2pmed.node.home.config import DEFAULT_PORT
 from p2pmed.testing.census import take_census
 from p2pmed.testing.homes import PASSPHRASE
 from p2pmed.testing.namespaces import Loopback
-from p2pmed.testing.processes import NotAsked, NotKnown, RealNode, until
+from p2pmed.testing.processes import NotKnown, NotRequested, RealNode, until
 from tests.released.releases import LAST, RELEASES, ROOT
 
 pytestmark = [
@@ -34,7 +34,7 @@ pytestmark = [
 
 GTIN, EXPIRY = "09506000134352", "2099-12-31"
 PACKS = 40
-ASK_S = 120
+REQUEST_S = 120
 
 
 class Place:
@@ -46,7 +46,7 @@ class Place:
         self.shelf, self.handed, self.doubtful, self.acknowledged = [], [], [], []
 
     async def ask(self, operation, **values):
-        return await self.node.ask(operation, ASK_S, **values)
+        return await self.node.ask(operation, REQUEST_S, **values)
 
     async def write(self, operation, **values):
         told = await self.ask(operation, **values)
@@ -63,12 +63,17 @@ class Place:
         lot = self.node.name
         self.shelf = [f"{lot}-{number}" for number in range(PACKS)]
         await self.write(
-            "drugs.commission", gtin=GTIN, lot=lot, expiry=EXPIRY, serials=self.shelf, wait_s=ASK_S
+            "drugs.commission",
+            gtin=GTIN,
+            lot=lot,
+            expiry=EXPIRY,
+            serials=self.shelf,
+            wait_s=REQUEST_S,
         )
 
     async def treat(self):
         """Register somebody and hand out a pack; the power may fail meanwhile."""
-        with suppress(NotAsked, NotKnown):
+        with suppress(NotRequested, NotKnown):
             name = f"{self.node.name}{chr(97 + len(self.acknowledged) % 26)}"
             who = await self.write(
                 "patient.register", family=name, given=[name], another_person=True
@@ -113,7 +118,9 @@ class Place:
 def run(python, *words):
     environment = {**os.environ, "P2PMED_PASSPHRASE": PASSPHRASE, "P2PMED_CHEAP_KEYSTORE": "1"}
     command = [python, "-m", "p2pmed", *map(str, words)]
-    subprocess.run(command, check=True, env=environment, stdout=subprocess.DEVNULL, timeout=ASK_S)
+    subprocess.run(
+        command, check=True, env=environment, stdout=subprocess.DEVNULL, timeout=REQUEST_S
+    )
 
 
 def make(folder, python, roles):
@@ -152,7 +159,7 @@ async def found(places, name, engine):
     await until(in_sight, "the others in sight")
     members = [place.node.device for place in others]
     founding = asyncio.create_task(
-        first.ask("mesh.found", name=name, members=members, engine=engine, patience_s=ASK_S - 5)
+        first.ask("mesh.found", name=name, members=members, engine=engine, patience_s=REQUEST_S - 5)
     )
 
     async def accept(place):
@@ -163,7 +170,7 @@ async def found(places, name, engine):
         await asyncio.gather(*map(accept, others))  # each waits for the founding
         return founding.done() and all([(await place.status())["ledger"] for place in places])
 
-    await until(all_in, f"mesh {name}", ASK_S)
+    await until(all_in, f"mesh {name}", REQUEST_S)
     await founding
 
 
@@ -221,11 +228,11 @@ async def test_two_meshes_merge_while_a_laptop_is_off_and_the_power_fails(tmp_pa
         await mu[2].treat()
         await mu[2].node.kill()
         async with working(places):
-            await host.ask("mesh.admit", mesh="Mu", wait_s=ASK_S)
+            await host.ask("mesh.admit", mesh="Mu", wait_s=REQUEST_S)
 
             async def merges():
                 with suppress(P2pmedError):
-                    return await guest.ask("mesh.merge", mesh="Tam", wait_s=ASK_S)
+                    return await guest.ask("mesh.merge", mesh="Tam", wait_s=REQUEST_S)
 
             await until(merges, "the admission heard of")
             assert await says(host, "expects"), "the merge is to be cut half-way"
@@ -351,7 +358,7 @@ async def test_released_homes_update_under_writes(released, order, tmp_path):
                     await county.write("medicines.adopt")
             if len(updated) < len(places):
                 await village[1].await_applied(village[:1])
-                await village[0].ask("mesh.update", wait_s=ASK_S)
+                await village[0].ask("mesh.update", wait_s=REQUEST_S)
             await until(lambda: has_new_rules(village[0]), "the village's new rules")
         for place in (village[0], county):
             await place.await_applied(places)

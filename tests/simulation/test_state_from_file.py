@@ -8,7 +8,7 @@ from p2pmed.engine import Instant
 from p2pmed.replica import events
 from p2pmed.replica.transfer.bundle import OrderFrame, StateFrame
 from p2pmed.replica.transfer.snapshot_server import (
-    OrderAsk,
+    OrderRequest,
     Orders,
     Outline,
     OutlineAsk,
@@ -60,7 +60,7 @@ class Stick:
     def _orders(self) -> Iterator[OrderFrame]:
         low = 0
         while low < self.height:
-            ask = OrderAsk(ledger=self.ledger, height=low)
+            ask = OrderRequest(ledger=self.ledger, height=low)
             page = self.replica.snapshots.giving.answer(ask, self.now)
             assert isinstance(page, Orders)
             orders = tuple(each for each in page.orders if each.height <= self.height)

@@ -26,11 +26,11 @@ from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.quorum.certificate import VoteKind
 from p2pmed.replica.transfer.chains import (
     ANSWER_BYTES_MAX,
-    ASK_MS,
     BLOCKS_PER_ANSWER_MAX,
-    ChainAsk,
+    REQUEST_MS,
     ChainBlocks,
     ChainEffect,
+    ChainRequest,
     Chains,
     Faulty,
     Forked,
@@ -85,7 +85,7 @@ def knowing(blocks: Sequence[StoredBlock], disk: MemoryDisk | None = None) -> Ch
     return chains
 
 
-def answer_of(chains: Chains, ask: ChainAsk) -> ChainBlocks:
+def answer_of(chains: Chains, ask: ChainRequest) -> ChainBlocks:
     (sent,) = chains.step(FromPeer(PEER, ask), NOW)
     assert isinstance(sent, SendChain)
     assert isinstance(sent.message, ChainBlocks)
@@ -97,7 +97,7 @@ def sends(effects: Sequence[ChainEffect]) -> list[tuple[bytes, int]]:
     return [
         (effect.peer, effect.message.height)
         for effect in effects
-        if isinstance(effect, SendChain) and isinstance(effect.message, ChainAsk)
+        if isinstance(effect, SendChain) and isinstance(effect.message, ChainRequest)
     ]
 
 
@@ -113,7 +113,7 @@ def test_an_unknown_ledger_is_asked_for_and_read_to_its_end() -> None:
     told: list[ChainEffect] = []
     while (asks := [e.message for e in effects if isinstance(e, SendChain)]) and len(told) < 99:
         (ask,) = asks
-        assert isinstance(ask, ChainAsk)
+        assert isinstance(ask, ChainRequest)
         effects = newcomer.step(FromPeer(PEER, answer_of(carrier, ask)), NOW)
         effects += newcomer.step(HeadsSeen(PEER, ((LEDGER, len(blocks)),)), NOW)  # the next ping
         told += effects
@@ -159,22 +159,22 @@ def test_blocks_of_the_home_ledger_are_handed_out_and_not_stored_here() -> None:
 def test_an_answer_is_bounded_and_ends_in_a_certificate() -> None:
     """Not more blocks than agreed, not much more bytes, and nothing unproven at the end."""
     blocks = village(BLOCKS_PER_ANSWER_MAX + 10, bare=(3, BLOCKS_PER_ANSWER_MAX))
-    answer = answer_of(knowing(blocks), ChainAsk(ledger=LEDGER, height=0))
+    answer = answer_of(knowing(blocks), ChainRequest(ledger=LEDGER, height=0))
     assert len(answer.blocks) <= BLOCKS_PER_ANSWER_MAX
     assert sum(map(len, answer.blocks[:-1])) < ANSWER_BYTES_MAX
     assert codec.decode(answer.blocks[-1], StoredBlock).certificate is not None
     assert answer.founding
-    assert not answer_of(knowing(blocks), ChainAsk(ledger=LEDGER, height=2)).founding
+    assert not answer_of(knowing(blocks), ChainRequest(ledger=LEDGER, height=2)).founding
 
 
 def test_an_ask_for_an_unknown_ledger_gets_no_answer() -> None:
     """Silence costs nothing and tells nothing."""
-    assert new_chains().step(FromPeer(PEER, ChainAsk(ledger=LEDGER, height=0)), NOW) == []
+    assert new_chains().step(FromPeer(PEER, ChainRequest(ledger=LEDGER, height=0)), NOW) == []
 
 
 def test_an_ask_from_above_the_home_ledger_announces_blocks() -> None:
     """Of a ledger that is only carried it does not: a village's filter decides about those."""
-    chains, ask = knowing(village(2)), FromPeer(PEER, ChainAsk(ledger=LEDGER, height=5))
+    chains, ask = knowing(village(2)), FromPeer(PEER, ChainRequest(ledger=LEDGER, height=5))
     assert sends(chains.step(ask, NOW)) == []
     chains.home = LEDGER
     assert sends(chains.step(ask, NOW)) == [(PEER, 2)]
@@ -348,14 +348,14 @@ def test_one_peer_is_asked_at_a_time() -> None:
 
 
 def test_a_silent_peer_is_passed_over() -> None:
-    """After ``ASK_MS`` the next one that claims more is asked, and the claim is forgotten."""
+    """After ``REQUEST_MS`` the next one that claims more is asked, and the claim is forgotten."""
     chains = knowing([])
     chains.step(HeadsSeen(PEER, ((LEDGER, 5),)), NOW)
     chains.step(HeadsSeen(OTHER, ((LEDGER, 5),)), NOW)
-    assert chains.deadline == NOW + ASK_MS
-    late = Instant(NOW + ASK_MS)
+    assert chains.deadline == NOW + REQUEST_MS
+    late = Instant(NOW + REQUEST_MS)
     assert sends(chains.step(DeadlineReached(), late)) == [(OTHER, 0)]
-    assert sends(chains.step(DeadlineReached(), Instant(late + ASK_MS))) == []
+    assert sends(chains.step(DeadlineReached(), Instant(late + REQUEST_MS))) == []
     assert chains.deadline is None
 
 
@@ -383,7 +383,7 @@ def test_an_unknown_ledger_that_nobody_brings_is_forgotten() -> None:
     chains = new_chains()
     chains.step(HeadsSeen(PEER, ((LEDGER, 5),)), NOW)
     assert chains.step(HeadsSeen(OTHER, ((LEDGER, 5),)), NOW) == []
-    late = Instant(NOW + ASK_MS)
+    late = Instant(NOW + REQUEST_MS)
     chains.step(DeadlineReached(), late)
     assert sends(chains.step(HeadsSeen(OTHER, ((LEDGER, 5),)), late)) == [(OTHER, 0)]
 

@@ -26,12 +26,12 @@ from p2pmed.ledger.stored_blocks import StoredBlock
 from p2pmed.replica.transfer import chains as chains_module
 from p2pmed.replica.transfer.chains import (
     APPLY_MS,
-    ASK_MS,
     BLOCKS_PER_ANSWER_MAX,
     LEDGERS_PER_FOUNDER_MAX,
-    ChainAsk,
+    REQUEST_MS,
     ChainBlocks,
     ChainEffect,
+    ChainRequest,
     Chains,
     Faulty,
     Founded,
@@ -86,12 +86,12 @@ def asks(effects: Sequence[ChainEffect]) -> list[tuple[bytes, int]]:
     return [
         (effect.peer, effect.message.height)
         for effect in effects
-        if isinstance(effect, SendChain) and isinstance(effect.message, ChainAsk)
+        if isinstance(effect, SendChain) and isinstance(effect.message, ChainRequest)
     ]
 
 
 def answer_of(chains: Chains, height: int) -> ChainBlocks:
-    (sent,) = chains.step(FromPeer(PEER, ChainAsk(ledger=LEDGER, height=height)), NOW)
+    (sent,) = chains.step(FromPeer(PEER, ChainRequest(ledger=LEDGER, height=height)), NOW)
     assert isinstance(sent, SendChain)
     assert isinstance(sent.message, ChainBlocks)
     return sent.message
@@ -164,12 +164,12 @@ def test_a_slow_line_gets_the_time_it_needs() -> None:
     """Who answered late once is not asked anew before an answer can have come."""
     chains, blocks = knowing([]), village(2)
     chains.step(HeadsSeen(PEER, ((LEDGER, 2),)), NOW)
-    chains.step(DeadlineReached(), Instant(NOW + ASK_MS))
-    late = Instant(NOW + 4 * ASK_MS)
+    chains.step(DeadlineReached(), Instant(NOW + REQUEST_MS))
+    late = Instant(NOW + 4 * REQUEST_MS)
     taken = chains.step(FromPeer(PEER, ChainBlocks(LEDGER, b"", raws(blocks[:1]))), late)
     assert isinstance(taken[0], Verified), "a late answer is an answer"
     assert asks(chains.step(HeadsSeen(PEER, ((LEDGER, 2),)), late)) == [(PEER, 1)]
-    assert chains.deadline == late + 8 * ASK_MS
+    assert chains.deadline == late + 8 * REQUEST_MS
 
 
 def test_a_proof_beyond_the_end_of_an_answer_is_waited_for() -> None:
@@ -197,7 +197,7 @@ def test_loose_blocks_count_for_nothing_and_bind_to_who_sent_them() -> None:
     answer = ChainBlocks(ledger=LEDGER, founding=b"", blocks=raws(blocks))
     assert asks(chains.step(FromPeer(PEER, answer), NOW)) == [(PEER, len(blocks))]
     assert chains.height(LEDGER) == 0
-    late = Instant(NOW + 2 * ASK_MS)
+    late = Instant(NOW + 2 * REQUEST_MS)
     assert asks(chains.step(DeadlineReached(), late)) == []
     assert asks(chains.step(HeadsSeen(OTHER, ((LEDGER, 99),)), late)) == [(OTHER, 0)]
 

@@ -12,7 +12,7 @@ from p2pmed.ledger.logs import AuthorLogs
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.ledger.transaction import Entry
 from p2pmed.replica.transfer.entry_fetcher import Filling
-from p2pmed.replica.transfer.snapshot_server import Bodies, BodyAsk, Giving
+from p2pmed.replica.transfer.snapshot_server import Bodies, BodyRequest, Giving
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.values import replace
 from p2pmed.wire import cose
@@ -51,7 +51,7 @@ class Loser:
         self.gaps.open_hole(self.log_key.key, seq, seq + 1)
         self.filling.wake(Instant(0))
 
-    def fill(self, peer: bytes, asked: tuple[bytes, BodyAsk] | None) -> None:
+    def fill(self, peer: bytes, asked: tuple[bytes, BodyRequest] | None) -> None:
         """Let ``peer`` answer whatever it is asked, ``asked`` first."""
         for now in range(1, 20):
             if asked is not None:

@@ -20,7 +20,7 @@ from p2pmed.replica.transfer.snapshot_client import Blame, Joining
 from p2pmed.replica.transfer.snapshot_server import (
     HOLD_MS,
     Giving,
-    OrderAsk,
+    OrderRequest,
     Orders,
     Outline,
     OutlineAsk,
@@ -102,7 +102,7 @@ class Story:
                 for peer, ask in self.joining.turn(Instant(self.now)):
                     self.asked[peer] += 1
                     answer = self.peers[peer].answer(ask, Instant(self.now))
-                    if isinstance(ask, OrderAsk):
+                    if isinstance(ask, OrderRequest):
                         empty = Ordering(height=1, ids=b"", owners=b"", refused=())
                         answer = Orders(ledger=LEDGER, orders=(empty,))
                     self.joining.hear(peer, answer, Instant(self.now))  # type: ignore[arg-type]

@@ -19,8 +19,8 @@ from p2pmed.transport.channel import PROLOGUE, REKEY_MS, TRANSITIONS, Channel, M
 from p2pmed.transport.events import (
     ChannelEffect,
     ChannelEvent,
-    CloseAsked,
     Closed,
+    CloseRequested,
     Deliver,
     Established,
     FrameIn,
@@ -783,13 +783,13 @@ def test_closing_tells_the_peer_why_in_plain_words() -> None:
     """Our reason stays as given; the peer hears a bounded, harmless spelling of it."""
     one, two = connected()
     one.send(b"never sent")
-    one.step(CloseAsked("Gone: <b>für heute</b>, " + "x" * 100))
+    one.step(CloseRequested("Gone: <b>für heute</b>, " + "x" * 100))
     two.step(FrameIn(one.out.popleft()))
     assert one.closed is not None
     assert one.closed.startswith("Gone: <b>")
     assert two.closed == "peer: gone- -b-f-r heute--b-- xxxxxxxxxxxxxxxxxxxxxxxx"
     assert one.channel.step(FrameIn(b"x"), Instant(0)) == ()
-    assert one.channel.step(CloseAsked("again"), Instant(0)) == ()
+    assert one.channel.step(CloseRequested("again"), Instant(0)) == ()
     assert not one.channel.fits(1, control=True)
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from p2pmed.app.admin.control_client import ask
+from p2pmed.app.admin.control_client import call_running_node
 from p2pmed.errors import Closed
 from p2pmed.node.control.socket_file import socket_path
 
@@ -26,5 +26,5 @@ async def test_a_node_killed_in_the_middle_of_a_line_has_not_answered(tmp_path: 
         server = await asyncio.start_unix_server(die, path=path)
     async with server:
         with pytest.raises(Closed, match="closed before it answered"):
-            await ask(tmp_path, "general.status", {}, told.append)
+            await call_running_node(tmp_path, "general.status", {}, told.append)
     assert told == [{"done": 1}]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from aiohttp import ClientSession, web
 
-from p2pmed.app.admin.control_client import ask, is_served
+from p2pmed.app.admin.control_client import call_running_node, is_served
 from p2pmed.node.control.control_server import listen_at
 from p2pmed.node.control.socket_file import SOCKET
 
@@ -21,7 +21,9 @@ async def test_only_who_reads_the_home_is_answered(tmp_path: Path) -> None:
     app.router.add_post("/v1/{what}", answer)
     async with listen_at(app, tmp_path, by_port=True):
         assert await is_served(tmp_path)
-        assert await ask(tmp_path, "status", {}, lambda told: None) == {"asked": "status"}
+        assert await call_running_node(tmp_path, "status", {}, lambda told: None) == {
+            "asked": "status"
+        }
         port = (tmp_path / SOCKET).read_text().split()[0]
         async with ClientSession() as session:
             for headers in ({}, {"P2pmed-Key": "0" * 64}):

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from p2pmed.app.admin import control_client
-from p2pmed.app.admin.control_client import ask, is_served, runs_another_program
+from p2pmed.app.admin.control_client import call_running_node, is_served, runs_another_program
 from p2pmed.errors import Failed, Invalid, NotFound
 from p2pmed.functions.arguments import read_values
 from p2pmed.node import operations as node_operations
@@ -43,7 +43,7 @@ async def test_a_wrong_argument_is_named() -> None:
             fields = {"first": "hex:" + "11" * 32, "second": "hex:" + "22" * 32, "reason": "x"}
             values = {"kind": "discrepancy.report", "fields": fields, "refs": ["zz"]}
             with pytest.raises(Invalid, match="refs"):
-                await ask(home, "general.submit", values, ignore)
+                await call_running_node(home, "general.submit", values, ignore)
         with pytest.raises(Invalid, match="JSON"):
             read_values(b"[" * 100_000)
 
@@ -54,11 +54,11 @@ async def test_a_long_table_arrives_and_a_longer_one_is_told_the_limit() -> None
     async with local_network() as network:
         home = network.home("clinic")
         async with serve_control(await network.open(home), home):
-            answer = await ask(home, "roster.preview", {"table": table}, ignore)
+            answer = await call_running_node(home, "roster.preview", {"table": table}, ignore)
             assert len(answer["lines"]) == 1_000
             for longer, limit in ((table * 20, "16777216 bytes"), ("," * 2**20, "1048576 values")):
                 with pytest.raises(Invalid, match=limit):
-                    await ask(home, "roster.preview", {"table": longer}, ignore)
+                    await call_running_node(home, "roster.preview", {"table": longer}, ignore)
 
 
 async def test_a_file_that_is_not_there_is_named() -> None:
@@ -69,7 +69,7 @@ async def test_a_file_that_is_not_there_is_named() -> None:
         async with serve_control(node, home):
             values = {"person_files": ["/no.keys"] * 2, "person_passphrases": ["x"] * 2}
             with pytest.raises(NotFound, match=r"No such file or directory: /no\.keys"):
-                await ask(home, "emergency.key", values, ignore)
+                await call_running_node(home, "emergency.key", values, ignore)
 
 
 async def test_a_failing_operation_leaves_no_words_in_the_log(
@@ -87,7 +87,7 @@ async def test_a_failing_operation_leaves_no_words_in_the_log(
         node = await network.open(home)
         async with serve_control(node, home):
             with caplog.at_level(logging.INFO), pytest.raises(Failed) as told:
-                await ask(home, "general.status", {}, ignore)
+                await call_running_node(home, "general.status", {}, ignore)
     assert "ZeroDivisionError" in str(told.value)
     assert "ZeroDivisionError" in caplog.text
     assert "Wang" not in caplog.text + str(told.value)
@@ -101,7 +101,7 @@ async def test_a_home_may_lie_deep_in_folders(tmp_path: Path) -> None:
     async with local_network("clinic") as network:
         async with serve_control(network.nodes[0], home):
             assert await is_served(home)
-            assert (await ask(home, "general.status", {}, ignore))["running"]
+            assert (await call_running_node(home, "general.status", {}, ignore))["running"]
             mode = (home / SOCKET).stat().st_mode
             assert (stat.S_ISSOCK(mode), stat.S_IMODE(mode)) == (True, 0o600)
         assert not (home / SOCKET).exists()
@@ -121,11 +121,11 @@ async def test_a_node_whose_program_was_changed_says_so(monkeypatch: pytest.Monk
             assert not await runs_another_program(home)
             monkeypatch.setattr(control_server, "operation_of", lambda *_: gone)
             with pytest.raises(Failed, match="failed to answer"):
-                await ask(home, "general.status", {}, ignore)
+                await call_running_node(home, "general.status", {}, ignore)
             for module in (control_server, control_client):
                 monkeypatch.setattr(module, "program_mark", lambda: "another one")
             with pytest.raises(Failed, match=r"^the program was changed .*restart it"):
-                await ask(home, "general.status", {}, ignore)
+                await call_running_node(home, "general.status", {}, ignore)
             assert await runs_another_program(home)
 
 

@@ -13,7 +13,7 @@ import pytest
 from p2pmed.app.backup.backup_file import back_up_stopped, restore_home
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.testing.namespaces import Loopback
-from p2pmed.testing.processes import NotAsked, NotKnown, real_mesh, until
+from p2pmed.testing.processes import NotKnown, NotRequested, real_mesh, until
 from p2pmed.world import Space
 
 ROOT = Path(__file__).parents[2]
@@ -75,7 +75,7 @@ async def test_a_node_among_linux_nodes_is_killed_and_loses_nothing(laptop, tmp_
             stored.append(bytes.fromhex(told["id"]))
 
         async def keep_writing() -> None:
-            with suppress(NotAsked, NotKnown):
+            with suppress(NotRequested, NotKnown):
                 while True:
                     await write()
                     if len(stored) >= 50:

@@ -63,7 +63,7 @@ async def runs_another_program(home: Path) -> bool:
     if not await is_served(home):
         return False
     try:
-        answer = await ask(home, "program", {}, lambda progress: None)
+        answer = await call_running_node(home, "program", {}, lambda progress: None)
     except P2pmedError:  # an older one knows no such question
         return True
     return bool(answer["program"] != program_mark())
@@ -75,12 +75,12 @@ async def serving(home: Path) -> dict[str, Any]:
     Empty if it cannot say: it is older, or still waits for its passphrase.
     """
     try:
-        return await ask(home, "serving", {}, lambda progress: None)
+        return await call_running_node(home, "serving", {}, lambda progress: None)
     except P2pmedError:
         return {}
 
 
-async def ask(
+async def call_running_node(
     home: Path,
     operation: str,
     values: dict[str, Any],

@@ -87,11 +87,13 @@ def _fitting(files: Iterable[tuple[bytes, int]], room: int) -> Iterator[tuple[by
 async def due_files(node: FilesOperatorPort, arrivals: Sequence[Arrival]) -> DueFiles:
     """What this device is to leave on a drive, if there is room."""
     held, is_county = node.desk.files.held, notes.is_county(node)
-    asked = [file for each in arrivals if not each.is_own for file in await _lacking(node, each)]
+    requested = [
+        file for each in arrivals if not each.is_own for file in await _lacking(node, each)
+    ]
     shared, own = list[bytes](), dict[bytes, None]()
     if not is_county:
         shared, own = await shared_files(node), dict.fromkeys(_not_at_county(node))
-    first = {e: held[e] for e in (*asked, *(e for e in shared if e in own)) if e in held}
+    first = {e: held[e] for e in (*requested, *(e for e in shared if e in own)) if e in held}
     return DueFiles(
         shared=first,
         others={each: held[each] for each in own if each not in first},
@@ -117,14 +119,14 @@ async def lacking_by_record(node: FilesOperatorPort) -> LackingFiles:
 
 
 async def list_files(
-    node: FilesOperatorPort, place: str, asked: LackingFiles = ()
+    node: FilesOperatorPort, place: str, requested: LackingFiles = ()
 ) -> tuple[bytes, ...]:
     """List for a place the shared files whose records go there, and return these files.
 
-    ``asked`` are those that the place has named: a county's office cannot read the records.
+    ``requested`` are those that the place has named: a county's office cannot read the records.
     """
     named = await node.attachments.shared_files(place) if node.has_medicine else {}
-    named = {**{each.record: each.files for each in asked}, **named}
+    named = {**{each.record: each.files for each in requested}, **named}
     server, listed = node.inner.core.component(CopyServer), list[bytes]()
 
     def note(record: bytes, effects: StepEffects) -> None:

@@ -79,13 +79,13 @@ async def _write(
     """Write the files that ``space`` allows."""
     visitors, share = _visitors(node, arrivals), space.share
     readers = [each for each in visitors if _is_reader(node, each)]
-    files, asked = dict[Path, bytes](), [(e, e.questions) for e in arrivals if e.questions]
+    files, requested = dict[Path, bytes](), [(e, e.questions) for e in arrivals if e.questions]
     quotas = [
         Quota(share // 3, first=space.most // 2),
         Quota(share // 4, first=space.most // 4),
-        *(Quota(share // 3 // len(asked)) for _ in asked),
+        *(Quota(share // 3 // len(requested)) for _ in requested),
     ]
-    for (each, questions), quota in zip(asked, quotas[2:], strict=True):
+    for (each, questions), quota in zip(requested, quotas[2:], strict=True):
         files[each.file.with_suffix(ANSWERS)] = await answers_file(node, questions, quota)
     counties = [each.device for each in visitors if each.note.is_county]
     if (raw := await questions_file(node, quotas[1], counties)) is not None:
@@ -208,7 +208,7 @@ def _named(
     node: OperatorPort, visitors: Sequence[Visitor], wants: Sequence[Want]
 ) -> list[bytes] | None:
     """The series in the note: at a county only its readers', unless it asks another county."""
-    asks = any(each.note.is_county and not _is_linked(node, each) for each in visitors)
-    if asks or not notes.is_county(node):
+    requests = any(each.note.is_county and not _is_linked(node, each) for each in visitors)
+    if requests or not notes.is_county(node):
         return None
     return list(dict.fromkeys(each for want in wants for each in (*want.series, *want.held)))

@@ -24,7 +24,7 @@ from p2pmed.functions.local import LocalTable
 from p2pmed.mesh.membership import member
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.anchors.followed_mesh import is_written_by_following_county
-from p2pmed.replica.county_sync.anchors.proofs import AnchorAsk, AnchorProofClient
+from p2pmed.replica.county_sync.anchors.proofs import AnchorProofClient, AnchorRequest
 from p2pmed.replica.county_sync.copies.copy_client import CopyClient
 from p2pmed.replica.county_sync.copies.copy_messages import ExtractsFrom
 from p2pmed.replica.county_sync.questions.question_carrier import Questions
@@ -57,7 +57,7 @@ class Note(Wire):
     place: Text = ""
     """Whose part it wants; empty: everything."""
     ledgers: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=NAMED_MAX)] = ()
-    anchors: tuple[AnchorAsk, ...] = ()
+    anchors: tuple[AnchorRequest, ...] = ()
     """From where it lacks anchors; of other ledgers it lacks all."""
     extracts: tuple[ExtractsFrom, ...] = ()
     is_county: bool = False
@@ -65,7 +65,7 @@ class Note(Wire):
     """``False`` if ``held`` has only the series of its readers, so that nobody writes for it."""
     readers: tuple[Bytes32, ...] = ()
     """The devices for which its bundle was written."""
-    anchors_from: tuple[AnchorAsk, ...] = ()
+    anchors_from: tuple[AnchorRequest, ...] = ()
     """Where the anchors in its list of parts begin."""
     fits: bool = True
     """Whether the drive had room for all that these devices lack."""

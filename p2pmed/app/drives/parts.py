@@ -28,10 +28,10 @@ from p2pmed.mesh.extracts import Extract
 from p2pmed.replica import events
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
 from p2pmed.replica.county_sync.anchors.proofs import (
-    AnchorAsk,
     AnchorProofClient,
     AnchorProofs,
     AnchorProofServer,
+    AnchorRequest,
 )
 from p2pmed.replica.county_sync.copies.copy_server import CopyServer
 from p2pmed.replica.county_sync.sync_times import SyncTimes
@@ -106,7 +106,7 @@ class PartList:
         """The parts that get single entries in place of other places' logs."""
         self._are_lists_whole = False
         self.entries_listed = 0
-        self.anchors_from: dict[tuple[bytes, bytes], AnchorAsk] = {}
+        self.anchors_from: dict[tuple[bytes, bytes], AnchorRequest] = {}
         """By county and village: where the list's anchors begin."""
 
     async def make(self) -> bytes:
@@ -210,22 +210,22 @@ class PartList:
         """From where the reader that lacks most of them left off."""
         for village in ledgers:
             for county in sorted(self._core.watches):
-                asks = [
+                requests = [
                     _ask_in(each.note.anchors, county, village)
                     for each in self._readers
                     if village in each.held and each.part
                 ] or [_ask_in((), county, village)]
-                first = AnchorAsk(
-                    county, village, min(e.after for e in asks), min(e.epoch for e in asks)
+                first = AnchorRequest(
+                    county, village, min(e.after for e in requests), min(e.epoch for e in requests)
                 )
                 self.anchors_from[county, village] = first
                 yield from self._core.component(AnchorProofServer).since(first)
 
 
-def _ask_in(asks: Iterable[AnchorAsk], county: bytes, village: bytes) -> AnchorAsk:
+def _ask_in(requests: Iterable[AnchorRequest], county: bytes, village: bytes) -> AnchorRequest:
     """The one for this county and village; or one from the beginning."""
-    found = (each for each in asks if (each.county, each.village) == (county, village))
-    return next(found, AnchorAsk(county, village, b"", 0))
+    found = (each for each in requests if (each.county, each.village) == (county, village))
+    return next(found, AnchorRequest(county, village, b"", 0))
 
 
 class OwnPart:

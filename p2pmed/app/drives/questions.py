@@ -63,7 +63,7 @@ class _Head(Wire):
     """Their digest."""
 
 
-class _Asked(Wire):
+class _DriveQuestions(Wire):
     chain: tuple[bytes, ...]
     signed: bytes
     """A ``_Head``."""
@@ -108,8 +108,10 @@ async def questions_file(
     questions = (*clear, *seal_questions(secret, readers, node.network, node.desk.entropy))
     own = (log for log in core.logs.of_author(node.key) if not is_side_log(log.key))
     head = _Head(now, tuple(mark(log.key, log.durable_next) for log in own), _digest(questions))
-    asked = _Asked(core.identity.chain, signed_answers.sign(core.identity, DOMAIN, head), questions)
-    return codec.encode(asked)
+    requested = _DriveQuestions(
+        core.identity.chain, signed_answers.sign(core.identity, DOMAIN, head), questions
+    )
+    return codec.encode(requested)
 
 
 def _ask_routine_questions(node: OperatorPort, effects: StepEffects) -> None:
@@ -141,40 +143,42 @@ async def read_questions(node: OperatorPort, bundle: Path) -> DriveQuestions | N
     answering = core.component(Questions).answering
     if not answering.is_county or (raw := await read_file(bundle.with_suffix(QUESTIONS))) is None:
         return None
-    asked = await in_thread(lambda: codec.decode(raw, _Asked, limit=BYTES_MAX))
+    requested = await in_thread(lambda: codec.decode(raw, _DriveQuestions, limit=BYTES_MAX))
     device, _, payload = signed_answers.opened(
-        asked.signed, asked.chain, DOMAIN, node.network, core.trust
+        requested.signed, requested.chain, DOMAIN, node.network, core.trust
     )
     if core.trust.is_revoked(device):
         return None
     head = codec.decode(payload, _Head)
-    if head.questions != _digest(asked.questions):
+    if head.questions != _digest(requested.questions):
         raise DecodeError("other questions than were signed")
 
     def note(effects: StepEffects) -> None:
         if all(core.logs.next_seq(each.log_key) >= each.next_seq for each in head.ends):
             core.component(DeviceNews).note_stated(effects, device, head.time)
         relay = core.component(Questions).log_ends
-        for stated in (each for each in asked.questions if each.topic == LOG_ENDS):
+        for stated in (each for each in requested.questions if each.topic == LOG_ENDS):
             relay.take(stated)
         relay.note_arrived(effects)
 
     await node.inner.ask(partial(FromDrive, take=note))
-    clear = [each for each in asked.questions if each.topic not in (SEALED, LOG_ENDS)]
-    is_sealed = any(each.topic == SEALED for each in asked.questions)
-    secret = await in_thread(open_questions, asked.questions, node.keys.signing_seed, node.network)
+    clear = [each for each in requested.questions if each.topic not in (SEALED, LOG_ENDS)]
+    is_sealed = any(each.topic == SEALED for each in requested.questions)
+    secret = await in_thread(
+        open_questions, requested.questions, node.keys.signing_seed, node.network
+    )
     return DriveQuestions((*clear, *secret), device if is_sealed else b"")
 
 
-async def answers_file(node: OperatorPort, asked: DriveQuestions, quota: Quota) -> bytes:
+async def answers_file(node: OperatorPort, query: DriveQuestions, quota: Quota) -> bytes:
     """At a county: the answers to one village's questions, as many as fit."""
     answering, found = node.inner.core.component(Questions).answering, list[Answer]()
-    async for question in node.desk.paced(asked.questions, 1):
+    async for question in node.desk.paced(query.questions, 1):
         if answer := answering.answer(question):
             found += quota.take([answer])
-    if not asked.seal_to:
+    if not query.seal_to:
         return codec.encode(found)
-    return await in_thread(seal_answers, found, asked.seal_to, node.network)
+    return await in_thread(seal_answers, found, query.seal_to, node.network)
 
 
 async def take_answers(node: OperatorPort, bundle: Path) -> bool:

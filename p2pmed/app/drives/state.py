@@ -19,7 +19,7 @@ from p2pmed.node.joining.mesh_settlement import own_village
 from p2pmed.replica.maintenance.snapshots import Snapshots
 from p2pmed.replica.transfer.bundle import BundleWriter, OrderFrame, StateFrame
 from p2pmed.replica.transfer.snapshot_server import (
-    OrderAsk,
+    OrderRequest,
     Orders,
     Outline,
     OutlineAsk,
@@ -71,8 +71,8 @@ def state_height(node: NodePort) -> int:
     """After which block the state is. Raises ``Conflict`` if there is none."""
     home = node.inner.core.home
     above = max(home.chain.height - 1, 0) if home else 0  # not the one held for the last export
-    ask = None if home is None else OutlineAsk(ledger=home.ledger, height=above, start=b"")
-    page = ask and _ask(node, ask)
+    request = None if home is None else OutlineAsk(ledger=home.ledger, height=above, start=b"")
+    page = request and _query(node, request)
     if not isinstance(page, Outline) or not page.height:
         raise Conflict(
             "this node has executed no ledger, so there is no state to give",
@@ -81,8 +81,8 @@ def state_height(node: NodePort) -> int:
     return page.height
 
 
-def _ask(node: NodePort, ask: OutlineAsk | PartAsk | OrderAsk) -> object:
-    return node.inner.core.component(Snapshots).giving.answer(ask, node.inner.world.clock.now())
+def _query(node: NodePort, request: OutlineAsk | PartAsk | OrderRequest) -> object:
+    return node.inner.core.component(Snapshots).giving.answer(request, node.inner.world.clock.now())
 
 
 def state_pieces(node: NodePort, writer: BundleWriter, height: int) -> Iterator[bytes]:
@@ -90,11 +90,11 @@ def state_pieces(node: NodePort, writer: BundleWriter, height: int) -> Iterator[
     assert node.ledger is not None  # it has a state
     start = b""
     while True:
-        page = _ask(node, OutlineAsk(ledger=node.ledger, height=height, start=start))
+        page = _query(node, OutlineAsk(ledger=node.ledger, height=height, start=start))
         assert isinstance(page, Outline)
         following = [*(part.start for part in page.parts[1:]), page.following]
         for part, after in zip(page.parts, following, strict=True):
-            rows = _ask(node, PartAsk(ledger=node.ledger, part=part))
+            rows = _query(node, PartAsk(ledger=node.ledger, part=part))
             if page.height != height or not isinstance(rows, PartRows) or not rows.part:
                 raise Unavailable(
                     "the ledger changed too much while its state was written",
@@ -110,7 +110,7 @@ def order_pieces(node: NodePort, writer: BundleWriter, ledger: bytes, top: int) 
     """What the blocks of ``ledger`` up to ``top`` order."""
     low = 0
     while low < top:
-        page = _ask(node, OrderAsk(ledger=ledger, height=low))
+        page = _query(node, OrderRequest(ledger=ledger, height=low))
         assert isinstance(page, Orders)
         orders = [ordering for ordering in page.orders if ordering.height <= top]
         if not orders:
@@ -131,7 +131,7 @@ class StateReader:
         self._node = node
         self._filled_before = self._snapshots.backfill.from_files
         self._height_before = self._snapshots.state_import.height
-        self._asks = False
+        self._is_requesting = False
         self._offered = b""
 
     @property
@@ -166,8 +166,11 @@ class StateReader:
 
     def is_needed(self) -> bool:
         """Whether to read the file once more: the node does not get on without its state."""
-        asked, self._asks = self._asks, self._asks or self._snapshots.state_import.is_needed
-        return self._asks and not asked
+        requested, self._is_requesting = (
+            self._is_requesting,
+            self._is_requesting or self._snapshots.state_import.is_needed,
+        )
+        return self._is_requesting and not requested
 
     async def flush(self) -> int:
         """Give on what was read; as ``Node.import_state``."""
@@ -177,6 +180,6 @@ class StateReader:
         node, is_first, self._offered = self._node, not self._offered, frames[0].ledger
         if is_first and node.ledger is None and own_village(node.sessions.folder):
             await node.inner.until(lambda: node.ledger, FOLLOW_S)  # the founding has just come
-        waiting = await node.import_state(frames, needed=self._asks)
+        waiting = await node.import_state(frames, needed=self._is_requesting)
         await node.inner.until(lambda: not node.inner.core.is_placing)  # the logs go on from it
         return waiting

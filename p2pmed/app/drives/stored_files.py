@@ -75,7 +75,7 @@ class AttachmentImport:
             return False
         try:
             await self._node.inner.ask(
-                lambda asked: AboutFiles(MakeRoom(asked, stored_bytes(size)))
+                lambda requested: AboutFiles(MakeRoom(requested, stored_bytes(size)))
             )
         except REQUEST_ERRORS:
             self.unfit[frame.file] = None

@@ -169,10 +169,10 @@ class Tokens:
 
         It can do what ``may`` names, as far as the roles of its ``staff`` or its maker allow.
         """
-        sessions, asking = self._node.sessions, current_request().token
-        if asking is None and limits_somebody(self._home):
+        sessions, requesting = self._node.sessions, current_request().token
+        if requesting is None and limits_somebody(self._home):
             sessions.must_be_open()  # or locking would be a way around one's roles
-        own = asking.person if asking else sessions.person
+        own = requesting.person if requesting else sessions.person
         if staff and (person := staff_files.file_of(self._home, staff)[0].person) != own:
             if not pin.strip():
                 raise Denied(
@@ -221,15 +221,15 @@ class Tokens:
             maker=self._node.sessions.name,
             maker_key=self._node.sessions.person.hex(),
         )
-        if asking := current_request().token:
-            row = self._within(asking, row, kept)
+        if requesting := current_request().token:
+            row = self._within(requesting, row, kept)
         self._keep([*kept, row])
         staff_of(self._node.sessions).note(SecurityEvent.TOKEN_MADE, name)
         return MadeToken(token=_token_of(row), secret=secret)
 
-    def _within(self, asking: Token, row: _Kept, kept: Sequence[_Kept]) -> _Kept:
+    def _within(self, requesting: Token, row: _Kept, kept: Sequence[_Kept]) -> _Kept:
         """``row`` as a program may make it: it ends no later. Raises ``Denied`` if it is wider."""
-        parent = next((each for each in kept if each.digest == asking.id), None)
+        parent = next((each for each in kept if each.digest == requesting.id), None)
         if parent is None or not self._holds(parent, kept):
             raise Denied("this needs a token that holds")
         for name in row.may:
@@ -482,7 +482,7 @@ def drop_tokens(home: Path, has_ended: Callable[[bytes], bool]) -> list[str]:
     return [row.name for row in gone]
 
 
-def asking_program() -> bytes:
+def calling_program() -> bytes:
     """The token for which this task works, as ``BY_PROGRAM`` keeps it; empty if there is none."""
     token = current_request().token
     return msgspec.json.encode((token.name, token.maker, bool(token.patient))) if token else b""
@@ -493,12 +493,15 @@ def _digest(secret: str) -> str:
     return sha256(secret.encode("utf-8", "replace")).hexdigest()
 
 
-def _covers(own: str, asked: str) -> bool:
-    """Whether the pattern ``own`` allows all that ``asked`` does, also acts of later versions."""
-    if not _is_pattern(asked):
-        return fnmatchcase(asked, own)
+def _covers(own: str, requested: str) -> bool:
+    """Whether the pattern ``own`` allows all that ``requested`` does, also acts of later
+    versions."""
+    if not _is_pattern(requested):
+        return fnmatchcase(requested, own)
     start = own.removesuffix("*")
-    return own == asked or (own != start and not _is_pattern(start) and asked.startswith(start))
+    return own == requested or (
+        own != start and not _is_pattern(start) and requested.startswith(start)
+    )
 
 
 def _is_pattern(name: str) -> bool:

@@ -51,7 +51,7 @@ GROUPS: Final = (GROUP, "p2pmed.transactions")
 GROWS: Final = 4
 """An installed package takes so many times the room of its wheel, compiled files included."""
 INSTALL_S_MAX: Final = 1_200
-ASK_S_MAX: Final = 60
+REQUEST_S_MAX: Final = 60
 
 
 class Knows(Value, kw_only=True):
@@ -149,7 +149,9 @@ class Installation(Value):
 
     def knows(self, version: str) -> Knows:
         """Ask a version what it can read. Raises ``ConfigError`` if it does not run."""
-        said = _run([str(self.program(version)), "update", "formats", "--json"], s_max=ASK_S_MAX)
+        said = _run(
+            [str(self.program(version)), "update", "formats", "--json"], s_max=REQUEST_S_MAX
+        )
         try:
             result: dict[str, Any] = json.loads(said)
             return Knows(

@@ -28,7 +28,7 @@ LOOK_S: Final = 5.0
 """Between two looks at the rules, however fast the node changes."""
 REPORT_S: Final = 1.0
 """Between two reports of a device that waits for its turn."""
-ASK_S: Final = 60
+REQUEST_S: Final = 60
 """The ledger's time moves with its blocks only, so a turn is asked for though one seems taken."""
 FINAL_S: Final = 30
 AGAIN: Final = frozenset({SlotTaken.TURN_TAKEN.value, "epoch_stale", "change_pending", ""})
@@ -51,7 +51,7 @@ async def take_update_slot(
     of the device that is waited for.
     """
     clock = asyncio.get_running_loop().time
-    end, asked = clock() + patience_s, clock() - ASK_S
+    end, requested = clock() + patience_s, clock() - REQUEST_S
     changes = node.inner.changes
     async for _ in changes.rounds(REPORT_S):
         if (home := node.inner.core.home) is None or not _votes(node, home):
@@ -59,9 +59,9 @@ async def take_update_slot(
         if not _knows(node, home.chain.rules):
             raise Conflict(node.meaning("unknown_type"), hint=WITHOUT_SLOT)
         holder = turn_of(node.state(), home.chain.time_ms)
-        if holder in (b"", node.key) or changes.is_past(asked + ASK_S):
-            asked = clock()
-            code = await _ask(node, home.epoch.number, end - asked)
+        if holder in (b"", node.key) or changes.is_past(requested + REQUEST_S):
+            requested = clock()
+            code = await _final_verdict(node, home.epoch.number, end - requested)
             if code == "applied":
                 return True
             if code not in AGAIN:
@@ -81,7 +81,7 @@ def _votes(node: NodePort, home: LocalLedger) -> bool:
     return home.seat is not None and not is_too_old
 
 
-async def _ask(node: Writing, epoch: int, patience_s: float) -> str:
+async def _final_verdict(node: Writing, epoch: int, patience_s: float) -> str:
     """The verdict once it is final; empty if it is not in time."""
     receipt = await node.submit(ProgramUpdateSlot(epoch=epoch))
     try:

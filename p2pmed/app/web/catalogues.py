@@ -93,10 +93,10 @@ def _entries(text: str) -> Iterator[tuple[list[str], dict[tuple[str, int], str]]
             yield flags, found
 
 
-def chosen(asked: str, accepted: str) -> str:
-    """The language that somebody ``asked`` for, else the first that the browser accepts."""
+def chosen(requested: str, accepted: str) -> str:
+    """The language that somebody ``requested`` for, else the first that the browser accepts."""
     # ``babel.negotiate_locale`` does not parse the header: it finds nothing in "de,fr;q=0.8".
-    wanted = (part.strip()[:2].lower() for part in (asked, *accepted.split(",")))
+    wanted = (part.strip()[:2].lower() for part in (requested, *accepted.split(",")))
     return next((code for code in wanted if code in LANGUAGES), "en")
 
 

@@ -35,18 +35,18 @@ class Silent:
     """Watches the connections of one application; make it before that is set up."""
 
     def __init__(self, app: web.Application) -> None:
-        self._asked: dict[object, StreamReader | None] = {}
+        self._request_bodies: dict[object, StreamReader | None] = {}
         """By connection, the body of the request that is being answered; ``None`` after it."""
 
         @web.middleware
         async def heard(
             request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
         ) -> web.StreamResponse:
-            self._asked[request.protocol] = request.content
+            self._request_bodies[request.protocol] = request.content
             try:
                 return await handler(request)
             finally:
-                self._asked[request.protocol] = None
+                self._request_bodies[request.protocol] = None
 
         app.middlewares.insert(0, heard)
 
@@ -60,7 +60,11 @@ class Silent:
                 await opened.wait()
             await next_tick(LOOK_S)
             connections = server.connections
-            self._asked = {each: self._asked[each] for each in connections if each in self._asked}
+            self._request_bodies = {
+                each: self._request_bodies[each]
+                for each in connections
+                if each in self._request_bodies
+            }
             before, silent = silent, {}
             for each in reversed(connections):
                 received = self._body_bytes(each)
@@ -73,7 +77,7 @@ class Silent:
 
     def _body_bytes(self, connection: object) -> int | None:
         """Bytes of the body that is waited for, -1 before a request; ``None``: it owes nothing."""
-        if connection not in self._asked:
+        if connection not in self._request_bodies:
             return -1
-        body = self._asked[connection]
+        body = self._request_bodies[connection]
         return None if body is None or body.is_eof() else body.total_bytes

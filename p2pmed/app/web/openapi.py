@@ -106,12 +106,12 @@ def _by_name(part: Any, named: dict[str, Any]) -> Any:
 
 
 def _operation(operation: DeclaredOperation) -> dict[str, Any]:
-    asked, public = operation.request(), ", ".join(each.name for each in operation.public)
+    requested, public = operation.request(), ", ".join(each.name for each in operation.public)
     text = f"{operation.text}\n\nPublic: {public}." if public else operation.text
     if local := ", ".join(each.name for each in operation.parameters if each.is_local):
         text += f"\n\nRefused over HTTP, because they name files on the node: {local}."
     if operation.writes:
-        asked["properties"]["wait_s"] = _WAIT
+        requested["properties"]["wait_s"] = _WAIT
     problem = {"schema": {"$ref": "#/components/schemas/Problem"}}
     faults = {
         status: {"description": words, "content": {"application/problem+json": problem}}
@@ -123,7 +123,7 @@ def _operation(operation: DeclaredOperation) -> dict[str, Any]:
         "summary": operation.help,
         "description": text,
         **({"parameters": [_IDEMPOTENCY]} if operation.writes or operation.does else {}),
-        "requestBody": {"required": True, "content": {"application/json": {"schema": asked}}},
+        "requestBody": {"required": True, "content": {"application/json": {"schema": requested}}},
         "responses": {
             "200": {
                 "description": "done; of a transaction, `verdict` says whether the rules allow it",

@@ -49,9 +49,9 @@ class Kept[T: Lasting]:
         """By their names; one whose program may no longer ask is over."""
         if not self._desk.library.is_there:
             return {}
-        asked = "SELECT name, sealed FROM subscription WHERE kind = ? ORDER BY rowid"
+        requested = "SELECT name, sealed FROM subscription WHERE kind = ? ORDER BY rowid"
         rows = await self._desk.library.write(
-            lambda rows: list(_made(rows).execute(asked, (self._kind,)))
+            lambda rows: list(_made(rows).execute(requested, (self._kind,)))
         )
         former = self._tokens.former_ids()
         found = {}
@@ -96,9 +96,9 @@ async def has_subscriptions(node: Node, kind: str) -> bool:
     """Whether the home keeps any subscription of that interface."""
     if not node.desk.library.is_there:
         return False
-    asked = "SELECT 1 FROM subscription WHERE kind = ? LIMIT 1"
+    requested = "SELECT 1 FROM subscription WHERE kind = ? LIMIT 1"
     return bool(
-        await node.desk.library.write(lambda rows: list(_made(rows).execute(asked, (kind,))))
+        await node.desk.library.write(lambda rows: list(_made(rows).execute(requested, (kind,))))
     )
 
 

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.cli.demo.morning import Ask
+from p2pmed.cli.demo.morning import OperationCaller
 from p2pmed.cli.demo.offices import Offices, work_with
 from p2pmed.cli.demo.village import Village, village_in
 from p2pmed.cli.demo.year import Year
@@ -39,10 +39,10 @@ class Progress(Value, kw_only=True):
     """The last visit that was recorded: its medicines follow it."""
 
 
-async def register(ask: Ask, home: Path, village: Village, count: int) -> None:
+async def register(request: OperationCaller, home: Path, village: Village, count: int) -> None:
     """Register the village's people, and note that their year is still to be written."""
     year = Year(village, count, today := date.today())
-    patients = [(await ask("patient.register", **each))["patient"] for each in year.people]
+    patients = [(await request("patient.register", **each))["patient"] for each in year.people]
     _keep(home, Progress(country=village.country, today=today, patients=tuple(patients)))
 
 
@@ -57,7 +57,7 @@ def _keep(home: Path, progress: Progress) -> None:
 
 
 async def write_year(
-    ask: Ask,
+    request: OperationCaller,
     home: Path,
     skipped: Callable[[str, Exception], None],
     offices: Above | None = None,
@@ -73,7 +73,7 @@ async def write_year(
     async def clinic(operation: str, /, **values: Any) -> dict[str, Any]:
         while True:
             try:
-                return await ask(operation, **values)
+                return await request(operation, **values)
             except P2pmedError as error:
                 if not isinstance(error, Locked):
                     skipped(operation, error)

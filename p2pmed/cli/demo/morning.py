@@ -11,34 +11,34 @@ from p2pmed.cli.demo.village import Village
 from p2pmed.errors import ConfigError
 from p2pmed.medical.countries import GENERAL
 
-Ask: TypeAlias = Callable[..., Awaitable[dict[str, Any]]]
+OperationCaller: TypeAlias = Callable[..., Awaitable[dict[str, Any]]]
 """One operation of a node, by its name and values."""
 
 
-async def fill_store(ask: Ask, village: Village) -> None:
+async def fill_store(request: OperationCaller, village: Village) -> None:
     """Adopt the country's starter set, and take in medicines and vaccines as of last year."""
     if village.country != GENERAL:
-        await ask("medicines.country", country=village.country)
-    await ask("medicines.adopt")
+        await request("medicines.country", country=village.country)
+    await request("medicines.adopt")
     today = date.today()
     lot = {"lot": "2401", "expiry": f"{today.year + 3}-06", "day": str(today - timedelta(400))}
     for name, (count, _) in village.stock.items():
-        await ask("stock.receive", item=name, quantity=str(count), **lot)
+        await request("stock.receive", item=name, quantity=str(count), **lot)
     for code, name in village.vaccines.items():
-        await ask("stock.item", code=code, name=name, unit="dose", packs=["vial=10"])
-        await ask("stock.receive", item=code, quantity="5 vials", **lot)
+        await request("stock.item", code=code, name=name, unit="dose", packs=["vial=10"])
+        await request("stock.receive", item=code, quantity="5 vials", **lot)
 
 
-async def open_clinic(ask: Ask, village: Village) -> list[str]:
+async def open_clinic(request: OperationCaller, village: Village) -> list[str]:
     """Fill the store, and let people wait; their pseudonyms, in hex."""
-    await fill_store(ask, village)
+    await fill_store(request, village)
     people = []
     for family, given, gender, days, reason in village.waiting:
         born = (date.today() - timedelta(days)).isoformat()
-        who = await ask(
+        who = await request(
             "patient.register", family=family, given=[given], gender=gender, birth_date=born
         )
-        await ask("visits.arrive", patient=who["patient"], reasons=[reason])
+        await request("visits.arrive", patient=who["patient"], reasons=[reason])
         people.append(who["patient"])
     allergy = {
         "resourceType": "AllergyIntolerance",
@@ -46,24 +46,28 @@ async def open_clinic(ask: Ask, village: Village) -> list[str]:
         "patient": {"reference": f"Patient/{people[0]}"},
         "reaction": [{"manifestation": [{"text": village.words["reaction"]}]}],
     }
-    await ask("patient.add", patient=people[0], fhir=json.dumps(allergy))
+    await request("patient.add", patient=people[0], fhir=json.dumps(allergy))
     return people
 
 
-async def play_morning(ask: Ask, village: Village, notify: Callable[[str], None]) -> None:
+async def play_morning(
+    request: OperationCaller, village: Village, notify: Callable[[str], None]
+) -> None:
     """The gate stops amoxicillin for the first who waits, and lets another antibiotic pass."""
-    patient, *_ = await open_clinic(ask, village)
+    patient, *_ = await open_clinic(request, village)
     line = village.medicines.stopped
-    visit = await ask("visits.record", patient=patient, temperature="38.6", gives=[line])
+    visit = await request("visits.record", patient=patient, temperature="38.6", gives=[line])
     if visit["given"] or not visit["held_because"]:
         raise ConfigError(
             "the gate let amoxicillin pass an allergy to penicillin: that is a defect"
         )
     notify(f"the gate stops amoxicillin: {' '.join(visit['held_because'][line])}")
     name = village.medicines.instead
-    given = await ask("medicines.give", patient=patient, medicine=name, dose="1", times=1, days=3)
-    [row] = (await ask("medicines.list", text=name))["medicines"]
+    given = await request(
+        "medicines.give", patient=patient, medicine=name, dose="1", times=1, days=3
+    )
+    [row] = (await request("medicines.list", text=name))["medicines"]
     notify(
         f"azithromycin is given instead: {given['check']['quantity']}, and {row['stock']} are left"
     )
-    await ask("medicines.book")
+    await request("medicines.book")

@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
-from p2pmed.cli.demo.morning import Ask
+from p2pmed.cli.demo.morning import OperationCaller
 from p2pmed.cli.demo.village import Village
 from p2pmed.cli.demo.year import ROLES, SEED, YEAR_DAYS
 from p2pmed.medical.public_health.feedback.slips import QUESTIONS
@@ -27,11 +27,11 @@ class Offices(NamedTuple):
     """Those above the clinic at ``place``; one node may be both."""
 
     place: str
-    county: Ask
-    insurer: Ask
+    county: OperationCaller
+    insurer: OperationCaller
 
 
-async def carry(source: Ask, target: Ask) -> None:
+async def carry(source: OperationCaller, target: OperationCaller) -> None:
     """As on a USB stick."""
     with TemporaryDirectory(prefix="p2pmed-stick-") as folder:
         file = str(Path(folder) / "stick")
@@ -40,7 +40,7 @@ async def carry(source: Ask, target: Ask) -> None:
 
 
 async def work_with(
-    clinic: Ask, offices: Offices, village: Village, patients: Sequence[str]
+    clinic: OperationCaller, offices: Offices, village: Village, patients: Sequence[str]
 ) -> None:
     """Prices are listed, a box of slips is answered, and all claims but the last are settled."""
     place, county, insurer = offices
@@ -96,7 +96,7 @@ def _product(village: Village, place: str) -> str:
     return "\n".join(lines)
 
 
-async def _enrol(clinic: Ask, village: Village, insured: Sequence[str]) -> None:
+async def _enrol(clinic: OperationCaller, village: Village, insured: Sequence[str]) -> None:
     """In families that paid months ago."""
     await clinic("scheme.sign", product=PRODUCT)
     day = str(date.today() - timedelta(300))
@@ -107,7 +107,7 @@ async def _enrol(clinic: Ask, village: Village, insured: Sequence[str]) -> None:
         await clinic("scheme.pay", patient=members[0], product=PRODUCT, **paid)
 
 
-async def _answer(county: Ask, codes: Sequence[str]) -> None:
+async def _answer(county: OperationCaller, codes: Sequence[str]) -> None:
     """Most patients are content."""
     dice = random.Random(SEED)  # noqa: S311 (a story, no secret)
     for code in codes[:ANSWERED]:

@@ -58,8 +58,8 @@ async def play(
     SIGTERM, a terminal that closes, and the end of whoever started it end it like an interrupt:
     nothing of it is left.
     """
-    if (ask := die_with_parent()) is not None:
-        ask()
+    if (request := die_with_parent()) is not None:
+        request()
     if patients < 1:
         raise ConfigError("at least one patient is needed")
     village, playing = village_in(country), asyncio.current_task()

@@ -7,7 +7,7 @@ import contextlib
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.app.admin.control_client import ask
+from p2pmed.app.admin.control_client import call_running_node
 from p2pmed.errors import P2pmedError
 from p2pmed.testing.processes import RealNode
 
@@ -31,7 +31,7 @@ class Actor(RealNode):
     async def ask(self, operation: str, seconds: float = ANSWER_S, **values: Any) -> dict[str, Any]:
         """One operation of the node. Raises ``P2pmedError`` with its sentence."""
         async with asyncio.timeout(seconds):
-            return await ask(self.home, operation, values, lambda progress: None)
+            return await call_running_node(self.home, operation, values, lambda progress: None)
 
     async def look(self) -> dict[str, Any]:
         """Its status now; the last one known if it does not answer."""

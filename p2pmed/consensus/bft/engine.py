@@ -30,7 +30,7 @@ from p2pmed.consensus.bft.first_vote import Greeting, Phase
 from p2pmed.consensus.bft.intake import Intake
 from p2pmed.consensus.bft.journal import Journal
 from p2pmed.consensus.bft.live import Live
-from p2pmed.consensus.bft.news import ASK_MS, News
+from p2pmed.consensus.bft.news import REQUEST_MS, News
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import DELTA_MS, Pacemaker
 from p2pmed.consensus.bft.proposals import Proposals
@@ -127,7 +127,7 @@ class BftEngine:
             outbox=outbox,
         )
         self._reads = Reads(epoch=epoch, live=live, ballots=ballots, outbox=outbox, rng=rng)
-        self._ask_at: Instant | None = None
+        self._request_at: Instant | None = None
         self._is_leader_silent = False
         """Peers may have missed what we said: say it again as soon as timers run."""
         self._recover(records)
@@ -163,7 +163,7 @@ class BftEngine:
         if not self._pacemaker.armed:
             return self._reads.deadline
         return earliest(
-            self._give_up_at(), self._pacemaker.repeat_at, self._ask_at, self._reads.deadline
+            self._give_up_at(), self._pacemaker.repeat_at, self._request_at, self._reads.deadline
         )
 
     @property
@@ -279,8 +279,8 @@ class BftEngine:
             if not self._ballots.abandoned(view):
                 self._pacemaker.missed(self._ballots.leader(view))
             self._give_up()
-        if self._ask_at is not None and self._now >= self._ask_at:
-            self._ask_at = None
+        if self._request_at is not None and self._now >= self._request_at:
+            self._request_at = None
             self._news.ask(self._some_validator(), self._ballots.view, self._now)
         repeat_at = self._pacemaker.repeat_at
         if repeat_at is not None and self._now >= repeat_at:
@@ -309,13 +309,13 @@ class BftEngine:
 
     def _rest(self) -> None:
         self._pacemaker.rest()
-        self._ask_at = None
+        self._request_at = None
 
     def _pace(self) -> None:
         """R1: arm the timers when there is work and a quorum to do it with."""
         pacemaker, now = self._pacemaker, self._now
         if self._rounds.entered:
-            self._rounds.entered, self._ask_at = False, None
+            self._rounds.entered, self._request_at = False, None
         if not self._rounds.has_work():
             self._rest()
             return
@@ -330,9 +330,9 @@ class BftEngine:
                 self._is_leader_silent = False
                 self._repeat()
         if not self._news.wanted:
-            self._ask_at = None
-        elif self._ask_at is None:
-            self._ask_at = Instant(now + ASK_MS)
+            self._request_at = None
+        elif self._request_at is None:
+            self._request_at = Instant(now + REQUEST_MS)
 
     def _repeat(self) -> None:
         """R6: say again what stands, and ask somebody for news."""

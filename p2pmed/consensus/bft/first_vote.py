@@ -49,7 +49,7 @@ from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.journal import Journal
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.bft.messages import Decided, Hello, Standing, Vote
-from p2pmed.consensus.bft.news import ASK_MS, Limit
+from p2pmed.consensus.bft.news import REQUEST_MS, Limit
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.interface import Recovered
 from p2pmed.engine import Instant, Rng
@@ -91,12 +91,12 @@ class Greeting:
         """Seat to its proven current view, and the highest view in which it says it voted."""
         self._announced_decision: Decided | None = None
         """The highest block that an answer named."""
-        self._limit = Limit(ASK_MS)
+        self._limit = Limit(REQUEST_MS)
         self._adopts = resumed or self._validator_count == self._quorum
         self._round = 0
         self.phase = Phase.VOTING
         if amnesic or epoch.quorum > 1:
-            self._ask(Phase.RECOVERING if amnesic else Phase.GREETING)
+            self._request_votes(Phase.RECOVERING if amnesic else Phase.GREETING)
 
     @property
     def needed(self) -> int:
@@ -128,7 +128,7 @@ class Greeting:
         forgotten = [vote for vote in answer.yours if self._forgot(vote)]
         if self.phase is Phase.GREETING and forgotten:
             if not self._adopts:
-                self._ask(Phase.RECOVERING)
+                self._request_votes(Phase.RECOVERING)
                 self.begin()
                 return True
             for vote in forgotten:
@@ -147,7 +147,7 @@ class Greeting:
         """Whether we signed ``vote``, in a view that is not over, and do not know of it."""
         return not self._ballots.knows(vote) and self._ballots.is_own(vote)
 
-    def _ask(self, phase: Phase) -> None:
+    def _request_votes(self, phase: Phase) -> None:
         self.phase = phase
         self._ballots.muted = True
         self._answers.clear()

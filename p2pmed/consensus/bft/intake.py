@@ -13,12 +13,12 @@ from p2pmed.consensus.bft.first_vote import Greeting, Phase
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.bft.messages import (
     CONTENT_BYTES_MAX,
-    Ask,
     Body,
     Certificates,
     Decided,
     Hello,
     Message,
+    NewsRequest,
     Proposal,
     Standing,
     Vote,
@@ -68,7 +68,7 @@ class Intake:
             Proposal: self._on_proposal,
             Certificates: lambda validator_index, said: self._admit(*said.certificates),
             Decided: self._on_decided,
-            Ask: self._on_ask,
+            NewsRequest: self._on_request,
             Body: lambda validator_index, said: self._on_body(said.block),
             Hello: self._on_hello,
             Standing: self._on_standing,
@@ -88,8 +88,8 @@ class Intake:
         for vote in message.votes:
             self._on_vote(sender, vote)
 
-    def _on_ask(self, sender: int, ask: Ask) -> None:
-        self._outbox.send(sender, *self._news.answer(ask, sender, self._now))
+    def _on_request(self, sender: int, request: NewsRequest) -> None:
+        self._outbox.send(sender, *self._news.answer(request, sender, self._now))
 
     def _on_vote(self, sender: int, vote: Vote) -> None:
         """R0: inside the window it is counted; below, its sender is told (R9); above, asked."""

@@ -29,7 +29,7 @@ JUSTIFICATION_MAX: Final = 17
 CERTIFICATES_MAX: Final = 32
 """Certificates in one answer; the next ask continues above them."""
 
-ASK_BLOCKS_MAX: Final = 4
+REQUEST_BLOCKS_MAX: Final = 4
 """Blocks asked for at once; each comes back in a message of its own."""
 
 VOTES_MAX: Final = 16
@@ -85,14 +85,14 @@ class Decided(Wire, tag=4):
     certificate: Certificate
 
 
-class Ask(Wire, tag=5):
+class NewsRequest(Wire, tag=5):
     """News, please: what the sender has not got."""
 
     floor: Count
     """View of the sender's last decided block; a higher floor is answered by ``Decided``."""
     start: Count
     """Certificates of this view and above are wanted."""
-    blocks: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=ASK_BLOCKS_MAX)]
+    blocks: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=REQUEST_BLOCKS_MAX)]
     """Digests of blocks that a certificate names and the sender lacks."""
 
 
@@ -130,7 +130,7 @@ class Standing(Wire, tag=9):
 
 
 Message: TypeAlias = (
-    Proposal | Vote | Certificates | Decided | Ask | Body | Votes | Hello | Standing
+    Proposal | Vote | Certificates | Decided | NewsRequest | Body | Votes | Hello | Standing
 )
 
 _MESSAGES: Final = codec.Tagged[Message](Message)

@@ -2,7 +2,7 @@
 
 Rules:
 
-* One question per seat and ``ASK_MS``, one answer per seat and ``ANSWER_MS``: two lagging
+* One question per seat and ``REQUEST_MS``, one answer per seat and ``ANSWER_MS``: two lagging
   nodes must not talk each other into a storm, and a small question buys a bounded answer.
 * Certificates are answered upward from where the asker stands, so that a gap longer than
   one answer closes step by step.
@@ -17,13 +17,13 @@ from typing import Final
 
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.bft.messages import (
-    ASK_BLOCKS_MAX,
     CERTIFICATES_MAX,
-    Ask,
+    REQUEST_BLOCKS_MAX,
     Body,
     Certificates,
     Decided,
     Message,
+    NewsRequest,
 )
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import DELTA_MS
@@ -32,11 +32,11 @@ from p2pmed.engine import Instant
 from p2pmed.quorum.certificate import Certificate
 from p2pmed.values import Value
 
-ASK_MS: Final = DELTA_MS // 2
+REQUEST_MS: Final = DELTA_MS // 2
 ANSWER_MS: Final = DELTA_MS // 8
 GREET_MS: Final = 5
 """Between answers to hellos of one seat: a read is one round on a fast network."""
-assert GREET_MS < ANSWER_MS < ASK_MS
+assert GREET_MS < ANSWER_MS < REQUEST_MS
 
 RECENT_BLOCKS_MAX: Final = 8
 """Decided blocks kept in memory."""
@@ -71,9 +71,9 @@ class News:
     def __init__(self, live: Live, outbox: Outbox, validator_index: int) -> None:
         self._live, self._outbox, self._own_index = live, outbox, validator_index
         self._recent: dict[bytes, Block] = {}
-        self._questions = Limit(ASK_MS)
+        self._questions = Limit(REQUEST_MS)
         self._answers = Limit(ANSWER_MS)
-        self._corrections = Limit(ASK_MS)
+        self._corrections = Limit(REQUEST_MS)
         self._greetings = Limit(GREET_MS)
         self._complaints = Limit(DELTA_MS)
         self.claim: Claim | None = None
@@ -119,22 +119,22 @@ class News:
         if seat == self._own_index or not self._questions.allows(seat, now):
             return
         start = view if self.lacks is None else min(self.lacks, view)
-        wanted = tuple(self._live.bodiless)[:ASK_BLOCKS_MAX]
-        self._outbox.send(seat, Ask(floor=self._live.floor, start=start, blocks=wanted))
+        wanted = tuple(self._live.bodiless)[:REQUEST_BLOCKS_MAX]
+        self._outbox.send(seat, NewsRequest(floor=self._live.floor, start=start, blocks=wanted))
 
     def may_greet(self, validator_index: int, now: Instant) -> bool:
         """Whether a hello of ``validator_index`` may be answered now."""
         return self._greetings.allows(validator_index, now)
 
-    def answer(self, ask: Ask, validator_index: int, now: Instant) -> list[Message]:
+    def answer(self, request: NewsRequest, validator_index: int, now: Instant) -> list[Message]:
         """What we know of it; empty if ``validator_index`` was answered just now."""
         if not self._answers.allows(validator_index, now):
             return []
         messages: list[Message] = []
-        if ask.floor < self._live.floor:
+        if request.floor < self._live.floor:
             messages += self.floor()
-        messages += self.certificates(ask.start)
-        for digest in ask.blocks:
+        messages += self.certificates(request.start)
+        for digest in request.blocks:
             block = self._live.blocks.get(digest) or self._recent.get(digest)
             if block is not None:
                 messages.append(Body(block=block))

@@ -28,7 +28,7 @@ from p2pmed.consensus.bft.ballots import Ballots
 from p2pmed.consensus.bft.first_vote import ROUND_MAX
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.bft.messages import Decided, Hello, Standing
-from p2pmed.consensus.bft.news import ASK_MS
+from p2pmed.consensus.bft.news import REQUEST_MS
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import DELTA_MS
 from p2pmed.consensus.interface import ReadAt, ReadFailed
@@ -108,7 +108,7 @@ class Reads:
                 self._outbox.put(ReadFailed(token))
             self._start(now)
         else:
-            self.deadline = Instant(now + ASK_MS)
+            self.deadline = Instant(now + REQUEST_MS)
             self._outbox.broadcast(Hello(round=self._round))
 
     def _start(self, now: Instant) -> None:
@@ -117,7 +117,7 @@ class Reads:
         self.deadline = None
         if self._tokens and self._needed:
             self._round = self._rng.randint(1, ROUND_MAX)
-            self._fails_at, self.deadline = Instant(now + READ_MS), Instant(now + ASK_MS)
+            self._fails_at, self.deadline = Instant(now + READ_MS), Instant(now + REQUEST_MS)
             self._outbox.broadcast(Hello(round=self._round))
         elif self._tokens:
             self._finish(now)

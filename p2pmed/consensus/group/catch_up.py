@@ -85,15 +85,15 @@ class LogFetcher:
             if self._download is not None:
                 self._download.add_peer(sender)
             if heartbeat.epoch > driver.epoch.number or driver.runner.engine is None:
-                self._ask(now)
+                self._send_request(now)
 
     def behind(self, address: int | None, height: int, now: Instant) -> None:
         """Start fetching missing blocks up to ``height``, noting the peer that may have them."""
         if address is not None:
             self._blocks.claims[address] = max(height, self._blocks.claims.get(address, 0))
-        self._ask(now)
+        self._send_request(now)
 
-    def _ask(self, now: Instant) -> None:
+    def _send_request(self, now: Instant) -> None:
         if self._serving is not None and now >= self._serving[1]:
             self._blocks.pass_over(self._serving[0])
             self._serving = None
@@ -112,7 +112,7 @@ class LogFetcher:
         self._await_slices()
         self._driver.is_muted = self._rosters.is_bft and self._is_pulling(height)
         if self._blocks.expire(now) or self._lagged_at == height:
-            self._ask(now)
+            self._send_request(now)
         claims = self._blocks.claims
         self._blocks.claims = {peer: claim for peer, claim in claims.items() if claim > height}
         self._lagged_at = height if self._blocks.claims else None
@@ -174,7 +174,7 @@ class LogFetcher:
         except CredentialError:
             was_asked = self._blocks.forget(sender)
         if was_asked:
-            self._ask(now)
+            self._send_request(now)
             if reply.is_compacted and self._driver.key in rosters.everyone.values():
                 self._begin_download(sender, now)
 
@@ -210,4 +210,4 @@ class LogFetcher:
                 self._log.append(proven, executed)
             self._blocks.drop_loose()
             self._driver.restart(now)
-            self._ask(now)
+            self._send_request(now)

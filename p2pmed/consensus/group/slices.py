@@ -108,7 +108,7 @@ class SliceFetcher:
         if len(pull.received) >= pull.length:
             return bytes(self._pulls.pop(sender).received)
         pull.asked_at, pull.tries = now, 0
-        self._ask(sender, pull, now)
+        self._send_request(sender, pull, now)
         return None
 
     def _begin(self, sender: int, piece: Slice, now: Instant) -> None:
@@ -118,7 +118,7 @@ class SliceFetcher:
         # A peer cannot gain time by announcing one reply after another.
         ends_at = earlier.ends_at if earlier else now + PULL_MS_MAX
         self._pulls[sender] = _Pull(piece.name, piece.length, ends_at, asked_at=now)
-        self._ask(sender, self._pulls[sender], now)
+        self._send_request(sender, self._pulls[sender], now)
 
     def _adapt(self, sender: int, got: int, took_ms: int) -> None:
         size = self._pace(sender)[0]
@@ -137,7 +137,7 @@ class SliceFetcher:
         size = max(WHOLE_BYTES_MAX, min(size, SLICE_BYTES_MAX))
         self._paces[sender] = size, max(WAIT_MS_MIN, min(wait_ms, WAIT_MS_MAX))
 
-    def _ask(self, sender: int, pull: _Pull, now: Instant) -> None:
+    def _send_request(self, sender: int, pull: _Pull, now: Instant) -> None:
         size, wait_ms = self._pace(sender)
         pull.late_at, pull.tries = now + wait_ms, pull.tries + 1
         self._out.post([sender], SliceRequest(pull.name, len(pull.received), size))
@@ -155,4 +155,4 @@ class SliceFetcher:
                 size, wait_ms = self._pace(sender)
                 if pull.tries > 1:  # once may be a loss; twice is a line that has become thinner
                     self._set_pace(sender, size // 4, 2 * wait_ms)
-                self._ask(sender, pull, now)
+                self._send_request(sender, pull, now)

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import Any
 
 from p2pmed.consensus.raft.bounds import HEARTBEAT_MS
-from p2pmed.consensus.raft.messages import AskPreVote, AskVote, PreVote, TimeoutNow, Vote
+from p2pmed.consensus.raft.messages import PreVote, RequestPreVote, RequestVote, TimeoutNow, Vote
 from p2pmed.consensus.raft.replica import Handler, Replica, Role
 
 
@@ -34,9 +34,9 @@ class Election:
     def handlers(self) -> dict[type[Any], Handler]:
         """Who answers which message."""
         return {
-            AskPreVote: self.on_ask_pre_vote,
+            RequestPreVote: self.on_request_pre_vote,
             PreVote: self.on_pre_vote,
-            AskVote: self.on_ask_vote,
+            RequestVote: self.on_request_vote,
             Vote: self.on_vote,
             TimeoutNow: self.on_timeout_now,
         }
@@ -53,7 +53,7 @@ class Election:
         self._votes = {r.seat}
         last_index, last_term = r.log.last_index, r.log.last_term
         r.broadcast(
-            AskPreVote(mesh=r.mesh, term=r.term + 1, last_index=last_index, last_term=last_term)
+            RequestPreVote(mesh=r.mesh, term=r.term + 1, last_index=last_index, last_term=last_term)
         )
         self._tally()
 
@@ -65,7 +65,7 @@ class Election:
         r.arm_election()
         self._votes = set()
         r.promise_all(
-            AskVote(
+            RequestVote(
                 mesh=r.mesh,
                 term=r.term,
                 last_index=r.log.last_index,
@@ -92,38 +92,38 @@ class Election:
 
     # --- what others ask ------------------------------------------------------------------
 
-    def _is_loyal(self, asker: int) -> bool:
+    def _is_loyal(self, requester: int) -> bool:
         r = self._replica
         if r.role is Role.LEADER:
             return True
-        return r.leader is not None and r.leader != asker and r.now < r.loyal_until
+        return r.leader is not None and r.leader != requester and r.now < r.loyal_until
 
-    def on_ask_pre_vote(self, ask: AskPreVote, validator_index: int) -> None:
+    def on_request_pre_vote(self, request: RequestPreVote, validator_index: int) -> None:
         """Say whether we would vote; change nothing."""
         r = self._replica
         granted = (
-            ask.term > r.term
+            request.term > r.term
             and not r.lost
             and not self._is_loyal(validator_index)
-            and r.log.is_behind(ask.last_index, ask.last_term)
+            and r.log.is_behind(request.last_index, request.last_term)
         )
-        term = ask.term if granted else r.term
+        term = request.term if granted else r.term
         r.send(validator_index, PreVote(mesh=r.mesh, term=term, granted=granted))
 
-    def on_ask_vote(self, ask: AskVote, validator_index: int) -> None:
+    def on_request_vote(self, request: RequestVote, validator_index: int) -> None:
         """Grant at most one vote a term (Raft, 5.2 and 5.4.1)."""
         r = self._replica
-        if ask.term > r.term:
-            if self._is_loyal(validator_index) and not ask.forced:
+        if request.term > r.term:
+            if self._is_loyal(validator_index) and not request.forced:
                 return  # not even its term: it must not unseat a leader that is heard
-            r.follow(ask.term, None)
+            r.follow(request.term, None)
         free = r.voted_for in (None, validator_index)  # a candidate voted for itself
         granted = (
-            ask.term == r.term
+            request.term == r.term
             and free
             and not r.lost
             and r.leader is None
-            and r.log.is_behind(ask.last_index, ask.last_term)
+            and r.log.is_behind(request.last_index, request.last_term)
         )
         if not granted:
             r.send(validator_index, Vote(mesh=r.mesh, term=r.term, granted=False))

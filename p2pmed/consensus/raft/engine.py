@@ -67,9 +67,6 @@ from p2pmed.consensus.raft.linearizable_reads import Reading
 from p2pmed.consensus.raft.messages import (
     Append,
     Appended,
-    AskHandOver,
-    AskPreVote,
-    AskVote,
     Attest,
     CertificateKnown,
     Floor,
@@ -77,6 +74,9 @@ from p2pmed.consensus.raft.messages import (
     Mismatch,
     Offer,
     PreVote,
+    RequestHandOver,
+    RequestPreVote,
+    RequestVote,
 )
 from p2pmed.consensus.raft.replica import Handler, Replica, Role
 from p2pmed.consensus.raft.rows import load
@@ -85,7 +85,7 @@ from p2pmed.errors import DecodeError, LocalProtocolError
 from p2pmed.quorum.certificate import Certificate, Epoch, VerifySignature
 from p2pmed.wire import cose
 
-_TIMELESS: Final = (Attest, CertificateKnown, AskPreVote, PreVote, AskVote)
+_TIMELESS: Final = (Attest, CertificateKnown, RequestPreVote, PreVote, RequestVote)
 """They prove themselves, or settle terms by rules of their own."""
 
 
@@ -160,7 +160,7 @@ class RaftEngine:
             Appended: self._on_appended,
             Mismatch: self._on_mismatch,
             Floor: self._following.on_floor,
-            AskHandOver: self._on_ask_hand_over,
+            RequestHandOver: self._on_request_hand_over,
             HigherTerm: lambda m, validator_index: None,  # its term was all it had to say
             Attest: lambda m, validator_index: self._finality.count(
                 self._replica.log, validator_index, m.attests
@@ -259,7 +259,7 @@ class RaftEngine:
             and r.leader is not None
             and r.leader not in (r.seat, validator_index)
         ):
-            r.send(r.leader, AskHandOver(mesh=r.mesh, term=r.term, seat=validator_index))
+            r.send(r.leader, RequestHandOver(mesh=r.mesh, term=r.term, seat=validator_index))
         return self._settle()
 
     # --- events ---------------------------------------------------------------------------
@@ -357,7 +357,7 @@ class RaftEngine:
         if message.heartbeat and message.decided < self._finality.height:
             leading.tell_certificate(validator_index)
 
-    def _on_ask_hand_over(self, message: AskHandOver, validator_index: int) -> None:
+    def _on_request_hand_over(self, message: RequestHandOver, validator_index: int) -> None:
         if self._leadership is not None:
             self._leadership.hand_over.begin(message.seat)
 

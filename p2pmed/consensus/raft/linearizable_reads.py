@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from p2pmed.consensus.interface import ReadAt, ReadFailed
 from p2pmed.consensus.raft.bounds import HEARTBEAT_MS, READ_MS, READS_MAX
-from p2pmed.consensus.raft.messages import AskRead, Confirm, Confirmed, ReadIndex
+from p2pmed.consensus.raft.messages import Confirm, Confirmed, ReadIndex, RequestRead
 from p2pmed.consensus.raft.replica import Handler, Replica, Role
 from p2pmed.engine import Instant, earliest
 from p2pmed.values import Mutable
@@ -52,7 +52,7 @@ class Reading:
         """Token -> when it fails; all that are not answered, oldest first."""
         self._fresh: list[int] = []
         """Tokens that are neither asked of a leader nor in a round."""
-        self._asked: tuple[int, tuple[int, ...]] | None = None
+        self._requested: tuple[int, tuple[int, ...]] | None = None
         """A follower's question that is out: number, tokens."""
         self._guests: dict[int, int] = {}
         """Seat -> number of what it asked, waiting for a round."""
@@ -66,7 +66,7 @@ class Reading:
     def handlers(self) -> dict[type[Any], Handler]:
         """Who answers which message."""
         return {
-            AskRead: self.on_ask,
+            RequestRead: self.on_request,
             Confirm: self.on_confirm,
             Confirmed: self.on_confirmed,
             ReadIndex: self.on_index,
@@ -92,7 +92,7 @@ class Reading:
 
     # --- messages -------------------------------------------------------------------------
 
-    def on_ask(self, message: AskRead, validator_index: int) -> None:
+    def on_request(self, message: RequestRead, validator_index: int) -> None:
         """A follower asks for its readers."""
         running = self._round
         if self._replica.role is Role.LEADER and not (
@@ -113,9 +113,9 @@ class Reading:
 
     def on_index(self, message: ReadIndex, validator_index: int) -> None:
         """The leader answers."""
-        if self._asked is not None and self._asked[0] == message.number:
-            self._answer(self._asked[1], message.height)
-            self._asked = self._again_at = None
+        if self._requested is not None and self._requested[0] == message.number:
+            self._answer(self._requested[1], message.height)
+            self._requested = self._again_at = None
 
     # --- every step -----------------------------------------------------------------------
 
@@ -128,7 +128,7 @@ class Reading:
         office = (r.term, r.leader)
         if office != self._office:
             self._office = office
-            self._asked = self._round = self._again_at = None
+            self._requested = self._round = self._again_at = None
             self._guests.clear()
             self._fresh = list(self._until)
         if r.role is Role.LEADER:
@@ -180,21 +180,21 @@ class Reading:
 
     def _follow(self, leader: int) -> None:
         r = self._replica
-        if self._asked is None:
+        if self._requested is None:
             tokens = tuple(token for token in self._fresh if token in self._until)
             self._fresh.clear()
             if not tokens:
                 return
             self._number = self._number + 1 if self._number else r.rng.randint(1, _NUMBER_MAX)
-            self._asked = (self._number, tokens)
+            self._requested = (self._number, tokens)
         elif self._again_at is None or r.now < self._again_at:
             return
-        elif not any(token in self._until for token in self._asked[1]):
-            self._asked = self._again_at = None  # its readers gave up
+        elif not any(token in self._until for token in self._requested[1]):
+            self._requested = self._again_at = None  # its readers gave up
             return
         else:
             r.wake()  # an idle mesh is slow to notice that its leader is gone
-        r.send(leader, AskRead(mesh=r.mesh, term=r.term, number=self._asked[0]))
+        r.send(leader, RequestRead(mesh=r.mesh, term=r.term, number=self._requested[0]))
         self._again_at = Instant(r.now + HEARTBEAT_MS)
 
     def _answer(self, tokens: tuple[int, ...], height: int) -> None:

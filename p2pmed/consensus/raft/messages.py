@@ -20,7 +20,7 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, Count, OptionalId, Wire
 from p2pmed.wire.hashing import digest
 
 
-class AskPreVote(Wire, tag=1):
+class RequestPreVote(Wire, tag=1):
     """Would you vote for me? Promises nothing, costs nothing (Raft thesis, section 9.6)."""
 
     mesh: Bytes16
@@ -31,7 +31,7 @@ class AskPreVote(Wire, tag=1):
 
 
 class PreVote(Wire, tag=2):
-    """Answer to ``AskPreVote``."""
+    """Answer to ``RequestPreVote``."""
 
     mesh: Bytes16
     term: Count
@@ -39,7 +39,7 @@ class PreVote(Wire, tag=2):
     granted: bool
 
 
-class AskVote(Wire, tag=3):
+class RequestVote(Wire, tag=3):
     """Vote for me in ``term`` (Raft, sections 5.2 and 5.4.1)."""
 
     mesh: Bytes16
@@ -51,7 +51,7 @@ class AskVote(Wire, tag=3):
 
 
 class Vote(Wire, tag=4):
-    """Answer to ``AskVote``; a granted one is durable at its sender."""
+    """Answer to ``RequestVote``; a granted one is durable at its sender."""
 
     mesh: Bytes16
     term: Count
@@ -131,7 +131,7 @@ class TimeoutNow(Wire, tag=10):
     term: Count
 
 
-class AskHandOver(Wire, tag=18):
+class RequestHandOver(Wire, tag=18):
     """To the leader: let this seat lead."""
 
     mesh: Bytes16
@@ -175,7 +175,7 @@ class Confirmed(Wire, tag=14):
     round: Count
 
 
-class AskRead(Wire, tag=15):
+class RequestRead(Wire, tag=15):
     """From a follower: up to which height must its readers have applied?"""
 
     mesh: Bytes16
@@ -185,7 +185,7 @@ class AskRead(Wire, tag=15):
 
 
 class ReadIndex(Wire, tag=16):
-    """Answer to ``AskRead``: a quorum confirmed this leader after it came."""
+    """Answer to ``RequestRead``: a quorum confirmed this leader after it came."""
 
     mesh: Bytes16
     term: Count
@@ -198,21 +198,21 @@ class Offer(Append, tag=17):
 
 
 Termed: TypeAlias = (
-    AskPreVote
+    RequestPreVote
     | PreVote
-    | AskVote
+    | RequestVote
     | Vote
     | Append
     | Offer
     | Appended
     | Mismatch
     | TimeoutNow
-    | AskHandOver
+    | RequestHandOver
     | Floor
     | HigherTerm
     | Confirm
     | Confirmed
-    | AskRead
+    | RequestRead
     | ReadIndex
 )
 Message: TypeAlias = Termed | Attest | CertificateKnown

@@ -273,8 +273,8 @@ class Replica:
     def behind(self, height: int, validator_index: int | None) -> None:
         """Ask for blocks; the same question not more often than ``BEHIND_MS``."""
         if self._behind is not None:
-            asked, at = self._behind
-            if asked >= height and self.now < at + BEHIND_MS:
+            requested, at = self._behind
+            if requested >= height and self.now < at + BEHIND_MS:
                 return
         self._behind = (height, self.now)
         self.desk.behind(Behind(height=height, seat=validator_index))

@@ -115,8 +115,8 @@ class MappedSheet:
         self._was: dict[tuple[str, str], str] = {}
         """By column and rewritten cell: what the file has there."""
         numbers = map(str, range(min(len(grid.lines), grid.start + grids.TITLES_MAX)))
-        asked = say("which line names the columns? 0 is none"), (*numbers,), str(grid.start)
-        self.start = start = int(choices.ask(f"{sheet}/head", *asked, holds_for="file"))
+        requested = say("which line names the columns? 0 is none"), (*numbers,), str(grid.start)
+        self.start = start = int(choices.ask(f"{sheet}/head", *requested, holds_for="file"))
         self.above = list(
             grids.lines_of("\n".join(grid.lines[:start]), grid.separator, singly=True)
         )
@@ -295,9 +295,9 @@ class MappedSheet:
             question = say("what is in the column {0}?", repr(key))
             answer = meant.get(at, "" if choices.is_shown else rivals.get(at, ""))
             if not answer and at not in rivals and self.shapes[at] not in lacking:
-                asked = doubt(self, at)
-                question = asked if asked and isinstance(asked, str) else question
-                answer = "" if asked else fields.rest
+                requested = doubt(self, at)
+                question = requested if requested and isinstance(requested, str) else question
+                answer = "" if requested else fields.rest
             choices.ask(key, question, self.places, holds_for="file")
             choices.made[folded_name(key)] = replace(choices.made[folded_name(key)], answer=answer)
             meant[at] = answer
@@ -343,9 +343,9 @@ class MappedSheet:
 
     def ask_for_all(self, field: str) -> None:
         """Ask for the one value that a field without a column has in all lines."""
-        asked = say("no column has {0}: what holds for all lines?", repr(field))
+        question = say("no column has {0}: what holds for all lines?", repr(field))
         proposed = self.choices.defaults.get(field, "")
-        if value := self.choices.ask(f"{field}/all", asked, (), proposed, holds_for="file"):
+        if value := self.choices.ask(f"{field}/all", question, (), proposed, holds_for="file"):
             self.add_column(field, value)
 
     def add_column(self, field: str, value: str = "") -> None:

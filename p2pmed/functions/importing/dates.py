@@ -66,13 +66,15 @@ def spell_counts(choices: ImportChoices, key: str, cells: Collection[str]) -> di
         return parted
     numbers = [each for each in rest if re.fullmatch(_DISTINCT_PATTERNS[way], each)]
     is_clear = not all(map(_RUN_TOGETHER.fullmatch, numbers))
-    asked = say("how is the date {0} counted?", numbers[0]), (way, AS_WRITTEN)
-    if (answer := choices.ask(f"{key}/counted", *asked, way * is_clear)) != way:
+    requested = say("how is the date {0} counted?", numbers[0]), (way, AS_WRITTEN)
+    if (answer := choices.ask(f"{key}/counted", *requested, way * is_clear)) != way:
         return _parted(cells, 6) if answer and may_ask else parted
     ways = dict.fromkeys(cells, way)
     if way != _SECONDS and (short := [each for each in rest if counted_as([each]) == _SECONDS]):
-        asked = say("how is the date {0} counted?", short[0]), (_SECONDS, way)
-        ways |= dict.fromkeys(short, choices.ask(f"{key}/shorter", *asked, holds_for="file") or way)
+        requested = say("how is the date {0} counted?", short[0]), (_SECONDS, way)
+        ways |= dict.fromkeys(
+            short, choices.ask(f"{key}/shorter", *requested, holds_for="file") or way
+        )
     counted = (e for e in cells if re.fullmatch(_COUNTS[ways[e]][0], e) and not stamp_in(e))
     return parted | {cell: _counted(cell, ways[cell]) for cell in counted}
 
@@ -129,8 +131,8 @@ def date_order(
     question = say("is {0} written with the day first, or the month?", example)
     if DateOrder.YEAR_FIRST.value in years:
         question = say("in which order are day, month and year in {0}?", example)
-    asked = question, years
-    answer = choices.ask(f"{key}/order", *asked, likely[0] * is_clear, holds_for="source")
+    requested = question, years
+    answer = choices.ask(f"{key}/order", *requested, likely[0] * is_clear, holds_for="source")
     return DateOrder(answer) if answer else None
 
 
@@ -178,8 +180,8 @@ def _without_times(choices: ImportChoices, key: str, cells: Collection[str]) -> 
         for each in timed.values()
     ):
         cell = next(iter(timed))
-        asked = say("{0} is in UTC: is the day meant, or the next one?", spelled.get(cell, cell))
-        if choices.ask(f"{key}/utc", asked, ("same-day", "next-day")) == "next-day":
+        question = say("{0} is in UTC: is the day meant, or the next one?", spelled.get(cell, cell))
+        if choices.ask(f"{key}/utc", question, ("same-day", "next-day")) == "next-day":
             days |= {cell: _next_day(each.date) for cell, each in timed.items()}
     return days
 
@@ -197,10 +199,10 @@ def _ordered(
     """Dates with a short year or with two meanings, year first."""
     short = [e for e in texts if date_meanings(e) and not re.search(r"\d{4}", e)]
     both = [e for e in texts if e not in short and len({*date_meanings(e).values()}) > 1]
-    asked = short + both * (choices.is_shown or folded_name(f"{key}/order") in choices.chosen)
-    if not asked or not (order := date_order(choices, key, asked)):
+    requested = short + both * (choices.is_shown or folded_name(f"{key}/order") in choices.chosen)
+    if not requested or not (order := date_order(choices, key, requested)):
         return {}
-    days = {e: ISO.format(*parts) for e in asked if (parts := date_meanings(e).get(order))}
+    days = {e: ISO.format(*parts) for e in requested if (parts := date_meanings(e).get(order))}
     if not (until and short):
         return days
     # Only somebody who may be a hundred could be of either century.
@@ -227,5 +229,5 @@ def _months(choices: ImportChoices, key: str, texts: list[str]) -> dict[str, str
     }
     if not (months and choices.is_shown):
         return {}
-    asked = say("is {0} a month and a year?", next(iter(months))), ("yes", "no")
-    return months if choices.ask(f"{key}/months", *asked) == "yes" else {}
+    requested = say("is {0} a month and a year?", next(iter(months))), ("yes", "no")
+    return months if choices.ask(f"{key}/months", *requested) == "yes" else {}

@@ -188,8 +188,8 @@ class Run:
         if self._is_rehearsal:
             raise Previewed
         if self.choices.is_shown and self.summary and not _has_lines(self.summary):
-            asked = say("no line of this file would be loaded: go on all the same?")
-            self.choices.ask("/empty", asked, ("yes",), holds_for="file")
+            question = say("no line of this file would be loaded: go on all the same?")
+            self.choices.ask("/empty", question, ("yes",), holds_for="file")
             self.choices.settle()
         self.summary = self.summary or Summary(lines=lines)
         self.has_begun = True

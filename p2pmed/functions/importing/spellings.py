@@ -26,16 +26,16 @@ def respell(table: MappedSheet, field: str, name: str, spelled: Callable[[str], 
     for at in table.columns(field):
         if cells := {e: new for e in table.distinct(at) if (new := spelled(e)) != e}:
             old, new = next(iter(cells.items()))
-            asked = say("read {0} as {1}, and the like?", repr(old), repr(new))
-            offer(table, at, name, cells, asked)
+            question = say("read {0} as {1}, and the like?", repr(old), repr(new))
+            offer(table, at, name, cells, question)
 
 
 def read_blanks(table: MappedSheet, fields: Iterable[str]) -> None:
     """Offer to empty the cells of date columns that have no day: ``N/A``, ``-``, ``0000-00-00``."""
     for at in table.columns(*fields):
         if cells := [each for each in table.distinct(at) if re.fullmatch(r"[\D0]+", each)]:
-            asked = say("does {0} mean that there is no date?", ", ".join(map(repr, cells[:5])))
-            offer(table, at, "none", dict.fromkeys(cells, ""), asked)
+            question = say("does {0} mean that there is no date?", ", ".join(map(repr, cells[:5])))
+            offer(table, at, "none", dict.fromkeys(cells, ""), question)
 
 
 def read_thousands(table: MappedSheet, fields: Iterable[str]) -> None:
@@ -47,8 +47,8 @@ def read_thousands(table: MappedSheet, fields: Iterable[str]) -> None:
             continue
         shown = decimal_mark(numbers.values())
         proposed = next((name for name, mark in MARKS.items() if mark == shown), "")
-        asked = say("how are numbers such as {0} written?", next(iter(unclear)))
+        question = say("how are numbers such as {0} written?", next(iter(unclear)))
         key = f"{table.keys[at]}/decimals"
-        if answer := table.choices.ask(key, asked, MARKS, proposed, holds_for="file"):
+        if answer := table.choices.ask(key, question, MARKS, proposed, holds_for="file"):
             plain = {e: decimal_meanings(e, MARKS[answer])[0].normalize() for e in unclear.values()}
             table.rewrite(at, {e: e.replace(n, f"{plain[n]:f}", 1) for e, n in unclear.items()})

@@ -54,8 +54,8 @@ def read_search(reference: str) -> tuple[str, str] | None:
     found = _SEARCH.fullmatch(reference)
     if found is None:
         return None
-    asked = found["query"]
-    number = unquote(asked.removeprefix(_BY_NUMBER)) if asked.startswith(_BY_NUMBER) else ""
+    requested = found["query"]
+    number = unquote(requested.removeprefix(_BY_NUMBER)) if requested.startswith(_BY_NUMBER) else ""
     return found["type"], number
 
 

@@ -338,7 +338,7 @@ def is_outdated(view: Readable, key: bytes, lost: LostKeys) -> bool:
     return bool(newest and box_id(newest) not in lost.exposed | lost.dead)
 
 
-def ask_for_rotation(view: View, patient: bytes) -> None:
+def request_rotation(view: View, patient: bytes) -> None:
     """Make ``rotation_due`` true after a grant ended without a revocation of its own."""
     if _epoch_row(view, patient) is None:
         EPOCHS.put(view, EpochRow(epoch=0, recipients=()), patient)

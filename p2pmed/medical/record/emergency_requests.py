@@ -45,7 +45,7 @@ GIVEN_BYTES_MAX: Final = 32 * 1024
 NAME_CHARS_MAX: Final = 64
 
 
-class EmergencyAsk(Wire):
+class EmergencyRequest(Wire):
     """``emergency.ask``: one person wants to open the subject's record, and looks for a second."""
 
     reason: Reason
@@ -83,7 +83,7 @@ class Given(Wire):
     partial: Bytes32
 
 
-class EmergencyAskRow(Wire):
+class EmergencyRequestRow(Wire):
     """State of a request: the pseudonym's and the request's row."""
 
     author: Bytes32
@@ -98,7 +98,7 @@ class EmergencyAskRow(Wire):
     """The ``emergency.second``, of several the smallest id; or empty."""
 
 
-ASKS: Final = Table("emergency_ask", EmergencyAskRow, b"ma")
+EMERGENCY_REQUESTS: Final = Table("emergency_ask", EmergencyRequestRow, b"ma")
 """Key: pseudonym (16) + id of the request (32)."""
 _transaction: Final = Family(ordered=False, roles=CARE_ROLES)
 
@@ -113,7 +113,7 @@ def _fault(act: Act[Any], view: View, word: Countersignature, message: bytes) ->
     return qualification_fault(view, word.signer, EMERGENCY_SCOPE, now, place=act.member.place)
 
 
-def _check_ask(act: Act[EmergencyAsk], view: View) -> Rejection | None:
+def _check_request(act: Act[EmergencyRequest], view: View) -> Rejection | None:
     if fault := about_patient(act, view):
         return fault
     body, entry = act.body, act.entry
@@ -125,20 +125,23 @@ def _check_ask(act: Act[EmergencyAsk], view: View) -> Rejection | None:
     return _fault(act, view, body.first, message)
 
 
-def _asking(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _request_openings(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
     """A request opens nothing, but the patient's own clinic must get it."""
     return (
-        Opening((first + rest)[:16], row.place, "", False) for rest, row in ASKS.scan(state, first)
+        Opening((first + rest)[:16], row.place, "", False)
+        for rest, row in EMERGENCY_REQUESTS.scan(state, first)
     )
 
 
-@_transaction("emergency.ask", EmergencyAsk, _check_ask, concerns=Concerns(opens=_asking))
-def _ask(act: Act[EmergencyAsk], view: View) -> None:
+@_transaction(
+    "emergency.ask", EmergencyRequest, _check_request, concerns=Concerns(opens=_request_openings)
+)
+def _record_request(act: Act[EmergencyRequest], view: View) -> None:
     """Refused unless a person signed it who is qualified for emergencies then, and it ends within
     four hours.
     """
     body, entry = act.body, act.entry
-    row = EmergencyAskRow(
+    row = EmergencyRequestRow(
         author=entry.author,
         place=act.member.place,
         reason=body.reason,
@@ -148,7 +151,7 @@ def _ask(act: Act[EmergencyAsk], view: View) -> None:
         name=body.name,
         first=body.first.signer,
     )
-    ASKS.put(view, row, entry.envelope.subject, entry.id)
+    EMERGENCY_REQUESTS.put(view, row, entry.envelope.subject, entry.id)
 
 
 def _check_second(act: Act[EmergencySecond], view: View) -> Rejection | None:
@@ -177,16 +180,16 @@ def _second(act: Act[EmergencySecond], view: View) -> None:
     """Refused unless it names a request of the patient, and another person signed it who is
     qualified for emergencies then.
     """
-    patient, ask = act.entry.envelope.subject, act.body.ask
-    row = asked_row(view, patient, ask)
+    patient, request = act.entry.envelope.subject, act.body.ask
+    row = asked_row(view, patient, request)
     assert row is not None  # checked
     first = min(row.second or act.entry.id, act.entry.id)
-    ASKS.put(view, msgspec.structs.replace(row, second=first), patient, ask)
+    EMERGENCY_REQUESTS.put(view, msgspec.structs.replace(row, second=first), patient, request)
 
 
-def asked_row(view: Readable, patient: bytes, ask: bytes) -> EmergencyAskRow | None:
+def asked_row(view: Readable, patient: bytes, request: bytes) -> EmergencyRequestRow | None:
     """The request about ``patient`` with this id, or ``None``."""
-    return ASKS.get(view, patient, ask)
+    return EMERGENCY_REQUESTS.get(view, patient, request)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_ask, _second)
+KINDS: Final[tuple[Kind[Any], ...]] = (_record_request, _second)

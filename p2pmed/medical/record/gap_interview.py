@@ -24,7 +24,7 @@ from p2pmed.medical.record.patients import about_patient
 from p2pmed.medical.record.records import record_row
 from p2pmed.wire.codec import Text, TimeMs, Wire
 
-ASKED: Final = "patient.asked"
+INTERVIEW: Final = "patient.asked"
 GAPS_MAX: Final = 64
 """In one transaction."""
 
@@ -36,7 +36,7 @@ class GapQuestion(StrEnum):
     MEDICINES = "medicines"
 
 
-class PatientAsked(Wire):
+class PatientInterviewed(Wire):
     """``patient.asked``: the subject was asked about what these gaps may have lost."""
 
     gaps: Annotated[
@@ -51,7 +51,7 @@ class PatientAsked(Wire):
         check_optional_id("answer", self.answer)
 
 
-_ASKED: Final = Table("patient_asked", PatientAsked, b"pQ")
+_INTERVIEWS: Final = Table("patient_asked", PatientInterviewed, b"pQ")
 """Key: pseudonym (16) + the transaction's id (32)."""
 
 
@@ -62,19 +62,21 @@ def gaps_asked_about(
 
     An answer that was withdrawn, such as another patient's, does not count.
     """
-    asked: dict[tuple[str, int], set[GapQuestion]] = {}
-    for _, row in (each for patient in person for each in _ASKED.scan(view, patient)):
+    question: dict[tuple[str, int], set[GapQuestion]] = {}
+    for _, row in (each for patient in person for each in _INTERVIEWS.scan(view, patient)):
         if not ((record := record_row(view, row.answer)) and record.retracted):
             for gap in row.gaps:
-                asked.setdefault(gap, set()).update(row.about)
+                question.setdefault(gap, set()).update(row.about)
     wanted = {*questions}
-    return [gap for gap, about in asked.items() if wanted <= about]
+    return [gap for gap, about in question.items() if wanted <= about]
 
 
-@transaction(ASKED, PatientAsked, about_patient, ordered=False, roles=CARE_ROLES, since=10)
-def _asked(act: Act[PatientAsked], view: View) -> None:
+@transaction(
+    INTERVIEW, PatientInterviewed, about_patient, ordered=False, roles=CARE_ROLES, since=10
+)
+def _record_interview(act: Act[PatientInterviewed], view: View) -> None:
     """Refused unless the patient is registered."""
-    _ASKED.put(view, act.body, act.entry.envelope.subject, act.entry.id)
+    _INTERVIEWS.put(view, act.body, act.entry.envelope.subject, act.entry.id)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_asked,)
+KINDS: Final[tuple[Kind[Any], ...]] = (_record_interview,)

@@ -142,14 +142,14 @@ def cut_referral(act: Act[Any], view: View) -> None:
 
 def end_source(view: View, patient: bytes, source: bytes) -> None:
     """End the patient's grants and referrals that came from a grant, card or key."""
-    from p2pmed.medical.record.consent import ask_for_rotation
+    from p2pmed.medical.record.consent import request_rotation
     from p2pmed.medical.record.referrals import REFERRALS
 
     ended = ending_with(view, patient, {source})
     for name in sorted(ended):
         if (row := GRANTS.get(view, patient, name)) and not row.revoked:
             GRANTS.put(view, msgspec.structs.replace(row, revoked=True), patient, name)
-            ask_for_rotation(view, patient)
+            request_rotation(view, patient)
     for name, _ in list(REFERRALS.scan(view, patient)):
         if not {source, *ended}.isdisjoint(_sources(view, patient, name)):
             _limit_referral(view, patient, name, _LONG_AGO)

@@ -270,7 +270,7 @@ class Shredding(Erasures):
         for final in finals:
             for entry, verdict in final.judged:
                 if entry.kind in SHREDDING and verdict.applied:
-                    self._ask_again(effects, entry)
+                    self._request_again(effects, entry)
                 elif entry.kind in SHREDDING:
                     self._forget(effects, entry)
             self._follow_points(effects, (entry for entry, _ in final.judged))
@@ -299,9 +299,9 @@ class Shredding(Erasures):
                 effects.staged = True
         if patient not in self._sweeps:
             self._sweep(effects, patient, ids, None)
-        effects.when_durable(self._ask_peers)
+        effects.when_durable(self._request_from_peers)
 
-    def _ask_peers(self, effects: StepEffects) -> None:
+    def _request_from_peers(self, effects: StepEffects) -> None:
         for peer in self._peers:
             self.key_backfill.met(effects, peer)
 
@@ -318,7 +318,7 @@ class Shredding(Erasures):
             [who for who, received in self._confirmations.items() if not all(received.values())],
         )
 
-    def _ask_again(self, effects: StepEffects, shred: Entry) -> None:
+    def _request_again(self, effects: StepEffects, shred: Entry) -> None:
         """A receipt that a block ordered before the word it speaks of was refused: say it again."""
         received = self._confirmations.get(shred.envelope.subject, {})
         if received.get(shred.id) and self._own.key.author not in receipts(self._state(), shred.id):

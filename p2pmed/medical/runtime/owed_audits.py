@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.app.staff.tokens import asking_program
+from p2pmed.app.staff.tokens import calling_program
 from p2pmed.errors import DecodeError, P2pmedError
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
@@ -76,7 +76,7 @@ class OwedAudits:
             return None
         note = Note(
             actor=self._node.sessions._actor,
-            program=asking_program(),
+            program=calling_program(),
             searches=tuple(map(codec.encode, searches)),
             service=service,
             shown=tuple(shown),
@@ -152,7 +152,7 @@ class OwedAudits:
 
 def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
     """``local``, with the token that asks beside each announcement of a reading."""
-    if not (reported := asking_program()):
+    if not (reported := calling_program()):
         return local
     places = [
         at for at, each in enumerate(drafts) if isinstance(each.body, AuditRead | AuditSearch)

@@ -11,7 +11,7 @@ from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.cards import NUMBERS, cards_of, fallback_number
 from p2pmed.medical.record.consent import Purpose, grants
 from p2pmed.medical.record.delegation import DELEGATIONS
-from p2pmed.medical.record.gap_interview import ASKED, gaps_asked_about
+from p2pmed.medical.record.gap_interview import INTERVIEW, gaps_asked_about
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, patient_row
 from p2pmed.medical.record.referrals import REFERRALS
@@ -102,7 +102,7 @@ def _revoked(lookup: Lookup, patient: bytes, grant: bytes) -> int:
 
 def _asked_again(lookup: Lookup, names: Iterable[bytes]) -> None:
     """Older rules cannot record that she was asked, so under them anybody's new work counts."""
-    if lookup.knows(ASKED):
+    if lookup.knows(INTERVIEW):
         lookup.dealt_with(gaps_asked_about(lookup.unrecorded, names))
 
 

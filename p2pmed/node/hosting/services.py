@@ -145,10 +145,10 @@ class Services:
 
     def offered(self) -> tuple[Function, ...]:
         """See ``Node.offered``."""
-        asked = self._roles(), self._node.desk.settings.functions
-        if self._offered is None or self._offered[0] != asked:
+        requested = self._roles(), self._node.desk.settings.functions
+        if self._offered is None or self._offered[0] != requested:
             served = (each for each in self.built_in if each.is_served)
-            self._offered = asked, tuple(each for each in served if each.is_offered(*asked))
+            self._offered = requested, tuple(each for each in served if each.is_offered(*requested))
         return (*self._offered[1], *self._node.functions)
 
     def _is_offered(self, function: Function) -> bool:

@@ -41,7 +41,7 @@ from p2pmed.node.admin import merges
 from p2pmed.node.home.config import Config, read_config, write_config
 from p2pmed.node.machines.merge_types import OfferedTypes
 from p2pmed.replica.county_sync.anchors.anchor_tracker import COUNTY_ROLES
-from p2pmed.replica.events import AskRules
+from p2pmed.replica.events import RequestRules
 from p2pmed.replica.maintenance.findings import NodeFinding
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
 from p2pmed.replica.membership.migration import Migration
@@ -180,7 +180,7 @@ class Settler:
         self._is_ours: dict[bytes, bool] = {}
         self._hindered_since = math.inf
         """Since when a merge has waited for the other ledger's types."""
-        self._ask_again: dict[bytes, float] = {}
+        self._request_again: dict[bytes, float] = {}
         """By ledger: when its validators may be asked again for its rules."""
         self._not_admitted: dict[bytes, tuple[int, float, float]] = {}
         """By ledger: its height, when to look again, and the pause before that."""
@@ -346,9 +346,9 @@ class Settler:
     def _knows_rules_of(self, ledger: bytes) -> bool:
         """Whether the rules that ``ledger`` was founded with are known; if not, asks for them."""
         theirs = registry_under(self._core.registry, self._founding(ledger).genesis.rules)
-        if theirs is None and self._changes.is_past(self._ask_again.get(ledger, 0)):
-            self._ask_again[ledger] = self._now() + AGAIN_S
-            self._node.inner.shell.put(AskRules(ledger))
+        if theirs is None and self._changes.is_past(self._request_again.get(ledger, 0)):
+            self._request_again[ledger] = self._now() + AGAIN_S
+            self._node.inner.shell.put(RequestRules(ledger))
         return theirs is not None
 
     def _has_admitted(self, ledger: bytes, home: LocalLedger) -> bool:

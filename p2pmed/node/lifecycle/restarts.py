@@ -220,6 +220,6 @@ def is_answer(event: NodeEvent) -> bool:
 
 def requests(waiting: Sequence[NodeEvent]) -> set[int]:
     """The callers' requests among events that wait."""
-    asked = [event.event if isinstance(event, AboutFiles) else event for event in waiting]
-    asked += [each for event in waiting if isinstance(event, Submits) for each in event.each]
-    return {event.request for event in asked if hasattr(event, "request")}
+    requested = [event.event if isinstance(event, AboutFiles) else event for event in waiting]
+    requested += [each for event in waiting if isinstance(event, Submits) for each in event.each]
+    return {event.request for event in requested if hasattr(event, "request")}

@@ -54,7 +54,7 @@ PATIENT_LOOKS: Final = 6
 """If no cause is known it waits so many times as long: a busy machine or a recovery is no fault."""
 WATCH_S: Final = 0.5
 """Between two searches for overturned calls, however fast the node changes."""
-ASK_AGAIN_S: Final = 0.05
+REQUEST_AGAIN_S: Final = 0.05
 """The least time between two requests for a lease that another node holds."""
 LEASE_USED: Final = 0.9
 """The part of a lease that its holder uses: clocks drift, and cancelling takes time."""
@@ -347,7 +347,7 @@ class _Caller:
                 has_warned = True
                 log.warning("a lease waits: its grant took much of its time; give it more seconds")
             with suppress(TimeoutError):
-                async with asyncio.timeout_at(max(until, now() + ASK_AGAIN_S)):
+                async with asyncio.timeout_at(max(until, now() + REQUEST_AGAIN_S)):
                     while not token:
                         state, received = await self._state(), node.heard
                         if leases.held(state, self._rules.prefix, request.name) is None:

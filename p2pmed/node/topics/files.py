@@ -64,7 +64,7 @@ class Files:
                         part = None
                     if part is None:
                         part = await in_thread(self._shelf.create, node.desk.entropy.token(32))
-                    await self._ask(partial(events.MakeRoom, size=part.size + len(block)))
+                    await self._send_request(partial(events.MakeRoom, size=part.size + len(block)))
                     await in_thread(_write, part, block)
             if part is not None:
                 parts.append((await in_thread(part.keep), part.size))
@@ -86,7 +86,7 @@ class Files:
             await in_thread(self._shelf.told, [name for name, _ in parts])
         return ":".join([_LABEL, *(f"{name.hex()}-{size}" for name, size in parts)])
 
-    async def _ask(self, make: Callable[[int], events.AttachmentEvent]) -> None:
+    async def _send_request(self, make: Callable[[int], events.AttachmentEvent]) -> None:
         await self._node.inner.ask(lambda request: AboutFiles(make(request)))
 
     async def stream(self, file: str) -> AsyncIterator[bytes]:
@@ -96,7 +96,7 @@ class Files:
         in reach has the file.
         """
         for name, size in _parts(file):
-            await self._ask(partial(events.Fetch, file=name, size=size))
+            await self._send_request(partial(events.Fetch, file=name, size=size))
             if not await in_thread(self._shelf.check, name, size, 0, chunk_count(size)):
                 self._node.desk.announce_files(events.Moved((name,)))
                 raise Unavailable(

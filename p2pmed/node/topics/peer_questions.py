@@ -30,7 +30,7 @@ from p2pmed.node.topics.typed_data import TypedData
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.events import FromDrive
 from p2pmed.replica.network import peer_questions as wire
-from p2pmed.replica.network.peer_questions import DATA_BYTES_MAX, PeerAnswer, PeerAsk
+from p2pmed.replica.network.peer_questions import DATA_BYTES_MAX, PeerAnswer, PeerRequest
 from p2pmed.sentences import say
 
 if TYPE_CHECKING:
@@ -52,12 +52,12 @@ LOOK_S: Final = 0.1
 class PeerQuestion[Asked, Answered]:
     """A named question that nodes ask each other directly; made by ``Node.question``."""
 
-    def __init__(self, post: QuestionPost, name: str, asked: Any, answered: Any) -> None:
+    def __init__(self, post: QuestionPost, name: str, requested: Any, answered: Any) -> None:
         if not isinstance(name, str) or not 0 < len(name) <= wire.NAME_CHARS_MAX:
             raise ConfigError(say("a name has 1 to {0} characters", wire.NAME_CHARS_MAX))
         self.name = name
         self._post = post
-        self._asked = TypedData(asked, DATA_BYTES_MAX)
+        self._question_type = TypedData(requested, DATA_BYTES_MAX)
         self._answered = TypedData(answered, DATA_BYTES_MAX)
 
     async def ask(
@@ -79,14 +79,14 @@ class PeerQuestion[Asked, Answered]:
         _check_limit("max_bytes", max_bytes, DATA_BYTES_MAX)
         key = peer.device if isinstance(peer, Neighbour) else peer
         key = id_in_hex("peer", key) if isinstance(key, str) else key
-        data = self._asked.encode(value)
-        ask = PeerAsk(
+        data = self._question_type.encode(value)
+        request = PeerRequest(
             next(self._post.numbers), self.name, data, int(timeout * 1000), int(max_bytes)
         )
         async with asyncio.timeout(timeout):
-            answer = await self._post.ask(key, ask)
+            answer = await self._post.ask(key, request)
         if answer.outcome != wire.ANSWERED or len(answer.data) > max_bytes:
-            raise _refusal(answer.outcome or wire.TOO_LARGE, ask)
+            raise _refusal(answer.outcome or wire.TOO_LARGE, request)
         return cast("Answered", self._answered.decode(answer.data))
 
     @contextmanager
@@ -108,14 +108,14 @@ class PeerQuestion[Asked, Answered]:
             del self._post.answerers[self.name]
 
     async def _answer(
-        self, answer: Callable[[Any, Neighbour], Any], data: bytes, asker: Neighbour
+        self, answer: Callable[[Any, Neighbour], Any], data: bytes, requester: Neighbour
     ) -> tuple[int, bytes]:
         try:
-            value = self._asked.decode(data)
+            value = self._question_type.decode(data)
         except InvalidTransaction:
             return wire.UNREADABLE, b""
         try:
-            result = answer(value, asker)
+            result = answer(value, requester)
             result = await result if inspect.isawaitable(result) else result
             return wire.ANSWERED, self._answered.encode(result)
         except Exception as error:  # an application's fault; its text may be a patient's
@@ -130,14 +130,14 @@ def _check_limit(name: str, value: object, most: int) -> None:
         raise ConfigError(say("{0} is a number above 0, up to {1}", name, most))
 
 
-def _refusal(outcome: int, ask: PeerAsk) -> P2pmedError:
+def _refusal(outcome: int, request: PeerRequest) -> P2pmedError:
     match outcome:
         case wire.UNKNOWN:
-            return NotFound(say("that peer does not answer {0}", repr(ask.name)))
+            return NotFound(say("that peer does not answer {0}", repr(request.name)))
         case wire.BUSY:
             return Unavailable("that peer is answering too many questions", code="busy")
         case wire.TOO_LARGE:
-            text = say("the answer has more than {0} bytes", ask.max_bytes)
+            text = say("the answer has more than {0} bytes", request.max_bytes)
             return InvalidTransaction(text, code="too-long")
         case wire.UNREADABLE:
             return InvalidTransaction.of("value", "a value is of the wrong type", code="wrong-type")
@@ -160,14 +160,14 @@ class QuestionPost:
         for task in self._working:
             task.cancel()
 
-    async def ask(self, peer: bytes, ask: PeerAsk) -> PeerAnswer:
+    async def ask(self, peer: bytes, request: PeerRequest) -> PeerAnswer:
         """Send a question, and wait for as long as the channel that carried it stands."""
         inner = self._node.inner
         async with self._peer_slots.setdefault(peer, asyncio.Semaphore(ASKED_AT_ONCE)):
             answer: asyncio.Future[PeerAnswer] = asyncio.get_running_loop().create_future()
-            self._awaited[peer, ask.number] = answer
+            self._awaited[peer, request.number] = answer
             try:
-                link = await self._send(peer, ask)
+                link = await self._send(peer, request)
                 while not answer.done():
                     inner.refuse_if_stopped()
                     if link is None or inner.core.links.get(peer) is not link:
@@ -175,9 +175,9 @@ class QuestionPost:
                     await asyncio.wait({answer}, timeout=LOOK_S)
                 return answer.result()
             finally:
-                del self._awaited[peer, ask.number]
+                del self._awaited[peer, request.number]
 
-    async def _send(self, peer: bytes, message: PeerAsk | PeerAnswer) -> object:
+    async def _send(self, peer: bytes, message: PeerRequest | PeerAnswer) -> object:
         """Returns what stands for the present channel to ``peer``; ``None`` if there is none."""
         inner, link, is_known = self._node.inner, None, True
 
@@ -197,7 +197,7 @@ class QuestionPost:
         if isinstance(message, PeerAnswer):
             if (awaited := self._awaited.get((peer, message.number))) and not awaited.done():
                 awaited.set_result(message)
-        elif isinstance(message, PeerAsk):
+        elif isinstance(message, PeerRequest):
             working = Counter(self._working.values())[peer]
             if working < 2 * ANSWERED_AT_ONCE:  # beyond that not even a refusal is queued
                 work = self._reply(peer, message, is_busy=working >= ANSWERED_AT_ONCE)
@@ -205,14 +205,18 @@ class QuestionPost:
                 self._working[task] = peer
                 task.add_done_callback(self._working.pop)
 
-    async def _reply(self, peer: bytes, ask: PeerAsk, *, is_busy: bool) -> None:
+    async def _reply(self, peer: bytes, request: PeerRequest, *, is_busy: bool) -> None:
         await asyncio.sleep(0)  # an eager task would run the application within the node's step
-        asker = next((each for each in self._node.neighbours.now() if each.device == peer), None)
-        answer, outcome, data = self.answerers.get(ask.name), wire.UNKNOWN, b""
+        requester = next(
+            (each for each in self._node.neighbours.now() if each.device == peer), None
+        )
+        answer, outcome, data = self.answerers.get(request.name), wire.UNKNOWN, b""
         with suppress(TimeoutError, P2pmedError):  # the asker has given up, or the node has closed
-            if answer is not None and asker is not None:
-                async with asyncio.timeout(min(ask.timeout_ms / 1000, TIMEOUT_S_MAX)):
-                    outcome, data = (wire.BUSY, b"") if is_busy else await answer(ask.data, asker)
-            if len(data) > ask.max_bytes:
+            if answer is not None and requester is not None:
+                async with asyncio.timeout(min(request.timeout_ms / 1000, TIMEOUT_S_MAX)):
+                    outcome, data = (
+                        (wire.BUSY, b"") if is_busy else await answer(request.data, requester)
+                    )
+            if len(data) > request.max_bytes:
                 outcome, data = wire.TOO_LARGE, b""
-            await self._send(peer, PeerAnswer(ask.number, outcome, data))
+            await self._send(peer, PeerAnswer(request.number, outcome, data))

@@ -57,7 +57,7 @@ class NodeReceiptSource:
         node = self._node
         kind = node.desk.kind(entry.kind, entry.envelope.kind_version)
         if kind and kind.ordered and not node.inner.core.county_verdicts.is_known(entry):
-            await node.desk.asking.ask_for_verdicts()
+            await node.desk.asking.request_verdicts()
 
     async def until(
         self, entry: Entry, answered: Callable[[], bool], seconds: float | None, *, copies: bool

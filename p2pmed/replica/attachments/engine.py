@@ -43,12 +43,12 @@ from p2pmed.replica.attachments.file_client import FETCHES_MAX, Fetching
 from p2pmed.replica.attachments.file_server import Giving
 from p2pmed.replica.attachments.messages import (
     CHANGES_MAX,
-    AskBytes,
-    AskKeep,
-    AskShelf,
     AttachmentMessage,
     FileBytes,
     Keep,
+    RequestBytes,
+    RequestKeep,
+    RequestShelf,
     ShelfHead,
     ShelfPage,
 )
@@ -130,7 +130,7 @@ class AttachmentEngine:
         self.fetching = Fetching(self.neighbours, self.copies.routes, self._jobs, self._hold)
         self.only_here = names_in(scratch, b"o")
         """Files that should have several copies, and had only this one when last looked at."""
-        self._relayed: dict[bytes, list[AskBytes]] = {}
+        self._relayed: dict[bytes, list[RequestBytes]] = {}
         """By peer: its requests for pieces that are still on their way here."""
         self.releasing = Releasing(
             me=me, held=self.held, jobs=self._jobs, entropy=entropy, let_go=self._let_go
@@ -371,42 +371,44 @@ class AttachmentEngine:
                     self.fetching.pump(step)
                 else:
                     step.effects.append(Blame(peer, "an attachment both held and gone"))
-            case AskShelf(after):
+            case RequestShelf(after):
                 step.say(peer, self._giving.page(self.copies.listed_to(peer, after)))
             case ShelfPage():
                 self._look_again(step, self.neighbours.on_page(step, peer, message))
                 self.fetching.pump(step)
-            case AskBytes():
-                self._on_ask(step, peer, message)
+            case RequestBytes():
+                self._on_request(step, peer, message)
             case FileBytes():
                 self.fetching.on_bytes(step, peer, message)
-            case AskKeep():
-                self.releasing.on_ask(step, peer, message)
+            case RequestKeep():
+                self.releasing.on_request(step, peer, message)
             case Keep():
                 self.releasing.on_keep(step, peer, message)
 
-    def _on_ask(self, step: Step, peer: bytes, ask: AskBytes) -> None:
+    def _on_request(self, step: Step, peer: bytes, request: RequestBytes) -> None:
         """Give a piece, or fetch its file for a peer that has no other way to it."""
-        file, fetching = ask.file, self.fetching
+        file, fetching = request.file, self.fetching
         if file in fetching:
             fits = file in self.wanted
         else:
             fits = len(fetching) < RELAYS_MAX and self.copies.has_room(file, self.room)
-        if fits and fetching.relay(step, file, self.wanted[file].size, ask.offset):
-            self._relayed[peer] = [*self._relayed.get(peer, ()), ask][-PIECES_MAX:]
+        if fits and fetching.relay(step, file, self.wanted[file].size, request.offset):
+            self._relayed[peer] = [*self._relayed.get(peer, ()), request][-PIECES_MAX:]
         else:
-            self._giving.on_ask(step, peer, ask)
+            self._giving.on_request(step, peer, request)
 
     def _pass_on(self, step: Step) -> None:
         """Answer the relayed requests whose piece has come, or never will."""
         waiting, self._relayed = self._relayed, {}
-        for peer, asks in waiting.items():
-            for ask in asks:
-                is_coming = ask.file in self.fetching
-                if is_coming and not self.fetching.has_piece(ask.file, ask.offset, ask.length):
-                    self._relayed.setdefault(peer, []).append(ask)
+        for peer, requests in waiting.items():
+            for request in requests:
+                is_coming = request.file in self.fetching
+                if is_coming and not self.fetching.has_piece(
+                    request.file, request.offset, request.length
+                ):
+                    self._relayed.setdefault(peer, []).append(request)
                 else:
-                    self._giving.on_ask(step, peer, ask, is_written=is_coming)
+                    self._giving.on_request(step, peer, request, is_written=is_coming)
 
     # --- copies -------------------------------------------------------------------------------
 

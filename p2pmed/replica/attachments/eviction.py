@@ -23,7 +23,7 @@ from functools import partial
 from typing import Any, Final
 
 from p2pmed.engine import Entropy, Instant
-from p2pmed.replica.attachments.messages import AskKeep, Keep
+from p2pmed.replica.attachments.messages import Keep, RequestKeep
 from p2pmed.replica.attachments.placement import rank
 from p2pmed.replica.attachments.step import Jobs, Step
 from p2pmed.values import Mutable, field
@@ -106,14 +106,14 @@ class Releasing:
         self._jobs.ask(
             step,
             lambda files: files.read(file, *span(size, index)),
-            partial(self._proven, file, attempt, AskKeep(file, nonce, index), others),
+            partial(self._proven, file, attempt, RequestKeep(file, nonce, index), others),
         )
 
     def _proven(
         self,
         file: bytes,
         attempt: _Attempt,
-        question: AskKeep,
+        question: RequestKeep,
         others: list[bytes],
         step: Step,
         chunk: Any,
@@ -156,7 +156,7 @@ class Releasing:
 
     # --- answering ----------------------------------------------------------------------------
 
-    def on_ask(self, step: Step, peer: bytes, question: AskKeep) -> None:
+    def on_request(self, step: Step, peer: bytes, question: RequestKeep) -> None:
         """Keep the file for ``peer``, unless it is not here or this node is deleting it."""
         file, size = question.file, self._held.get(question.file)
         if file in self._attempts and rank(file, (self._me, peer))[0] == self._me:
@@ -178,7 +178,7 @@ class Releasing:
             partial(self._answer, peer, question),
         )
 
-    def _answer(self, peer: bytes, question: AskKeep, step: Step, chunk: Any) -> None:
+    def _answer(self, peer: bytes, question: RequestKeep, step: Step, chunk: Any) -> None:
         self._answering[peer] -= 1
         if not self._answering[peer]:
             del self._answering[peer]

@@ -23,7 +23,7 @@ from p2pmed.engine import Instant, earliest
 from p2pmed.errors import Unavailable
 from p2pmed.limits import FAR_BULK_MS
 from p2pmed.replica.attachments.events import Answer, Blame, Grown
-from p2pmed.replica.attachments.messages import AskBytes, FileBytes
+from p2pmed.replica.attachments.messages import FileBytes, RequestBytes
 from p2pmed.replica.attachments.neighbours import Neighbours
 from p2pmed.replica.attachments.routes import Need, Routes
 from p2pmed.replica.attachments.step import Jobs, Step
@@ -58,7 +58,7 @@ NOBODY: Final = say("nobody in reach can give this attachment whole")
 TAIL: Final = -1
 
 
-class _Ask(Mutable, eq=False):
+class _ChunkRequest(Mutable, eq=False):
     """A chunk, or the tail, that comes from one peer in pieces."""
 
     file: bytes
@@ -76,7 +76,7 @@ class _Ask(Mutable, eq=False):
 class _Piece(Value):
     """A request that is not answered yet."""
 
-    ask: _Ask
+    ask: _ChunkRequest
     length: int
     at: Instant
     requested: int
@@ -89,7 +89,7 @@ class _Source(Mutable):
     active_at: Instant
     """Its last answer, or the first request after a pause."""
     window: Window = field(default_factory=Window)
-    asks: list[_Ask] = field(default_factory=list)
+    asks: list[_ChunkRequest] = field(default_factory=list)
     """Until they are written."""
     pieces: dict[tuple[bytes, int], _Piece] = field(default_factory=dict)
     """By file and offset."""
@@ -289,7 +289,7 @@ class Fetching:
     def pump(self, step: Step) -> None:
         """Fill the window of every peer that has something for us."""
         for peer in self._sources:
-            self._ask_pieces(step, peer)
+            self._request_pieces(step, peer)
         for fetch in sorted(self._fetches.values(), key=lambda each: each.need is Need.COPY):
             peers = self._best(fetch, fetch.need) if fetch.open else []
             if peers or not fetch.open:
@@ -297,7 +297,7 @@ class Fetching:
             for peer in filterfalse(self._tired.__contains__, peers):
                 source = self._sources.setdefault(peer, _Source(step.now))
                 while fetch.missing and source.takes_chunk:
-                    self._ask(step, fetch, peer)
+                    self._send_request(step, fetch, peer)
 
     def _best(self, fetch: _Fetch, need: Need) -> list[bytes]:
         """The best peers that may still give the file; silent ones only if there is no other."""
@@ -314,7 +314,7 @@ class Fetching:
             return False
         return peer not in fetch.no_relays or fetch.file in self._neighbours[peer].files
 
-    def _ask(self, step: Step, fetch: _Fetch, peer: bytes) -> None:
+    def _send_request(self, step: Step, fetch: _Fetch, peer: bytes) -> None:
         index = fetch.next_index() if fetch.leaves else TAIL
         del fetch.missing[index]
         if index == TAIL:
@@ -323,23 +323,25 @@ class Fetching:
             offset, length = span(fetch.size, index)
         is_relayed = fetch.file not in self._neighbours[peer].files
         gaps = [(offset, length)]
-        ask = _Ask(fetch.file, index, offset, length, bytearray(length), gaps, is_relayed)
-        self._sources[peer].asks.append(ask)
-        self._ask_pieces(step, peer)
+        request = _ChunkRequest(
+            fetch.file, index, offset, length, bytearray(length), gaps, is_relayed
+        )
+        self._sources[peer].asks.append(request)
+        self._request_pieces(step, peer)
 
-    def _ask_pieces(self, step: Step, peer: bytes) -> None:
+    def _request_pieces(self, step: Step, peer: bytes) -> None:
         source = self._sources[peer]
         if not source.pieces:
             source.active_at = step.now
-        for ask in source.asks:
-            while ask.gaps and not source.is_full:
-                offset, left = ask.gaps.pop()
+        for request in source.asks:
+            while request.gaps and not source.is_full:
+                offset, left = request.gaps.pop()
                 length = source.window.piece(min(left, CHUNK_BYTES))
                 if length < left:
-                    ask.gaps.append((offset + length, left - length))
-                piece = _Piece(ask, length, step.now, source.requested + length)
-                source.pieces[ask.file, offset] = piece
-                step.say(peer, AskBytes(file=ask.file, offset=offset, length=length))
+                    request.gaps.append((offset + length, left - length))
+                piece = _Piece(request, length, step.now, source.requested + length)
+                source.pieces[request.file, offset] = piece
+                step.say(peer, RequestBytes(file=request.file, offset=offset, length=length))
 
     # --- what comes ---------------------------------------------------------------------------
 
@@ -349,13 +351,13 @@ class Fetching:
         if source is None or key not in source.pieces:
             return
         piece, fetch = source.pieces[key], self._fetches[answer.file]
-        ask, start = piece.ask, answer.offset - piece.ask.offset
-        if start + len(answer.data) > ask.length:
+        request, start = piece.ask, answer.offset - piece.ask.offset
+        if start + len(answer.data) > request.length:
             step.effects.append(Blame(peer, "more of an attachment than was asked for"))
             return
         if not answer.data:
-            (fetch.no_relays if ask.is_relayed else fetch.refused)[peer] = None
-            self._give_back(peer, ask.file)
+            (fetch.no_relays if request.is_relayed else fetch.refused)[peer] = None
+            self._give_back(peer, request.file)
             self.pump(step)
             return
         del source.pieces[key]
@@ -365,37 +367,39 @@ class Fetching:
         # The late answer to a request that was given up may have another length.
         data = answer.data[: piece.length]
         if len(data) < piece.length:
-            ask.gaps.append((answer.offset + len(data), piece.length - len(data)))
-        ask.buffer[start : start + len(data)] = data
-        ask.received += len(data)
-        if ask.received == ask.length:
-            self._check(step, fetch, peer, ask)
+            request.gaps.append((answer.offset + len(data), piece.length - len(data)))
+        request.buffer[start : start + len(data)] = data
+        request.received += len(data)
+        if request.received == request.length:
+            self._check(step, fetch, peer, request)
         self.pump(step)
 
-    def _check(self, step: Step, fetch: _Fetch, peer: bytes, ask: _Ask) -> None:
-        content = bytes(ask.buffer)
-        if ask.index == TAIL:
+    def _check(self, step: Step, fetch: _Fetch, peer: bytes, request: _ChunkRequest) -> None:
+        content = bytes(request.buffer)
+        if request.index == TAIL:
             good = is_tail(fetch.file, fetch.size, content)
         else:
-            good = chunk_hash(content) == fetch.leaves[ask.index]
+            good = chunk_hash(content) == fetch.leaves[request.index]
         if not good:
-            fetch.refused[peer] = fetch.missing[ask.index] = None
-            self._give_back(peer, ask.file)
+            fetch.refused[peer] = fetch.missing[request.index] = None
+            self._give_back(peer, request.file)
             return
-        file, offset = fetch.file, ask.offset
+        file, offset = fetch.file, request.offset
         self._jobs.ask(
             step,
             lambda files: files.write(file, offset, content),
-            partial(self._written, fetch, peer, ask),
+            partial(self._written, fetch, peer, request),
         )
 
-    def _written(self, fetch: _Fetch, peer: bytes, ask: _Ask, step: Step, result: Any) -> None:
+    def _written(
+        self, fetch: _Fetch, peer: bytes, request: _ChunkRequest, step: Step, result: Any
+    ) -> None:
         if self._failed(step, fetch, result):
             return
-        fetch.unwritten.discard(ask.index)
-        if peer in self._sources and ask in self._sources[peer].asks:
-            self._sources[peer].asks.remove(ask)
-        if ask.index == TAIL:
+        fetch.unwritten.discard(request.index)
+        if peer in self._sources and request in self._sources[peer].asks:
+            self._sources[peer].asks.remove(request)
+        if request.index == TAIL:
             fetch.open = False
             self._begin(step, fetch)  # it tells which chunks an earlier try left here
             return
@@ -405,10 +409,10 @@ class Fetching:
     def _give_back(self, peer: bytes, file: bytes | None = None) -> None:
         """Expect no more of ``file``, or of any file, from ``peer``."""
         source = self._sources[peer]
-        for ask in [each for each in source.asks if file in (None, each.file)]:
-            source.asks.remove(ask)
-            if ask.received < ask.length:  # else it is being written
-                self._fetches[ask.file].missing[ask.index] = None
+        for request in [each for each in source.asks if file in (None, each.file)]:
+            source.asks.remove(request)
+            if request.received < request.length:  # else it is being written
+                self._fetches[request.file].missing[request.index] = None
         source.pieces = {key: e for key, e in source.pieces.items() if e.ask in source.asks}
 
     # --- time ---------------------------------------------------------------------------------
@@ -424,8 +428,8 @@ class Fetching:
     def on_deadline(self, step: Step) -> None:
         """Go on without who does not answer; end what nobody can give."""
         for peer in [peer for peer, at in self._overdue_at().items() if at <= step.now]:
-            for ask in self._sources[peer].asks:
-                self._fetches[ask.file].no_relays[peer] = None
+            for request in self._sources[peer].asks:
+                self._fetches[request.file].no_relays[peer] = None
             self._give_back(peer)
             rest = min(2 * self._rest_ms.get(peer, TIRED_MS_MIN), TIRED_MS_MAX)
             self._rest_ms[peer], self._tired[peer] = rest, Instant(step.now + rest)

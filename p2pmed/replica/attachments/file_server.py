@@ -12,7 +12,7 @@ from itertools import islice
 from typing import Any, Final
 
 from p2pmed.engine import Instant
-from p2pmed.replica.attachments.messages import PAGE_FILES_MAX, AskBytes, FileBytes, ShelfPage
+from p2pmed.replica.attachments.messages import PAGE_FILES_MAX, FileBytes, RequestBytes, ShelfPage
 from p2pmed.replica.attachments.name_tables import ByName
 from p2pmed.replica.attachments.step import Jobs, Step
 from p2pmed.wire.chunks import chunk_count
@@ -49,9 +49,11 @@ class Giving:
         names = list(islice(files, PAGE_FILES_MAX + 1))
         return ShelfPage(files=tuple(names[:PAGE_FILES_MAX]), more=len(names) > PAGE_FILES_MAX)
 
-    def on_ask(self, step: Step, peer: bytes, ask: AskBytes, *, is_written: bool = False) -> None:
+    def on_request(
+        self, step: Step, peer: bytes, request: RequestBytes, *, is_written: bool = False
+    ) -> None:
         """Read a piece and send it; a peer that asks for much at once is not answered."""
-        file, offset, length = ask.file, ask.offset, ask.length
+        file, offset, length = request.file, request.offset, request.length
         if not is_written and file not in self._held:
             step.say(peer, FileBytes(file, offset, b""))
         elif self._serving.get(peer, 0) < SERVING_MAX:
@@ -59,15 +61,15 @@ class Giving:
             self._jobs.ask(
                 step,
                 lambda files: files.read(file, offset, length),
-                partial(self._read, peer, ask),
+                partial(self._read, peer, request),
             )
 
-    def _read(self, peer: bytes, ask: AskBytes, step: Step, data: Any) -> None:
+    def _read(self, peer: bytes, request: RequestBytes, step: Step, data: Any) -> None:
         self._serving[peer] -= 1
         if not self._serving[peer]:
             del self._serving[peer]
         content = data if isinstance(data, bytes) else b""  # a sector that cannot be read
-        step.say(peer, FileBytes(ask.file, ask.offset, content))
+        step.say(peer, FileBytes(request.file, request.offset, content))
 
     def on_deadline(self, step: Step) -> None:
         """Verify the next few chunks of stored attachments, as a periodic check for corruption.

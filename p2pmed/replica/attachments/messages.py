@@ -35,7 +35,7 @@ class ShelfHead(Wire, tag=80):
     gone: Changes
 
 
-class AskShelf(Wire, tag=81):
+class RequestShelf(Wire, tag=81):
     """Which files do you hold whose names come after this one?"""
 
     after: OptionalId
@@ -48,7 +48,7 @@ class ShelfPage(Wire, tag=82):
     more: bool
 
 
-class AskBytes(Wire, tag=83):
+class RequestBytes(Wire, tag=83):
     """A piece of a file, please; its tail follows its ciphertext."""
 
     file: Bytes32
@@ -64,7 +64,7 @@ class FileBytes(Wire, tag=84):
     data: Annotated[bytes, msgspec.Meta(max_length=CHUNK_BYTES)]
 
 
-class AskKeep(Wire, tag=85):
+class RequestKeep(Wire, tag=85):
     """The sender wants to delete a file: will you keep it? Prove it with this chunk."""
 
     file: Bytes32
@@ -83,5 +83,5 @@ class Keep(Wire, tag=86):
 
 
 AttachmentMessage: TypeAlias = (
-    ShelfHead | AskShelf | ShelfPage | AskBytes | FileBytes | AskKeep | Keep
+    ShelfHead | RequestShelf | ShelfPage | RequestBytes | FileBytes | RequestKeep | Keep
 )

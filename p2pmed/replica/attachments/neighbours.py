@@ -16,7 +16,7 @@ from typing import Final
 
 from p2pmed.engine import Instant
 from p2pmed.replica.attachments.events import Blame, Listed, Staged
-from p2pmed.replica.attachments.messages import AskShelf, ShelfHead, ShelfPage
+from p2pmed.replica.attachments.messages import RequestShelf, ShelfHead, ShelfPage
 from p2pmed.replica.attachments.name_tables import ByName, names_in
 from p2pmed.replica.attachments.shares import Shares
 from p2pmed.replica.attachments.step import Step
@@ -33,14 +33,14 @@ UNKNOWN_MAX: Final = 65_536
 """A peer is believed to hold so many files more than this node knows of."""
 REMEMBERED_MAX: Final = 256
 """Nodes whose shelves are remembered; the longest away is forgotten first."""
-ASK_AGAIN_MS: Final = 5_000
-ASK_AGAIN_MS_MAX: Final = 600_000
+REQUEST_AGAIN_MS: Final = 5_000
+REQUEST_AGAIN_MS_MAX: Final = 600_000
 """Between two lists from a peer whose sums never fit."""
 GRACE_MS: Final = 600_000
 """After a start everybody may come back before anybody is missed."""
 COMPARED_MAX: Final = 2_048
 """Remembered names that one page is compared with."""
-NEVER_ASKED: Final = Instant(0)
+NEVER_REQUESTED: Final = Instant(0)
 
 
 class Neighbour(Mutable):
@@ -55,9 +55,9 @@ class Neighbour(Mutable):
     """Authors whose logs it does not follow, as it last said: their files are not for it."""
     listed: bytes | None = None
     """Up to which name its list was told, while pages are awaited."""
-    ask_at: Instant = NEVER_ASKED
+    ask_at: Instant = NEVER_REQUESTED
     """No list is asked for before."""
-    wait_ms: int = ASK_AGAIN_MS
+    wait_ms: int = REQUEST_AGAIN_MS
 
 
 class Neighbours:
@@ -105,7 +105,7 @@ class Neighbours:
         neighbour = self._remember(step, peer)
         neighbour.linked, neighbour.listed = True, None
         neighbour.leaves_out = frozenset()  # it says so again, if it still does
-        neighbour.ask_at, neighbour.wait_ms = step.now, ASK_AGAIN_MS
+        neighbour.ask_at, neighbour.wait_ms = step.now, REQUEST_AGAIN_MS
         self._see(step, peer, self._wall_ms())
 
     def _worth(self, node: bytes) -> tuple[bool, int]:
@@ -162,12 +162,12 @@ class Neighbours:
         self._change(step, peer, head.held, head.gone)
         announced = (head.count, int.from_bytes(head.sum, "big"))
         if announced == (len(neighbour.files), neighbour.files.sum):
-            neighbour.wait_ms = ASK_AGAIN_MS
+            neighbour.wait_ms = REQUEST_AGAIN_MS
         elif step.now >= neighbour.ask_at:  # also if a page was lost on its way
             neighbour.listed = b""
             neighbour.ask_at = Instant(step.now + neighbour.wait_ms)
-            neighbour.wait_ms = min(2 * neighbour.wait_ms, ASK_AGAIN_MS_MAX)
-            step.say(peer, AskShelf(after=b""))
+            neighbour.wait_ms = min(2 * neighbour.wait_ms, REQUEST_AGAIN_MS_MAX)
+            step.say(peer, RequestShelf(after=b""))
         return None if eased else [*head.held, *head.gone]
 
     def on_page(self, step: Step, peer: bytes, page: ShelfPage) -> list[bytes]:
@@ -190,7 +190,7 @@ class Neighbours:
         neighbour.listed = None if self._is_full(neighbour) and held else end
         if neighbour.listed is not None:
             neighbour.ask_at = Instant(step.now + neighbour.wait_ms)
-            step.say(peer, AskShelf(after=neighbour.listed))
+            step.say(peer, RequestShelf(after=neighbour.listed))
         return [*held, *gone]
 
     def on_list(self, step: Step, listed: Listed, author_of: Callable[[bytes], bytes]) -> None:

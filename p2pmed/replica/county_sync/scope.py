@@ -30,7 +30,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.gossip.scopes import NO_END
-from p2pmed.gossip.sources import ASK_FIRST, ASK_NOTHING
+from p2pmed.gossip.sources import REQUEST_FIRST, REQUEST_NOTHING
 from p2pmed.identity.credentials import place_covers
 from p2pmed.kinds.registry import Member, Registry
 from p2pmed.ledger.author_log import is_anchor_log, is_copy_log
@@ -218,7 +218,7 @@ class Scope:
         reached = self._intake.reaches(log_key)
         if not self.place or self.holds(log_key):
             return reached
-        return ASK_NOTHING if reached else ASK_FIRST
+        return REQUEST_NOTHING if reached else REQUEST_FIRST
 
     def ceiling(self, log_key: LogKey) -> int:
         """The seq below which a log is fetched, if it is."""

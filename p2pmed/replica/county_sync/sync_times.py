@@ -24,7 +24,7 @@ from p2pmed.engine import Instant
 from p2pmed.errors import CorruptRow, DecodeError, OutOfReach
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.messages import Mark, mark
-from p2pmed.gossip.sources import ASK_NOTHING
+from p2pmed.gossip.sources import REQUEST_NOTHING
 from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.author_log import AuthorLog
@@ -57,10 +57,10 @@ if TYPE_CHECKING:
 
 SYNC_TIMES: Final = 5
 """The channel version from which on these messages may travel."""
-ASK_MS: Final = 40_000
+REQUEST_MS: Final = 40_000
 """Between two questions to one peer. On an idle far line they are all the traffic."""
-ASK_MS_MIN: Final = 500
-"""The first pause while the node is out of date; it doubles up to ``ASK_MS``."""
+REQUEST_MS_MIN: Final = 500
+"""The first pause while the node is out of date; it doubles up to ``REQUEST_MS``."""
 FRESH_MS: Final = 180_000
 """A time that is younger counts as now: it takes a question for each hop to travel."""
 OVERDUE_MS: Final = 10_000
@@ -76,7 +76,7 @@ _TIMES: Final = b"sync times"
 """Row of ``Space.LOCAL``: a ``Received``."""
 
 
-class AskMissing(Wire, tag=89):
+class RequestMissing(Wire, tag=89):
     """What am I missing of what the county had for my place?"""
 
     asked: TimeMs
@@ -120,7 +120,7 @@ class _Source(Mutable):
     """A connected peer that may know the time."""
 
     due: Instant
-    pause_ms: int = ASK_MS_MIN
+    pause_ms: int = REQUEST_MS_MIN
     promise: _Promise | None = None
     """The oldest: a newer one could recede as fast as a thin line follows it."""
     time: int = 0
@@ -141,7 +141,7 @@ class SyncTimes(Component):
     """Keeps the two times, and tells peers what they are missing."""
 
     messages = (
-        MessageType(AskMissing, "serve", price=32, since=SYNC_TIMES),
+        MessageType(RequestMissing, "serve", price=32, since=SYNC_TIMES),
         MessageType(Missing, "take", price=4, since=SYNC_TIMES),
     )
 
@@ -173,7 +173,7 @@ class SyncTimes(Component):
         # Up to 0.6.0 a home kept no such time, and dated its charts by the county's last answer.
         self.received = self._stored or Received(county_verdicts.answered_ms)
         self._sources: dict[bytes, _Source] = {}
-        self._asks: dict[bytes, tuple[AskMissing, Instant]] = {}
+        self._requests: dict[bytes, tuple[RequestMissing, Instant]] = {}
         """Questions that wait until their sender has been told what concerns it, and since when."""
         self._offset_ms = self._clock.wall_ms() - self._clock.now()
         self._awaited_ms = 0
@@ -275,7 +275,7 @@ class SyncTimes(Component):
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask it soon. A county's device has many villages, and nothing to ask them."""
         if not self._scope.is_county or not COUNTY_ROLES.isdisjoint(self._trust.roles_of(up.chain)):
-            self._sources[up.peer] = _Source(due=Instant(effects.now + ASK_MS_MIN))
+            self._sources[up.peer] = _Source(due=Instant(effects.now + REQUEST_MS_MIN))
 
     def _is_believed(self, peer: bytes) -> bool:
         """A county's device is, one of this village, and a validator of this node's ledger."""
@@ -288,17 +288,17 @@ class SyncTimes(Component):
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Forget what it was asked, and what it has promised."""
         self._sources.pop(peer, None)
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
 
     def hurry(self, effects: StepEffects, awaited_ms: int = 0) -> None:
         """Ask now, and again after short pauses until the node is up to date."""
         self._awaited_ms = max(self._awaited_ms, min(awaited_ms, self._clock.wall_ms()))
         for source in self._sources.values():
-            source.due, source.pause_ms = effects.now, ASK_MS_MIN // 2
+            source.due, source.pause_ms = effects.now, REQUEST_MS_MIN // 2
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Answer the questions that waited, note what has arrived, and ask again."""
-        for peer in list(self._asks):
+        for peer in list(self._requests):
             self.serve_waiting(effects, peer)
         if not self._watches:
             return
@@ -311,19 +311,19 @@ class SyncTimes(Component):
         self.note_arrived(effects)
         for peer, source in self._sources.items():
             if effects.due(source.due):
-                self._ask(effects, peer, source)
+                self._send_request(effects, peer, source)
 
-    def _ask(self, effects: StepEffects, peer: bytes, source: _Source) -> None:
+    def _send_request(self, effects: StepEffects, peer: bytes, source: _Source) -> None:
         now = self._clock.wall_ms()
         is_due = not self.is_fresh or not self.has_received(self._awaited_ms)
-        source.pause_ms = min(2 * source.pause_ms, ASK_MS) if is_due else ASK_MS
+        source.pause_ms = min(2 * source.pause_ms, REQUEST_MS) if is_due else REQUEST_MS
         source.due = Instant(effects.now + max(source.pause_ms, self._gossip.round_trip_ms(peer)))
         if not self._is_believed(peer):
             return
         if self._speaks_for_county():
             self.note(effects, now, by_line=True)  # what it can say when its quorum is gone
         else:
-            effects.send(peer, AskMissing(now, self._gossip.is_far(peer)), control=True)
+            effects.send(peer, RequestMissing(now, self._gossip.is_far(peer)), control=True)
 
     def take(self, effects: StepEffects, peer: bytes, answer: Missing) -> None:
         """Note the answer's time, now or when the logs that it names have arrived."""
@@ -353,7 +353,7 @@ class SyncTimes(Component):
 
     def _has_all_wanted(self, marks: Iterable[Mark]) -> bool:
         reaches = self._scope.reaches
-        wanted = (each for each in marks if reaches(each.log_key) != ASK_NOTHING)
+        wanted = (each for each in marks if reaches(each.log_key) != REQUEST_NOTHING)
         return not self._logs.copies.are_coming and self.has_reached(wanted)
 
     def note_arrived(self, effects: StepEffects) -> None:
@@ -366,19 +366,19 @@ class SyncTimes(Component):
 
     # --- answering ------------------------------------------------------------------------------
 
-    def serve(self, effects: StepEffects, peer: bytes, ask: AskMissing) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, request: RequestMissing) -> None:
         """Tell a peer which logs it has not said to hold, and for which time they are complete."""
         self._gossip.note_received(peer, effects.now)
-        if ask.is_far:
+        if request.is_far:
             self._gossip.note_far(peer)
-        _, since = self._asks.get(peer, (ask, effects.now))
-        self._asks[peer] = ask, since
+        _, since = self._requests.get(peer, (request, effects.now))
+        self._requests[peer] = request, since
         if self._shared_logs.owes_word(peer, effects.now):  # its timer brings us back
             return
         is_by_need = self._filter_server.is_by_need(peer)
         if is_by_need and not self._copy_server.has_announced_all(peer, since):
             return  # the end of its pass, or the village's next question, brings us back
-        del self._asks[peer]
+        del self._requests[peer]
         marks = tuple(islice(self._missing(peer), MISSING_MAX + 1))
         time_ms, now = self.received_ms, self._clock.wall_ms()
         age_ms = now - time_ms + (effects.now - self._copy_server.complete_at if is_by_need else 0)
@@ -387,14 +387,14 @@ class SyncTimes(Component):
         county = min(self.counties() if has_time else (), key=lambda e: e != home, default=b"")
         county = county[:LEDGER_BYTES]
         if county and len(marks) <= MISSING_MAX:
-            effects.send(peer, Missing(ask.asked, now, age_ms, county, marks), control=True)
+            effects.send(peer, Missing(request.asked, now, age_ms, county, marks), control=True)
         else:
-            effects.send(peer, Missing(ask.asked, now, None, county, ()), control=True)
+            effects.send(peer, Missing(request.asked, now, None, county, ()), control=True)
 
     def serve_waiting(self, effects: StepEffects, peer: bytes) -> None:
         """Answer a peer's question that had to wait, if it no longer has to."""
-        if peer in self._asks:
-            self.serve(effects, peer, self._asks[peer][0])
+        if peer in self._requests:
+            self.serve(effects, peer, self._requests[peer][0])
 
     def _missing(self, peer: bytes) -> Iterator[Mark]:
         author_logs = {*self._gossip.scopes.wanted_by(peer), *self._shared_logs.told(peer)}
@@ -403,11 +403,11 @@ class SyncTimes(Component):
                 yield mark(log.key, log.next_seq)
 
     def _holds_part_of(self, peer: bytes) -> bool:
-        asker = self._moved_devices.peer(peer)
+        requester = self._moved_devices.peer(peer)
         return (
-            asker is not None
+            requester is not None
             and not self._is_placing()
-            and place_covers(self._scope.held, asker.place)
+            and place_covers(self._scope.held, requester.place)
         )
 
     # --- the second time ------------------------------------------------------------------------

@@ -12,7 +12,7 @@ What is urgent its type says (``Kind.urgent``), at whoever has the entry; nobody
 message      when
 ===========  =================================================================================
 UrgentNames  an urgent entry is durable here, and newest first when a channel opens
-UrgentAsk    one of the names is not here ``GRACE_MS`` later: what is pushed comes by itself
+UrgentRequest    one of the names is not here ``GRACE_MS`` later: what is pushed comes by itself
 UrgentEntry  the answer; with the log's first entry, which proves its author
 ===========  =================================================================================
 
@@ -80,7 +80,7 @@ class UrgentNames(Wire, tag=64):
     names: Names
 
 
-class UrgentAsk(Wire, tag=65):
+class UrgentRequest(Wire, tag=65):
     """These are not here."""
 
     names: Names
@@ -93,7 +93,7 @@ class UrgentEntry(Wire, tag=66):
     entry: Annotated[bytes, msgspec.Meta(min_length=1, max_length=AHEAD_BYTES_MAX)]
 
 
-UrgentMessage: TypeAlias = UrgentNames | UrgentAsk | UrgentEntry
+UrgentMessage: TypeAlias = UrgentNames | UrgentRequest | UrgentEntry
 
 
 class _Wish(Mutable):
@@ -110,7 +110,7 @@ class Urgent(Component):
 
     messages = (
         MessageType(UrgentNames, price=32),
-        MessageType(UrgentAsk, price=32),
+        MessageType(UrgentRequest, price=32),
         MessageType(UrgentEntry, price=32),
     )
 
@@ -243,7 +243,7 @@ class Urgent(Component):
             case UrgentNames(names):
                 for name in names:
                     self._wish(effects, peer, name)
-            case UrgentAsk(names):
+            case UrgentRequest(names):
                 for name in names:
                     self._answer(effects, peer, name)
             case UrgentEntry():
@@ -263,14 +263,14 @@ class Urgent(Component):
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Ask for what was told a while ago and did not come."""
-        asks: dict[bytes, list[bytes]] = {}
+        requests: dict[bytes, list[bytes]] = {}
         for name, wish in self._wishes.items():
             if effects.due(wish.due):
                 wish.due = None
-                asks.setdefault(wish.peers[0], []).append(name)
-        for peer, names in asks.items():
+                requests.setdefault(wish.peers[0], []).append(name)
+        for peer, names in requests.items():
             for at in range(0, len(names), NAMES_MAX):
-                effects.send(peer, UrgentAsk(tuple(names[at : at + NAMES_MAX])), control=True)
+                effects.send(peer, UrgentRequest(tuple(names[at : at + NAMES_MAX])), control=True)
 
     # --- by name ----------------------------------------------------------------------------
 

@@ -40,7 +40,7 @@ from p2pmed.replica.county_sync.anchors.rounds import AnchorRounds
 from p2pmed.replica.county_sync.urgent_entries import Urgent
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.logs.erasure_hooks import Erasures
-from p2pmed.replica.logs.forks import BranchAsk, BranchEntries, Forks
+from p2pmed.replica.logs.forks import BranchEntries, BranchRequest, Forks
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.replica.network.authentication import Linked, Trust
 from p2pmed.replica.network.reconciliation import Reconciliation
@@ -56,7 +56,7 @@ class Admission(Component):
     """
 
     messages = (
-        MessageType(BranchAsk, "answer_branch", price=64, is_retried=True),
+        MessageType(BranchRequest, "answer_branch", price=64, is_retried=True),
         MessageType(BranchEntries, "take_branch", price=0),
     )
 
@@ -208,9 +208,9 @@ class Admission(Component):
         """Forget how often the peer asked for branches."""
         self.forks.gone(peer)
 
-    def answer_branch(self, effects: StepEffects, peer: bytes, ask: BranchAsk) -> None:
+    def answer_branch(self, effects: StepEffects, peer: bytes, request: BranchRequest) -> None:
         """Give a peer what is here of a branch that it lacks."""
-        answer = self.forks.answer(peer, ask, effects.now)
+        answer = self.forks.answer(peer, request, effects.now)
         if answer is not None:
             effects.send(peer, answer, control=False)
 
@@ -234,9 +234,9 @@ class Admission(Component):
             return
         validators = self._ledgers.validators.seats
         peers = sorted(self._links, key=lambda peer: peer not in validators)
-        asked = self.forks.turn(peers, effects.now)
-        if asked is not None:
-            effects.send(asked[0], asked[1], control=False)
+        requested = self.forks.turn(peers, effects.now)
+        if requested is not None:
+            effects.send(requested[0], requested[1], control=False)
 
     # --- the own log ------------------------------------------------------------------------
 

@@ -103,9 +103,9 @@ class Backfill(Component):
 
     def ask(self, effects: StepEffects) -> None:
         """Ask for the next entries, if it is time to."""
-        ask = self._filling.turn(effects.now)
-        if ask is not None:
-            effects.send(ask[0], ask[1], control=False)
+        request = self._filling.turn(effects.now)
+        if request is not None:
+            effects.send(request[0], request[1], control=False)
         self._note_closed(effects)
 
     def _note_closed(self, effects: StepEffects) -> None:
@@ -150,7 +150,7 @@ class Backfill(Component):
         effects.work = True
         self._anchoring.soon(effects.now)
         announced = events.EntriesStored(tuple(entries), peer)
-        asked = [peer] if peer is not None else list(self._links)
+        requested = [peer] if peer is not None else list(self._links)
         effects.when_durable(lambda later: later.notify(announced))
-        effects.when_durable(lambda later: self._erasures.stored(later, entries, asked))
+        effects.when_durable(lambda later: self._erasures.stored(later, entries, requested))
         effects.when_durable(self._anchoring.advance)

@@ -6,10 +6,10 @@ with nothing but an enrolled device stops validators for good.
 
 A branch is fetched backwards by id: each entry names the one before it, up to where both logs
 agree. So no peer can give anything but what the block means, and nothing is kept that no block
-names. Two messages: ``BranchAsk`` names the last entry; ``BranchEntries`` answers with it and
+names. Two messages: ``BranchRequest`` names the last entry; ``BranchEntries`` answers with it and
 those before it, newest first.
 
-Failure table: a peer that does not answer in ``ASK_MS`` or has nothing is passed over; when all
+Failure table: a peer that does not answer in ``REQUEST_MS`` or has nothing is passed over; when all
 have been asked ``ROUNDS_MAX`` times the wish is dropped (a leader invented it), and comes back
 with the next block that names it; a signature that does not hold drops the wish.
 """
@@ -30,7 +30,7 @@ from p2pmed.quorum.certificate import VerifySignature
 from p2pmed.values import Mutable
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
 
-ASK_MS: Final = 2_000
+REQUEST_MS: Final = 2_000
 """Patience with one peer."""
 ANSWER_MS: Final = 100
 """Between two answers to one peer: an answer costs up to a batch."""
@@ -40,7 +40,7 @@ Wish = tuple[LogKey, int, bytes]
 """Log, seq and id of an entry."""
 
 
-class BranchAsk(Wire, tag=41):
+class BranchRequest(Wire, tag=41):
     """Entries of this log, please, from the one with this id downwards."""
 
     author: Bytes32
@@ -81,7 +81,7 @@ class Forks:
         """When a silent peer is passed over."""
         return self._search.until if self._search else None
 
-    def turn(self, peers: Sequence[bytes], now: Instant) -> tuple[bytes, BranchAsk] | None:
+    def turn(self, peers: Sequence[bytes], now: Instant) -> tuple[bytes, BranchRequest] | None:
         """Whom to ask for what now, if anybody for anything."""
         search = self._search or self._next()
         if search is None:
@@ -94,12 +94,12 @@ class Forks:
             return None
         search.peer = peers[search.asked % len(peers)]
         search.asked += 1
-        search.until = Instant(now + ASK_MS)
+        search.until = Instant(now + REQUEST_MS)
         log_key, seq, entry_id = search.wish
-        ask = BranchAsk(
+        request = BranchRequest(
             author=log_key.author, incarnation=log_key.incarnation, seq=seq, id=entry_id
         )
-        return search.peer, ask
+        return search.peer, request
 
     def _next(self) -> _Search | None:
         for wish in list(self._logs.wanted):
@@ -108,16 +108,16 @@ class Forks:
             del self._logs.wanted[wish]
         return None
 
-    def answer(self, peer: bytes, ask: BranchAsk, now: Instant) -> BranchEntries | None:
+    def answer(self, peer: bytes, request: BranchRequest, now: Instant) -> BranchEntries | None:
         """What is here of it; ``None`` if the peer was answered just now."""
         if now < self._answered.get(peer, now):
             return None
         self._answered[peer] = Instant(now + ANSWER_MS)
-        log_key = LogKey(ask.author, ask.incarnation)
-        start = max(0, ask.seq + 1 - BATCH_ENTRIES_MAX)
+        log_key = LogKey(request.author, request.incarnation)
+        start = max(0, request.seq + 1 - BATCH_ENTRIES_MAX)
         found: list[bytes] = []
         size = 0
-        for entry in reversed(self._logs.upper_branch(log_key, start, ask.seq, ask.id)):
+        for entry in reversed(self._logs.upper_branch(log_key, start, request.seq, request.id)):
             size += len(entry.raw)
             if found and size > BATCH_BYTES_MAX:
                 break

@@ -27,7 +27,7 @@ from p2pmed.replica.events import LinkUp
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.world import Disk, Space, rows_under
 
-ASKED_MAX: Final = 256
+REQUESTED_MAX: Final = 256
 """Keys in one message: 17 kB."""
 ANSWERS_MAX: Final = 32
 """To one peer within ``ANSWERS_MS``: 8,192 keys; whoever lacks more asks at the next contact."""
@@ -41,16 +41,16 @@ has destroyed as a stranger's (``replica/county_sync/copies/stranger_keys.py``).
 it."""
 
 
-class LooseAsk(Wire, tag=43):
+class LooseRequest(Wire, tag=43):
     """The loose keys of these entries, please."""
 
-    ids: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1, max_length=ASKED_MAX)]
+    ids: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1, max_length=REQUESTED_MAX)]
 
 
 class LooseKeys(Wire, tag=44):
     """Those that are here, each with its entry's id."""
 
-    keys: Annotated[tuple[tuple[Bytes32, Bytes32], ...], msgspec.Meta(max_length=ASKED_MAX)]
+    keys: Annotated[tuple[tuple[Bytes32, Bytes32], ...], msgspec.Meta(max_length=REQUESTED_MAX)]
 
 
 def count_lacking(disk: Disk, since_ms: int, limit: int) -> int:
@@ -67,7 +67,7 @@ class KeyBackfill(Component):
     """Notes missing keys, and asks for them; ``is_erased(entry)`` keeps a key from coming back."""
 
     messages = (
-        MessageType(LooseAsk, "answer", price=64, is_retried=True),
+        MessageType(LooseRequest, "answer", price=64, is_retried=True),
         MessageType(LooseKeys, "take", price=0),
     )
 
@@ -78,7 +78,7 @@ class KeyBackfill(Component):
         self._device = device
         self._logs = logs
         self._is_erased = is_erased
-        self._asked: dict[bytes, bytes] = {}
+        self._requested: dict[bytes, bytes] = {}
         """By peer: the last id it was asked for."""
         self._answered: dict[bytes, tuple[Instant, int]] = {}
         """By peer: since when answers are counted, and how many there were."""
@@ -165,20 +165,20 @@ class KeyBackfill(Component):
 
     def met(self, effects: StepEffects, peer: bytes) -> None:
         """``peer`` may have what lacks: ask for it, from the first id on."""
-        self._asked.pop(peer, None)
-        self._ask(effects, peer)
+        self._requested.pop(peer, None)
+        self._send_request(effects, peer)
 
-    def _ask(self, effects: StepEffects, peer: bytes) -> None:
-        start = LACKING + self._asked.get(peer, b"") + b"\x00" * (peer in self._asked)
-        rows = self._disk.scan(Space.LOCAL, start, LACKING + b"\xff" * 33, limit=ASKED_MAX)
+    def _send_request(self, effects: StepEffects, peer: bytes) -> None:
+        start = LACKING + self._requested.get(peer, b"") + b"\x00" * (peer in self._requested)
+        rows = self._disk.scan(Space.LOCAL, start, LACKING + b"\xff" * 33, limit=REQUESTED_MAX)
         if rows:
             ids = tuple(key[len(LACKING) :] for key, _ in rows)
-            self._asked[peer] = ids[-1]
-            effects.send(peer, LooseAsk(ids=ids), control=False)
+            self._requested[peer] = ids[-1]
+            effects.send(peer, LooseRequest(ids=ids), control=False)
         else:
-            self._asked.pop(peer, None)  # more from it would be unasked
+            self._requested.pop(peer, None)  # more from it would be unasked
 
-    def answer(self, effects: StepEffects, peer: bytes, ask: LooseAsk) -> None:
+    def answer(self, effects: StepEffects, peer: bytes, request: LooseRequest) -> None:
         """Give what is here; nothing to a peer that asks all the time."""
         since, count = self._answered.get(peer, (effects.now, 0))
         if effects.now >= since + ANSWERS_MS:
@@ -186,17 +186,17 @@ class KeyBackfill(Component):
         if count >= ANSWERS_MAX:
             return
         self._answered[peer] = (since, count + 1)
-        found = [self._logs.find(name) for name in ask.ids]
+        found = [self._logs.find(name) for name in request.ids]
         keys = tuple((entry.id, entry.loose) for entry in found if entry and entry.loose)
         effects.send(peer, LooseKeys(keys=keys), control=False)
 
     def take(self, effects: StepEffects, peer: bytes, message: LooseKeys) -> None:
         """Put keys back where they lack, and ask on; one that does not fit is passed over."""
-        if peer not in self._asked:
+        if peer not in self._requested:
             return
         for name, key in message.keys:
             effects.staged |= self.put_back(name, key)
-        self._ask(effects, peer)
+        self._send_request(effects, peer)
 
     def forget(self, entries: Iterable[Entry]) -> None:
         """These were erased: nobody is asked for them."""
@@ -207,4 +207,4 @@ class KeyBackfill(Component):
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """No channel to this peer any more."""
         self._answered.pop(peer, None)
-        self._asked.pop(peer, None)
+        self._requested.pop(peer, None)

@@ -48,14 +48,14 @@ from p2pmed.replica.logs.erasure_hooks import RecordRules
 from p2pmed.replica.logs.key_backfill import KeyBackfill
 from p2pmed.replica.ordering.ledgers import Ledgers
 from p2pmed.replica.ordering.local_ledger import LocalLedger
-from p2pmed.replica.transfer.snapshot_server import KeepAsk, Kept
+from p2pmed.replica.transfer.snapshot_server import KeepRequest, Kept
 from p2pmed.sentences import say
 from p2pmed.values import Mutable, field
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
 DAY_MS: Final = 86_400_000
-ASK_MS: Final = 10_000
+REQUEST_MS: Final = 10_000
 
 
 def keepers(epoch: Epoch, entry_id: bytes, copies: int) -> list[bytes]:
@@ -112,7 +112,7 @@ class Pruning(Component):
     """Runs one pruning pass at a time, on command."""
 
     messages = (
-        MessageType(KeepAsk, "serve", price=64, is_retried=True),
+        MessageType(KeepRequest, "serve", price=64, is_retried=True),
         MessageType(Kept, price=0),
     )
 
@@ -142,25 +142,28 @@ class Pruning(Component):
 
     # --- what is asked of this node -------------------------------------------------------------
 
-    def serve(self, effects: StepEffects, peer: bytes, ask: KeepAsk) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, request: KeepRequest) -> None:
         """Tell a peer that is about to prune which of those entries are here."""
-        effects.send(peer, self.answer(ask), control=False)
+        effects.send(peer, self.answer(request), control=False)
 
-    def answer(self, ask: KeepAsk) -> Kept:
+    def answer(self, request: KeepRequest) -> Kept:
         """Which entries of a stretch are here: flushed, and with the loose key unless erased."""
-        log_key = LogKey(ask.author, ask.incarnation)
+        log_key = LogKey(request.author, request.incarnation)
         held = bytearray(BATCH_ENTRIES_MAX // 8)
         doubtful = (
             self._key_backfill.lacks_any
         )  # else nothing need be decoded for anybody's question
         for place in range(BATCH_ENTRIES_MAX):
-            seq = ask.start + place
+            seq = request.start + place
             if self._logs.read(log_key, seq, seq + 1, bytes_max=1):
                 entry = self._logs.entry(log_key, seq) if doubtful else None
                 if entry is None or not self._key_backfill.lacks(entry):
                     held[place // 8] |= 1 << place % 8
         return Kept(
-            author=ask.author, incarnation=ask.incarnation, start=ask.start, held=bytes(held)
+            author=request.author,
+            incarnation=request.incarnation,
+            start=request.start,
+            held=bytes(held),
         )
 
     def begin(self, effects: StepEffects, command: events.Prune) -> None:
@@ -244,9 +247,9 @@ class Pruning(Component):
             work.next_seq = stop
             self.deadline = effects.now
             return
-        self._ask(effects, work, home)
+        self._send_request(effects, work, home)
 
-    def _ask(self, effects: StepEffects, work: _Pass, home: LocalLedger) -> None:
+    def _send_request(self, effects: StepEffects, work: _Pass, home: LocalLedger) -> None:
         """Ask the keepers of what was chosen; without them, only count."""
         assert work.log_key is not None
         copies = work.command.copies
@@ -255,10 +258,10 @@ class Pruning(Component):
         }
         work.asked = {} if work.command.dry else {n: None for n in named if n in self._links}
         key = work.log_key.key
-        ask = KeepAsk(author=key.author, incarnation=key.incarnation, start=work.next_seq)
+        request = KeepRequest(author=key.author, incarnation=key.incarnation, start=work.next_seq)
         for peer in work.asked:
-            effects.send(peer, ask, control=False)
-        self.deadline = Instant(effects.now + ASK_MS) if work.asked else effects.now
+            effects.send(peer, request, control=False)
+        self.deadline = Instant(effects.now + REQUEST_MS) if work.asked else effects.now
 
     def _age_ms(self, entry: Entry, work: _Pass, home: LocalLedger) -> int:
         """Since it became final; negative if it has not, or in a block from the future."""

@@ -54,7 +54,7 @@ from p2pmed.replica.maintenance.damage import (
     wanted_rows,
 )
 from p2pmed.replica.maintenance.snapshots import Snapshots
-from p2pmed.replica.transfer.chains import ChainAsk
+from p2pmed.replica.transfer.chains import ChainRequest
 from p2pmed.wire import codec
 from p2pmed.world import BULKY_SPACES, Disk, Space, is_bulky, rows_under
 
@@ -220,7 +220,7 @@ class Scrubbing(Component):
             then = "it is fetched from a peer"
             self._awaited[rotten.key] = None
             for peer in self._links:
-                self._ask(effects, peer, rotten.key)
+                self._send_request(effects, peer, rotten.key)
         effects.staged |= note_damage(self._disk, Space[rotten.space], rotten.key)
         effects.notify(events.Alarm("rotten_row", (), f"{rotten.space}: {then}"))
         return is_block  # whoever needs an old block has other peers
@@ -228,11 +228,11 @@ class Scrubbing(Component):
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer for rotten blocks: after a start they are found before any link is up."""
         for key in list(self._awaited)[-BLOCKS:]:
-            self._ask(effects, up.peer, key)
+            self._send_request(effects, up.peer, key)
 
-    def _ask(self, effects: StepEffects, peer: bytes, key: bytes) -> None:
+    def _send_request(self, effects: StepEffects, peer: bytes, key: bytes) -> None:
         ledger, height = key[:32], int.from_bytes(key[32:], "big")
-        effects.send(peer, ChainAsk(ledger=ledger, height=height - 1), control=False)
+        effects.send(peer, ChainRequest(ledger=ledger, height=height - 1), control=False)
 
     def take_blocks(self, effects: StepEffects, ledger: bytes, blocks: Sequence[bytes]) -> None:
         """Put blocks back that rotted; what does not hold is for ``Chains`` to blame.

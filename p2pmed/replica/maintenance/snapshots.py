@@ -49,9 +49,9 @@ from p2pmed.replica.ordering.local_ledger import OTHER_RULES, PLACING, LocalLedg
 from p2pmed.replica.transfer.snapshot_client import Blame, Joining
 from p2pmed.replica.transfer.snapshot_server import (
     HOLD_MS,
-    BodyAsk,
+    BodyRequest,
     Giving,
-    OrderAsk,
+    OrderRequest,
     Orders,
     Outline,
     OutlineAsk,
@@ -82,8 +82,8 @@ class Snapshots(Component):
     messages = (
         MessageType(OutlineAsk, "serve", price=512, is_retried=True),
         MessageType(PartAsk, "serve", price=64),
-        MessageType(OrderAsk, "serve", price=256, is_retried=True),
-        MessageType(BodyAsk, "serve", price=64, is_retried=True, is_read_only=True),
+        MessageType(OrderRequest, "serve", price=256, is_retried=True),
+        MessageType(BodyRequest, "serve", price=64, is_retried=True, is_read_only=True),
         *(MessageType(each, price=0) for each in (Outline, PartRows, Orders)),
     )
 
@@ -206,10 +206,13 @@ class Snapshots(Component):
             self._join(effects)
 
     def serve(
-        self, effects: StepEffects, peer: bytes, ask: OutlineAsk | PartAsk | OrderAsk | BodyAsk
+        self,
+        effects: StepEffects,
+        peer: bytes,
+        request: OutlineAsk | PartAsk | OrderRequest | BodyRequest,
     ) -> None:
         """Send the piece of a snapshot that a peer asks for."""
-        effects.send(peer, self.giving.answer(ask, effects.now, peer), control=False)
+        effects.send(peer, self.giving.answer(request, effects.now, peer), control=False)
 
     def receive(
         self, effects: StepEffects, peer: bytes, message: Outline | PartRows | Orders
@@ -349,8 +352,8 @@ class Snapshots(Component):
             self._drop(effects, blame.peer, str(blame))
             total = None
         if total is None:
-            for peer, ask in joining.turn(effects.now):
-                effects.send(peer, ask, control=False)
+            for peer, request in joining.turn(effects.now):
+                effects.send(peer, request, control=False)
             return
         self.put(effects, state, total)
 

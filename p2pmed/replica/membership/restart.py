@@ -194,7 +194,7 @@ class Restart(Component):
         home, ledgers = self._ledgers.home, self._ledgers
         if home is None or home.seat is not None or home.ledger in self._anchoring.watches:
             return False
-        if not ledgers.succession.follows_unasked:  # an invited device has a place of its own
+        if not ledgers.succession.follows_by_itself:  # an invited device has a place of its own
             return False
         # A mesh that has taken this place's own in is no stranger.
         foundings = (self._chains.founding(e) for e in admissions(home.chain.state))

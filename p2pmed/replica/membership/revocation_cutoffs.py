@@ -226,16 +226,18 @@ class RevocationCutoffs:
         return self._opened_by(opening) if opening is not None else None
 
     def _end(
-        self, log_key: LogKey, revocation: Entry, asked: frozenset[bytes] = frozenset()
+        self, log_key: LogKey, revocation: Entry, requested: frozenset[bytes] = frozenset()
     ) -> int | None:
         """The first entry of a log that nobody held; ``None`` if nobody told."""
         ends = [seq for key, seq in self._ordered(log_key.author, revocation) if key == log_key]
-        held = list(self._held(log_key.author, revocation, asked | {revocation.id}))
+        held = list(self._held(log_key.author, revocation, requested | {revocation.id}))
         places = [self._logs.place(ref) for each in held for ref in each.envelope.refs]
         ends += [place[1] + 1 for place in places if place is not None and place[0] == log_key]
         return max(ends, default=0) if held or any(ends) else None
 
-    def _held(self, device: bytes, revocation: Entry, asked: frozenset[bytes]) -> Iterator[Entry]:
+    def _held(
+        self, device: bytes, revocation: Entry, requested: frozenset[bytes]
+    ) -> Iterator[Entry]:
         """What those say that held a device's logs when they heard of its revocation."""
         own = self._statement_before(revocation, device)
         for author, found in self._found.items():
@@ -244,7 +246,7 @@ class RevocationCutoffs:
                 if body is None or body.device != device:
                     continue
                 is_about = entry is own or body.revocation == revocation.id
-                if is_about and not self._is_late(entry, asked):
+                if is_about and not self._is_late(entry, requested):
                     yield entry
 
     def said_before(self, entry: Entry) -> Entry | None:
@@ -264,11 +266,11 @@ class RevocationCutoffs:
         earlier = (e for e in in_log if e.seq < revocation.seq and _read(e, LogHeld) == own)
         return max(earlier, key=lambda each: each.seq, default=None)
 
-    def _is_late(self, entry: Entry, asked: frozenset[bytes]) -> bool:
+    def _is_late(self, entry: Entry, requested: frozenset[bytes]) -> bool:
         """Whether its author was revoked itself before: two laptops may be stolen together."""
         for revocation in self._revocations.get(entry.author, ()):
-            if revocation.id not in asked and self._counts(revocation, entry.log_key):
-                end = self._end(entry.log_key, revocation, asked)
+            if revocation.id not in requested and self._counts(revocation, entry.log_key):
+                end = self._end(entry.log_key, revocation, requested)
                 if end is not None and entry.seq >= end:
                     return True
         return False

@@ -118,7 +118,7 @@ class Succession:
         return bool(self._place) and not (is_own or self._is_insurer)
 
     @property
-    def follows_unasked(self) -> bool:
+    def follows_by_itself(self) -> bool:
         """Whether this node takes a first ledger by its setting ``mesh.follow``."""
         return self._policy.follow
 

@@ -80,7 +80,7 @@ class Validators(Component):
         """By peer: when it may be told again that one of us is in another epoch."""
         self._lived_at: dict[int, Instant] = {}
         """By seat: when the engine was last told that it lives."""
-        self._asked = False
+        self._requested = False
         """Whether another epoch was asked for because this one's engine has forgotten."""
         self._repeated = False
         """Whether keys were published again after a refusal; once an epoch, or it might not end."""
@@ -106,7 +106,7 @@ class Validators(Component):
 
     def take(self, home: LocalLedger) -> None:
         """Know who sits where in this epoch of the home ledger; who cannot judge it carries it."""
-        self._lived_at, self._asked = {}, False  # its engine is a new one, and has heard nobody
+        self._lived_at, self._requested = {}, False  # its engine is a new one, and has heard nobody
         self._repeated = self._awaits_keys = False
         self.seats = {
             validator.node: validator_index
@@ -218,15 +218,15 @@ class Validators(Component):
         home = self._ledgers.home
         if home is None or home.seat is None:
             return
-        if not self._asked and home.has_forgotten:
-            self._asked = True
+        if not self._requested and home.has_forgotten:
+            self._requested = True
             self.publish_keys(effects)
         elif not self._repeated and home.needs_fresh_key and self._refuses_own_keys(final):
             self._repeated = True
             self.publish_keys(effects)
-        self._ask_again(effects, home, final)
+        self._request_again(effects, home, final)
 
-    def _ask_again(self, effects: StepEffects, home: LocalLedger, final: events.Final) -> None:
+    def _request_again(self, effects: StepEffects, home: LocalLedger, final: events.Final) -> None:
         """Repeat a request for another epoch once every seat has a key for it."""
         self._awaits_keys |= any(
             entry.author == self._me

@@ -23,12 +23,12 @@ from p2pmed.replica import events
 from p2pmed.replica.attachments import events as attached
 from p2pmed.replica.attachments.engine import AttachmentEngine
 from p2pmed.replica.attachments.messages import (
-    AskBytes,
-    AskKeep,
-    AskShelf,
     AttachmentMessage,
     FileBytes,
     Keep,
+    RequestBytes,
+    RequestKeep,
+    RequestShelf,
     ShelfHead,
     ShelfPage,
 )
@@ -76,11 +76,11 @@ class AttachmentDriver(Component):
 
     messages = (
         # All names of files are sorted; or some are noted on the disk.
-        MessageType(AskShelf, price=256),
+        MessageType(RequestShelf, price=256),
         MessageType(ShelfHead, price=128),
-        MessageType(AskKeep, price=16),
+        MessageType(RequestKeep, price=16),
         # Few bytes of files are read for one peer at a time.
-        *(MessageType(each, price=0) for each in (ShelfPage, AskBytes, FileBytes, Keep)),
+        *(MessageType(each, price=0) for each in (ShelfPage, RequestBytes, FileBytes, Keep)),
     )
 
     def __init__(

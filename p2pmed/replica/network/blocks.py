@@ -18,7 +18,7 @@ from p2pmed.replica.component import Component, MessageType
 from p2pmed.replica.county_sync.whole_logs.filters import FilterServer
 from p2pmed.replica.effects import StepEffects
 from p2pmed.replica.maintenance.scrubber import Scrubbing
-from p2pmed.replica.transfer.chains import ChainAsk, ChainBlocks, FromPeer, PeerGone
+from p2pmed.replica.transfer.chains import ChainBlocks, ChainRequest, FromPeer, PeerGone
 
 ANNOUNCE_MS: Final = 5
 """The pause after an announcement, for each follower: many followers get blocks in batches."""
@@ -28,7 +28,7 @@ class BlockExchange(Component):
     """Serves blocks to peers, and takes theirs."""
 
     messages = (
-        MessageType(ChainAsk, "serve", price=64, is_retried=True, is_read_only=True),
+        MessageType(ChainRequest, "serve", price=64, is_retried=True, is_read_only=True),
         MessageType(ChainBlocks, "take", price=0),
     )
 
@@ -66,16 +66,16 @@ class BlockExchange(Component):
 
     def _announce(self, effects: StepEffects) -> None:
         if self._has_news and effects.due(self._announce_at) and (home := self._ledgers.home):
-            ask = ChainAsk(home.ledger, home.durable_height)
+            request = ChainRequest(home.ledger, home.durable_height)
             for peer in self._followers:
-                effects.send(peer, ask, control=False)
+                effects.send(peer, request, control=False)
             self._has_news = False
             self._announce_at = Instant(effects.now + ANNOUNCE_MS * len(self._followers))
 
-    def serve(self, effects: StepEffects, peer: bytes, ask: ChainAsk) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, request: ChainRequest) -> None:
         """Send blocks; a village with a filter gets only the genesis of a county's ledger."""
-        if not self._filter_server.answers(effects, peer, ask):
-            self._ledgers.hear(effects, FromPeer(peer, ask))
+        if not self._filter_server.answers(effects, peer, request):
+            self._ledgers.hear(effects, FromPeer(peer, request))
 
     def take(self, effects: StepEffects, peer: bytes, answer: ChainBlocks) -> None:
         """Repair corrupt blocks from the answer, then verify and store the new ones."""

@@ -19,8 +19,6 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.messages import (
     HEADS_MAX,
     PLACES,
-    AskEnds,
-    AskFrontier,
     Ends,
     Entries,
     Frontier,
@@ -32,6 +30,8 @@ from p2pmed.gossip.messages import (
     Ping,
     Pong,
     Push,
+    RequestEnds,
+    RequestFrontier,
     Resume,
     Slice,
     Want,
@@ -63,11 +63,11 @@ class GossipDriver(Component):
         # The engine has a budget and prices of its own: ``gossip/admission.py``.
         *(MessageType(each, price=0, is_frequent=True) for each in (Push, Have)),
         MessageType(HaveAt, price=0, since=PLACES, is_frequent=True),
-        *(MessageType(each, price=0, since=PLACES) for each in (AskEnds, Ends)),
+        *(MessageType(each, price=0, since=PLACES) for each in (RequestEnds, Ends)),
         MessageType(Want, "serve", price=0, is_retried=True, is_read_only=True),
         MessageType(Resume, "serve", price=0, is_retried=True, is_read_only=True),
         MessageType(More, price=0, is_retried=True, is_read_only=True),
-        *(MessageType(each, price=0) for each in (Ping, Pong, AskFrontier, Frontier)),
+        *(MessageType(each, price=0) for each in (Ping, Pong, RequestFrontier, Frontier)),
         *(MessageType(each, price=0) for each in (Entries, Part, Slice, *get_args(OverlayMessage))),
     )
     is_frequent = True

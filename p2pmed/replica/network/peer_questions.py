@@ -24,7 +24,7 @@ ANSWERED, UNKNOWN, BUSY, FAILED, TOO_LARGE, UNREADABLE = range(6)
 Data = Annotated[bytes, msgspec.Meta(max_length=DATA_BYTES_MAX)]
 
 
-class PeerAsk(Wire, tag=97):
+class PeerRequest(Wire, tag=97):
     """Answer this within so many milliseconds and bytes, please."""
 
     number: Count
@@ -46,10 +46,10 @@ class PeerQuestionRelay(Component):
     """Hands questions and answers to the shell."""
 
     messages = (
-        MessageType(PeerAsk, price=1, since=SINCE),
+        MessageType(PeerRequest, price=1, since=SINCE),
         MessageType(PeerAnswer, price=0, since=SINCE),
     )
 
-    def receive(self, effects: StepEffects, peer: bytes, message: PeerAsk | PeerAnswer) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, message: PeerRequest | PeerAnswer) -> None:
         """Pass it on."""
         effects.notify(events.PeerSaid(peer, message))

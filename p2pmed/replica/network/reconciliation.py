@@ -121,7 +121,7 @@ class Reconciliation(Component):
         self._read_at: Instant | None = None
         self._used_until = Instant(0)
         self._session: _Session | None = None
-        self._asked: dict[bytes, Compare] = {}
+        self._requested: dict[bytes, Compare] = {}
         """Questions of peers that wait for the set."""
         self._last = 0
 
@@ -151,7 +151,7 @@ class Reconciliation(Component):
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Nothing more comes of it."""
-        self._asked.pop(peer, None)
+        self._requested.pop(peer, None)
         if self._session is not None and self._session.peer == peer:
             self._session = None
 
@@ -170,7 +170,7 @@ class Reconciliation(Component):
             case Compare() if not self._need_set(effects.now, self._unshared(peer)):
                 effects.send(peer, Compared(message.session, b""), control=False)
             case Compare():
-                self._asked[peer] = message
+                self._requested[peer] = message
                 self._answer(effects)
             case Compared():
                 self._take(effects, peer, message)
@@ -184,7 +184,7 @@ class Reconciliation(Component):
         author_logs = (self._logs.author_log(log_key) for log_key in left_out)
         numbers = frozenset(log_key.number for log_key in author_logs if log_key is not None)
         if self._items is not None and numbers != self._left_out:
-            if self._session is not None or self._asked:
+            if self._session is not None or self._requested:
                 return False
             self._items = self._row = self._read_at = None
         if self._items is None:
@@ -203,9 +203,9 @@ class Reconciliation(Component):
             self._items.extend(item_key(0, key) for key, row in rows if self._is_common(row))
         except REQUEST_ERRORS:  # too many
             self._items = self._row = self._read_at = self._session = None
-            for peer, asked in self._asked.items():
-                effects.send(peer, Compared(asked.session, b""), control=False)
-            self._asked.clear()
+            for peer, requested in self._requested.items():
+                effects.send(peer, Compared(requested.session, b""), control=False)
+            self._requested.clear()
             return
         if len(rows) == SLICE_ROWS:
             self._row, self._read_at = rows[-1][0] + b"\x00", Instant(effects.now + SLICE_MS)
@@ -229,9 +229,9 @@ class Reconciliation(Component):
         if session is None or session.reconciler or self._items is None or self._row is not None:
             return
         session.reconciler = Reconciler(self._items, frame_bytes_max=FRAME_BYTES)
-        self._ask(effects, session, session.reconciler.open())
+        self._send_request(effects, session, session.reconciler.open())
 
-    def _ask(self, effects: StepEffects, session: _Session, ranges: bytes) -> None:
+    def _send_request(self, effects: StepEffects, session: _Session, ranges: bytes) -> None:
         session.until = Instant(effects.now + IDLE_MS)
         effects.send(session.peer, Compare(session.number, ranges), control=False)
 
@@ -239,8 +239,8 @@ class Reconciliation(Component):
         """Answer whoever waits, if the set is whole."""
         if self._items is None or self._row is not None:
             return
-        asked, self._asked = self._asked, {}
-        for peer, message in asked.items():
+        requested, self._requested = self._requested, {}
+        for peer, message in requested.items():
             try:
                 announced = Reconciler(self._items, frame_bytes_max=FRAME_BYTES).answer(
                     message.ranges
@@ -268,7 +268,7 @@ class Reconciliation(Component):
             self._session = None
         elif found.next is not None:
             self._used_until = Instant(effects.now + 2 * IDLE_MS)
-            self._ask(effects, session, found.next)
+            self._send_request(effects, session, found.next)
         else:
             self._session = None
             needed = dict.fromkeys(session.need)

@@ -522,7 +522,9 @@ class Ledgers(Component):
         self.identity = replace(self.identity, muted=False)
         effects.staged = True
 
-    def ask_home(self, effects: StepEffects, command: events.ReadBarrier | events.Leave) -> None:
+    def request_from_home(
+        self, effects: StepEffects, command: events.ReadBarrier | events.Leave
+    ) -> None:
         """What the home's engine is asked. Raises ``Conflict``."""
         if isinstance(command, events.Leave):
             if self.home is not None and command.stays:
@@ -592,7 +594,7 @@ class Ledgers(Component):
         if peer is not None:
             self.hear(effects, chain_events.HeadsSeen(peer, ((self.home.ledger, height),)))
 
-    def ask_blocks(self, effects: StepEffects, peer: bytes, ledger: bytes, height: int) -> None:
+    def request_blocks(self, effects: StepEffects, peer: bytes, ledger: bytes, height: int) -> None:
         """Ask a connected peer for a ledger up to a height."""
         if peer in self._links:
             self.hear(effects, chain_events.HeadsSeen(peer, ((ledger, height),)))

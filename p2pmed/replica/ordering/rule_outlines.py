@@ -42,7 +42,7 @@ from p2pmed.world import Space
 OUTLINES: Final = 4
 """The channel version from which on these messages may travel."""
 AGAIN_MS: Final = 1_000
-ASKS_MAX: Final = 10
+REQUESTS_MAX: Final = 10
 """Of one peer that does not answer, before the ledger is called halted."""
 RETRY_MS: Final = 15_000
 """Between asks of a node without rules: a peer may have learnt the rules since."""
@@ -58,7 +58,7 @@ TYPES_LOST: Final = say(
 )
 
 
-class RulesAsk(Wire, tag=87):
+class RulesRequest(Wire, tag=87):
     """Asks which commands these rules have."""
 
     rules: Bytes32
@@ -79,7 +79,7 @@ class RuleOutlines(Component):
     """Remembers outlines, gives them to peers, and resumes the home ledger with one."""
 
     messages = (
-        MessageType(RulesAsk, "answer", price=64, since=OUTLINES),
+        MessageType(RulesRequest, "answer", price=64, since=OUTLINES),
         MessageType(RulesOutline, "take", price=0, since=OUTLINES),
     )
 
@@ -90,7 +90,7 @@ class RuleOutlines(Component):
         self._disk = basics.ledgers.disk
         self._sought = b""
         """The unknown rules for which the stored outlines were tried last."""
-        self._asks: dict[bytes, int] = {}
+        self._requests: dict[bytes, int] = {}
         """How often each peer that has not answered may still be asked."""
         self._awaited: dict[bytes, bytes] = {}
         """By peer: the rules for which it was asked last, until it answers."""
@@ -98,7 +98,7 @@ class RuleOutlines(Component):
         """The peers that lack the sought rules too, each with its height."""
         self._halted: dict[bytes, tuple[bytes, Instant]] = {}
         """By peer: the rules at which it is halted, and until when that is believed."""
-        self._ask_at = Instant(0)
+        self._request_at = Instant(0)
         self._is_resuming = False
         self._announced: list[str] = []
         self._missing: list[str] = []
@@ -181,7 +181,7 @@ class RuleOutlines(Component):
         home = self._without_rules()
         return home is not None and home.seat is not None and bool(self.advice())
 
-    def leaves_unasked(self) -> bool:
+    def leaves_by_itself(self) -> bool:
         """Whether this node founds that successor, which cuts off no laptop and drops no record.
 
         A program with its own transaction types may be older than the one that wrote their rows.
@@ -227,7 +227,7 @@ class RuleOutlines(Component):
         """Whether the home ledger is paused at unknown rules, and may go on in a moment."""
         if (home := self._without_rules()) is None:
             return False
-        return self._is_resuming or bool(self._asks) or home.chain.rules != self._sought
+        return self._is_resuming or bool(self._requests) or home.chain.rules != self._sought
 
     @property
     def deadline(self) -> Instant | None:
@@ -239,9 +239,9 @@ class RuleOutlines(Component):
             return None
         if home.chain.rules != self._sought:
             return Instant(0)
-        if home.is_halt_unannounced and not self._asks:
+        if home.is_halt_unannounced and not self._requests:
             return Instant(0)
-        return self._ask_at if self._asks or self._links else None
+        return self._request_at if self._requests or self._links else None
 
     def on_deadline(self, effects: StepEffects) -> None:
         """Try the outlines at hand, ask the peers, or give up."""
@@ -258,46 +258,46 @@ class RuleOutlines(Component):
             if self._rebuild_alone(home):
                 self._resume(effects, home)
                 return
-            self._asks = dict.fromkeys(self._links, ASKS_MAX)
-        self._asks = {peer: left - 1 for peer, left in self._asks.items() if left}
-        self._ask_at = Instant(effects.now + (AGAIN_MS if self._asks else RETRY_MS))
-        for peer in self._asks or self._links:
-            self._ask(effects, peer, self._sought, is_halted=not self._asks)
-        if not self._asks and home.is_halt_unannounced:
+            self._requests = dict.fromkeys(self._links, REQUESTS_MAX)
+        self._requests = {peer: left - 1 for peer, left in self._requests.items() if left}
+        self._request_at = Instant(effects.now + (AGAIN_MS if self._requests else RETRY_MS))
+        for peer in self._requests or self._links:
+            self._send_request(effects, peer, self._sought, is_halted=not self._requests)
+        if not self._requests and home.is_halt_unannounced:
             home.is_halt_unannounced = False
             home.halt(effects, OTHER_RULES)
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """Ask a new peer too."""
         if self._without_rules():
-            self._asks[up.peer], self._ask_at = ASKS_MAX, effects.now
+            self._requests[up.peer], self._request_at = REQUESTS_MAX, effects.now
             self._lacking.pop(up.peer, None)  # after a restart it may have followed further
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It will not answer."""
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
         self._awaited.pop(peer, None)
         self._halted.pop(peer, None)
 
-    def ask_validators(self, effects: StepEffects, ledger: bytes) -> None:
+    def request_from_validators(self, effects: StepEffects, ledger: bytes) -> None:
         """Ask another ledger's validators for the outline of the rules that it was founded with."""
         founding, epoch = self._chains.founding(ledger), self._chains.epoch(ledger)
         if founding is None or epoch is None:
             return
         for peer in nodes_of(epoch):
-            self._ask(effects, peer, founding.genesis.rules)
+            self._send_request(effects, peer, founding.genesis.rules)
 
-    def _ask(
+    def _send_request(
         self, effects: StepEffects, peer: bytes, rules: bytes, *, is_halted: bool = False
     ) -> None:
         if peer in self._links:
             self._awaited[peer] = rules
-            effects.send(peer, RulesAsk(rules, is_halted), control=False)
+            effects.send(peer, RulesRequest(rules, is_halted), control=False)
 
-    def answer(self, effects: StepEffects, peer: bytes, ask: RulesAsk) -> None:
+    def answer(self, effects: StepEffects, peer: bytes, request: RulesRequest) -> None:
         """Send the outline of rules that this folder has known."""
-        own, rules = self._registry, ask.rules
-        if ask.is_halted:
+        own, rules = self._registry, request.rules
+        if request.is_halted:
             self._halted[peer] = rules, Instant(effects.now + RETRY_MS + 5 * AGAIN_MS)
             self._halt_without_quorum(effects)
         if rules not in own.assumed and (known := registry_under(own, rules)) is not None:
@@ -327,7 +327,7 @@ class RuleOutlines(Component):
         if home is None or not answer.rules == self._sought == home.chain.rules:
             self._adopt(answer.rules, [answer.commands])
             return
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
         self._lacking.pop(peer, None)
         if self._note_rebuilt(self._adopt(answer.rules, [answer.commands])):
             self._resume(effects, home)
@@ -339,9 +339,9 @@ class RuleOutlines(Component):
         """The validators known to lack the home ledger's rules: this one, and connected ones."""
         if (home := self._ledgers.home) is None:
             return []
-        asked = {peer: rules for peer, (rules, until) in self._halted.items() if now < until}
-        asked[self._me] = home.chain.rules if home.lacks_rules else b""
-        return [each for each in nodes_of(home.epoch) if asked.get(each) == home.chain.rules]
+        requested = {peer: rules for peer, (rules, until) in self._halted.items() if now < until}
+        requested[self._me] = home.chain.rules if home.lacks_rules else b""
+        return [each for each in nodes_of(home.epoch) if requested.get(each) == home.chain.rules]
 
     def _adopt(
         self, rules: bytes, tried: Iterable[Outline], editions: tuple[int, ...] = ()
@@ -367,7 +367,7 @@ class RuleOutlines(Component):
 
     def _note_rebuilt(self, found: Registry | None) -> bool:
         if found is not None:
-            self._asks, self._missing = {}, outlines.missing_machines(found)
+            self._requests, self._missing = {}, outlines.missing_machines(found)
         return found is not None
 
     def _resume(self, effects: StepEffects, home: LocalLedger) -> None:

@@ -5,7 +5,7 @@ founders' credentials, each block by its parent's digest and a certificate. So a
 away for weeks catches up from whoever is near, and a van carries a village to the county.
 
 States of one ledger here: unknown -> founding checked -> verified up to a height. Messages:
-``Ping`` heads (gossip) tell heights; ``ChainAsk`` asks upward from this node's height;
+``Ping`` heads (gossip) tell heights; ``ChainRequest`` asks upward from this node's height;
 ``ChainBlocks`` answers, with the founding if asked from 0, always ending in a certificate.
 
 The *home* ledger's blocks are handed out as ``Verified`` and stored by whoever applies them;
@@ -63,9 +63,9 @@ FORKED: Final = b"ledger fork"
 BLOCKS_PER_ANSWER_MAX: Final = PAGE_BLOCKS_MAX
 ANSWER_BYTES_MAX: Final = 32 * 1024
 """Blocks are added to an answer while it is smaller than this; a frame holds the last one."""
-ASK_MS: Final = 3_000
+REQUEST_MS: Final = 3_000
 """After which a silent peer is passed over."""
-ASK_MS_MAX: Final = 60_000
+REQUEST_MS_MAX: Final = 60_000
 """Twice as long as its last answer took, a peer gets; the longest takes this at 30 kbit/s."""
 APPLY_MS: Final = 30_000
 """For how long blocks of the home ledger, handed out, are not asked for again."""
@@ -81,7 +81,7 @@ _NULL: Final = b"\xf6"
 assert ANSWER_BYTES_MAX + STORED_BYTES_MAX < FRAME_BYTES_MAX
 
 
-class ChainAsk(Wire, tag=20):
+class ChainRequest(Wire, tag=20):
     """Blocks above ``height``, please."""
 
     ledger: Bytes32
@@ -96,7 +96,7 @@ class ChainBlocks(Wire, tag=21):
     blocks: Annotated[tuple[bytes, ...], msgspec.Meta(max_length=BLOCKS_PER_ANSWER_MAX)]
 
 
-ChainMessage: TypeAlias = ChainAsk | ChainBlocks
+ChainMessage: TypeAlias = ChainRequest | ChainBlocks
 
 
 class HeadsSeen(Value):
@@ -181,11 +181,11 @@ class _Timeouts(AnswerTimeouts[bytes]):
     """A peer on a far line has its time from the first question on."""
 
     def __init__(self, is_far: Callable[[bytes], bool]) -> None:
-        super().__init__(ASK_MS, ASK_MS_MAX)
+        super().__init__(REQUEST_MS, REQUEST_MS_MAX)
         self._is_far = is_far
 
     def earliest(self, peer: bytes, now: Instant) -> Instant:
-        return Instant(now + (FAR_BULK_MS if self._is_far(peer) else ASK_MS))
+        return Instant(now + (FAR_BULK_MS if self._is_far(peer) else REQUEST_MS))
 
     def begin(self, peer: bytes, now: Instant) -> Instant:
         return max(super().begin(peer, now), self.earliest(peer, now))
@@ -224,7 +224,7 @@ class Chains:
         """The known ones, in order; to be read."""
         self._moved: dict[bytes, None] = {}
         """Ledgers that grew since the start, the latest last."""
-        self._asking: dict[bytes, _Known] = {}
+        self._requesting: dict[bytes, _Known] = {}
         self._founded: dict[bytes, list[bytes]] = {}
         """By device, the known ledgers that it founded."""
         self._successors: dict[bytes, list[bytes]] = {}
@@ -548,7 +548,7 @@ class Chains:
         return self._deadline.get()
 
     def _earliest(self) -> Instant | None:
-        waiting = [known.fetcher.deadline for known in self._asking.values()]
+        waiting = [known.fetcher.deadline for known in self._requesting.values()]
         return earliest(*waiting, *(until for _, until in self._unknown.values()))
 
     def step(self, event: ChainEvent, now: Instant) -> list[ChainEffect]:
@@ -557,8 +557,8 @@ class Chains:
         match event:
             case HeadsSeen():
                 return self._on_heads(event, now)
-            case FromPeer(peer, ChainAsk() as ask):
-                return self._answer(peer, ask) + self._ask_back(peer, ask, now)
+            case FromPeer(peer, ChainRequest() as ask):
+                return self._answer(peer, ask) + self._request_back(peer, ask, now)
             case FromPeer(peer, ChainBlocks() as blocks):
                 return self._on_blocks(peer, blocks, now)
             case PeerGone(peer):
@@ -571,39 +571,41 @@ class Chains:
             known = self._known.get(ledger)
             if known is not None:
                 known.fetcher.claims[event.peer] = height
-                effects += self._ask(ledger, known, now)
+                effects += self._send_request(ledger, known, now)
             elif ledger in self._unknown or ledger in self.refused:
                 continue
             elif len(self._unknown) < UNKNOWN_MAX:
                 self._unknown[ledger] = (event.peer, self._timeouts.earliest(event.peer, now))
-                effects.append(SendChain(event.peer, ChainAsk(ledger=ledger, height=0)))
+                effects.append(SendChain(event.peer, ChainRequest(ledger=ledger, height=0)))
         return effects
 
-    def _ask(self, ledger: bytes, known: _Known, now: Instant) -> list[ChainEffect]:
+    def _send_request(self, ledger: bytes, known: _Known, now: Instant) -> list[ChainEffect]:
         """Ask one peer that claims more, unless one is being asked."""
         is_handed = ledger == self.home and known.height < known.handed
         if is_handed and now < known.handed_at + APPLY_MS:
             return []
         if (request := known.fetcher.ask(known.height, now)) is None:
             return []
-        self._asking[ledger] = known
+        self._requesting[ledger] = known
         peer, height = request
-        return [SendChain(peer, ChainAsk(ledger=ledger, height=height))]
+        return [SendChain(peer, ChainRequest(ledger=ledger, height=height))]
 
-    def _answer(self, peer: bytes, ask: ChainAsk) -> list[ChainEffect]:
-        known = self._known.get(ask.ledger)
+    def _answer(self, peer: bytes, request: ChainRequest) -> list[ChainEffect]:
+        known = self._known.get(request.ledger)
         if known is None:
             return []
-        rows = self._rows_above(ask.ledger, ask.height)
+        rows = self._rows_above(request.ledger, request.height)
         blocks = block_page(rows, ANSWER_BYTES_MAX, len, _is_certified)
-        founding = codec.encode(known.founding) if ask.height == 0 else b""
-        return [SendChain(peer, ChainBlocks(ledger=ask.ledger, founding=founding, blocks=blocks))]
+        founding = codec.encode(known.founding) if request.height == 0 else b""
+        return [
+            SendChain(peer, ChainBlocks(ledger=request.ledger, founding=founding, blocks=blocks))
+        ]
 
-    def _ask_back(self, peer: bytes, ask: ChainAsk, now: Instant) -> list[ChainEffect]:
+    def _request_back(self, peer: bytes, request: ChainRequest, now: Instant) -> list[ChainEffect]:
         """Treat a request from above the home ledger's height as the peer's claim to have more."""
-        if ask.ledger != self.home or ask.height <= self.height(ask.ledger):
+        if request.ledger != self.home or request.height <= self.height(request.ledger):
             return []
-        return self._on_heads(HeadsSeen(peer, ((ask.ledger, ask.height),)), now)
+        return self._on_heads(HeadsSeen(peer, ((request.ledger, request.height),)), now)
 
     def _rows_above(self, ledger: bytes, height: int) -> Iterator[bytes]:
         while raw := self._disk.get(Space.BLOCK, ledger + (height + 1).to_bytes(8, "big")):
@@ -638,34 +640,38 @@ class Chains:
         if taken is not None:
             effects.append(taken)
         if was_asked:
-            del self._asking[answer.ledger]
+            del self._requesting[answer.ledger]
         if answer.ledger == self.home and isinstance(taken, Verified):
             known.handed, known.handed_at = taken.blocks[-1].block.header.height, now
             return effects  # asked on by ``settle``, when they have been applied
-        return effects + self._ask(answer.ledger, known, now) if was_asked or taken else effects
+        return (
+            effects + self._send_request(answer.ledger, known, now)
+            if was_asked or taken
+            else effects
+        )
 
     def settle(self, ledger: bytes, now: Instant) -> list[ChainEffect]:
         """The home ledger has applied what it was given: ask on if somebody claims more."""
         known = self._known.get(ledger)
-        return self._ask(ledger, known, now) if known else []
+        return self._send_request(ledger, known, now) if known else []
 
     def _on_gone(self, peer: bytes, now: Instant) -> list[ChainEffect]:
         effects: list[ChainEffect] = []
         self._timeouts.forget(peer)
         for ledger, known in self._known.items():
             if known.fetcher.forget(peer):
-                del self._asking[ledger]
-                effects += self._ask(ledger, known, now)
-        for ledger in [name for name, (asked, _) in self._unknown.items() if asked == peer]:
+                del self._requesting[ledger]
+                effects += self._send_request(ledger, known, now)
+        for ledger in [name for name, (requested, _) in self._unknown.items() if requested == peer]:
             del self._unknown[ledger]
         return effects
 
     def _on_deadline(self, now: Instant) -> list[ChainEffect]:
         effects: list[ChainEffect] = []
-        for ledger, known in list(self._asking.items()):
+        for ledger, known in list(self._requesting.items()):
             if known.fetcher.expire(now):
-                del self._asking[ledger]
-                effects += self._ask(ledger, known, now)
+                del self._requesting[ledger]
+                effects += self._send_request(ledger, known, now)
         for ledger in [name for name, (_, until) in self._unknown.items() if until <= now]:
             del self._unknown[ledger]
         return effects

@@ -22,9 +22,9 @@ from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.transaction import Entry, LogKey, open_entry
 from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.quorum.certificate import VerifySignature
-from p2pmed.replica.transfer.snapshot_server import Bodies, BodyAsk
+from p2pmed.replica.transfer.snapshot_server import Bodies, BodyRequest
 
-ASK_MS: Final = 40_000
+REQUEST_MS: Final = 40_000
 AGAIN_MS: Final = 3_600_000
 LOOKS_MAX: Final = 16
 """Pages of a log looked through in one step."""
@@ -46,7 +46,7 @@ class Filling:
         self._verify = verify
         self._peers: dict[bytes, bool] = {}
         """Whether its pass is over."""
-        self._asked: tuple[bytes, BodyAsk] | None = None
+        self._requested: tuple[bytes, BodyRequest] | None = None
         self._cursor: tuple[LogKey, int] | None = None
         """The log that is looked through, and below which seq."""
         self._missed = False
@@ -60,49 +60,49 @@ class Filling:
     def is_busy(self, now: Instant) -> bool:
         """Whether peers are being asked, rather than all having had their pass."""
         is_due = self.deadline is not None and self.deadline <= now
-        return bool(self._gaps.holes and self._peers) and (self._asked is not None or is_due)
+        return bool(self._gaps.holes and self._peers) and (self._requested is not None or is_due)
 
     def up(self, peer: bytes, now: Instant) -> None:
         """It may have what is awaited."""
         self._peers[peer] = False
-        if self._gaps.holes and self._asked is None:
+        if self._gaps.holes and self._requested is None:
             self.deadline = now
 
     def down(self, peer: bytes, now: Instant) -> None:
         """No channel to it any more."""
         self._peers.pop(peer, None)
-        if self._asked is not None and self._asked[0] == peer:
-            self._asked = self._cursor = None  # what it was asked for is not looked through
+        if self._requested is not None and self._requested[0] == peer:
+            self._requested = self._cursor = None  # what it was asked for is not looked through
             self.deadline = now
 
     def wake(self, now: Instant) -> None:
         """There are new holes."""
         self._anew = True
         self._peers = dict.fromkeys(self._peers, False)
-        if self._gaps.holes and self._peers and self._asked is None:
+        if self._gaps.holes and self._peers and self._requested is None:
             self.deadline = now
 
-    def turn(self, now: Instant) -> tuple[bytes, BodyAsk] | None:
+    def turn(self, now: Instant) -> tuple[bytes, BodyRequest] | None:
         """Whom to ask for what, if it is time to."""
         if self.deadline is None or now < self.deadline:
             return None
-        if self._asked is not None:
-            self._peers[self._asked[0]] = True  # it was silent
-            self._asked = self._cursor = None
+        if self._requested is not None:
+            self._peers[self._requested[0]] = True  # it was silent
+            self._requested = self._cursor = None
         peer = next((name for name, done in self._peers.items() if not done), None)
         if peer is None or not self._gaps.holes:
             self._peers = dict.fromkeys(self._peers, False)
             waits = bool(self._gaps.holes and self._peers)
             self.deadline = Instant(now + AGAIN_MS) if waits else None
             return None
-        ask = self._next(peer)
-        self.deadline = Instant(now + ASK_MS) if ask is not None else now
-        if ask is None:
+        request = self._next(peer)
+        self.deadline = Instant(now + REQUEST_MS) if request is not None else now
+        if request is None:
             return None
-        self._asked = peer, ask
-        return self._asked
+        self._requested = peer, request
+        return self._requested
 
-    def _next(self, peer: bytes) -> BodyAsk | None:
+    def _next(self, peer: bytes) -> BodyRequest | None:
         """What to ask ``peer`` for; ``None`` if its pass ended, or there is more to look at."""
         for _ in range(LOOKS_MAX):
             author_logs = sorted(self._gaps.holes)
@@ -116,7 +116,7 @@ class Filling:
                 self._cursor = log_key, below
                 if seq is not None:
                     low = max(start, seq + 1 - BATCH_ENTRIES_MAX)
-                    return BodyAsk(
+                    return BodyRequest(
                         author=log_key.author,
                         incarnation=log_key.incarnation,
                         start=low,
@@ -148,14 +148,14 @@ class Filling:
 
         Raises ``DecodeError`` if one is not what belongs there.
         """
-        if self._asked is None or self._asked[0] != peer or self._cursor is None:
+        if self._requested is None or self._requested[0] != peer or self._cursor is None:
             return []
         log_key, _ = self._cursor
-        ask = self._asked[1]
+        request = self._requested[1]
         if (answer.author, answer.incarnation) != (log_key.author, log_key.incarnation):
             return []
-        self._asked, self.deadline = None, now
-        if answer.end != ask.end or not answer.entries:
+        self._requested, self.deadline = None, now
+        if answer.end != request.end or not answer.entries:
             self._peers[peer], self._cursor = True, None  # it has less of the log than we
             return []
         filled = []
@@ -176,7 +176,7 @@ class Filling:
                 filled.append(entry)
             elif self._gaps.awaits(log_key, entry.seq):
                 self._missed = True
-        self._cursor = log_key, max(ask.start, answer.end - len(answer.entries))
+        self._cursor = log_key, max(request.start, answer.end - len(answer.entries))
         return filled
 
     def take(self, raws: Sequence[bytes], kept: Callable[[Entry], Entry]) -> list[Entry]:

@@ -33,7 +33,7 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.ledger import lthash
 from p2pmed.ledger.parts import PartRef
 from p2pmed.replica.transfer.snapshot_server import (
-    OrderAsk,
+    OrderRequest,
     Orders,
     Outline,
     OutlineAsk,
@@ -42,14 +42,14 @@ from p2pmed.replica.transfer.snapshot_server import (
 )
 from p2pmed.replica.transfer.state_parts import Gathering
 
-ASK_MS: Final = 40_000
+REQUEST_MS: Final = 40_000
 """Patience with one answer: a full part at 30 kbit/s takes half of it."""
 REST_MS: Final = 2_000
 """Before a peer that had nothing, or was silent, is asked again."""
 LOOK_MS: Final = 500
 """Between looks at what has to come from elsewhere: blocks, and the first entries of logs."""
 
-Ask = OutlineAsk | PartAsk | OrderAsk
+Ask = OutlineAsk | PartAsk | OrderRequest
 
 
 class Blame(Exception):
@@ -70,7 +70,7 @@ class Joining:
         self._above = executed if is_astray else 0
         self.gathered = gathered
         self._executed = executed
-        times = TransferTimes(answer_ms=ASK_MS, rest_ms=REST_MS, look_ms=LOOK_MS)
+        times = TransferTimes(answer_ms=REQUEST_MS, rest_ms=REST_MS, look_ms=LOOK_MS)
         self._fetcher = SnapshotFetcher[bytes, PartRef](
             gathered, times, needs_extra=lambda: gathered.awaited is not None
         )
@@ -109,7 +109,7 @@ class Joining:
                 return PartAsk(ledger=state.ledger, part=state.lacking[name])
         assert state.awaited is not None  # or there would be no extra request
         ledger, ordered = state.awaited
-        return OrderAsk(ledger=ledger, height=ordered)
+        return OrderRequest(ledger=ledger, height=ordered)
 
     # --- answers ----------------------------------------------------------------------------
 

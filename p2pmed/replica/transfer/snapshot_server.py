@@ -87,7 +87,7 @@ class PartRows(Wire, tag=73):
     part: bytes
 
 
-class OrderAsk(Wire, tag=74):
+class OrderRequest(Wire, tag=74):
     """What the blocks above ``height`` order, please."""
 
     ledger: Bytes32
@@ -101,7 +101,7 @@ class Orders(Wire, tag=75):
     orders: Annotated[tuple[Ordering, ...], msgspec.Meta(max_length=ORDERS_A_PAGE)]
 
 
-class BodyAsk(Wire, tag=76):
+class BodyRequest(Wire, tag=76):
     """Entries ``start <= seq < end`` of a log, the last ones first, please."""
 
     author: Bytes32
@@ -119,7 +119,7 @@ class Bodies(Wire, tag=77):
     entries: Annotated[tuple[bytes, ...], msgspec.Meta(max_length=BATCH_ENTRIES_MAX)]
 
 
-class KeepAsk(Wire, tag=78):
+class KeepRequest(Wire, tag=78):
     """Which of the 256 entries from ``start`` on have you, please?"""
 
     author: Bytes32
@@ -177,17 +177,20 @@ class Giving:
         return self._holds.deadline
 
     def answer(
-        self, ask: OutlineAsk | PartAsk | OrderAsk | BodyAsk, now: Instant, reader: bytes = b""
+        self,
+        request: OutlineAsk | PartAsk | OrderRequest | BodyRequest,
+        now: Instant,
+        reader: bytes = b"",
     ) -> Outline | PartRows | Orders | Bodies:
         """What is here of what is asked for."""
-        match ask:
+        match request:
             case OutlineAsk():
-                return self._outline(ask, now, reader)
+                return self._outline(request, now, reader)
             case PartAsk():
-                return self._part(ask, now, reader)
-            case OrderAsk():
-                return self._orders(ask)
-        return self._bodies(ask)
+                return self._part(request, now, reader)
+            case OrderRequest():
+                return self._orders(request)
+        return self._bodies(request)
 
     def on_deadline(self, now: Instant) -> None:
         """Drop the states that nobody reads any longer."""
@@ -220,18 +223,18 @@ class Giving:
         self._prolong(reader, states[-1], now)
         return states[-1]
 
-    def _outline(self, ask: OutlineAsk, now: Instant, reader: bytes) -> Outline:
-        home = self._standing(ask.ledger)
-        if home is None or home.ledger != ask.ledger:
-            return Outline(ledger=ask.ledger, height=0, start=b"", parts=(), following=b"")
+    def _outline(self, request: OutlineAsk, now: Instant, reader: bytes) -> Outline:
+        home = self._standing(request.ledger)
+        if home is None or home.ledger != request.ledger:
+            return Outline(ledger=request.ledger, height=0, start=b"", parts=(), following=b"")
         held = self._held_for(home, reader)
         if home.is_closed:
             held = HeldState(home.state.rows, home.height)
-        elif held is None or (not ask.start and held.height <= ask.height < home.height):
+        elif held is None or (not request.start and held.height <= request.height < home.height):
             held = self._hold(home, reader, now)  # or it has that state, and cannot execute on
-        elif ask.height == held.height:
+        elif request.height == held.height:
             self._prolong(reader, held, now)
-        start = ask.start if ask.height == held.height else b""
+        start = request.start if request.height == held.height else b""
         parts: list[PartRef] = []
         at: bytes | None = start
         while at is not None and len(parts) < PARTS_A_PAGE:
@@ -239,34 +242,34 @@ class Giving:
             parts.append(PartRef(start=at, hash=hash_bytes(pack(rows))))
             at = following
         return Outline(
-            ledger=ask.ledger,
+            ledger=request.ledger,
             height=held.height,
             start=start,
             parts=tuple(parts),
             following=at or b"",
         )
 
-    def _part(self, ask: PartAsk, now: Instant, reader: bytes) -> PartRows:
-        home = self._standing(ask.ledger)
-        if home is not None and home.ledger == ask.ledger:
+    def _part(self, request: PartAsk, now: Instant, reader: bytes) -> PartRows:
+        home = self._standing(request.ledger)
+        if home is not None and home.ledger == request.ledger:
             reads: list[Read] = [home.state.rows]
             if (held := self._held_for(home, reader)) is not None:
                 self._prolong(reader, held, now)
                 reads.insert(0, held.read)
             for read in reads:
-                raw = pack(read_part(read, ask.part.start)[0])
-                if hash_bytes(raw) == ask.part.hash and len(raw) < FRAME_BYTES_MAX - 1_024:
-                    return PartRows(hash=ask.part.hash, part=raw)
-        return PartRows(hash=ask.part.hash, part=b"")
+                raw = pack(read_part(read, request.part.start)[0])
+                if hash_bytes(raw) == request.part.hash and len(raw) < FRAME_BYTES_MAX - 1_024:
+                    return PartRows(hash=request.part.hash, part=raw)
+        return PartRows(hash=request.part.hash, part=b"")
 
-    def _orders(self, ask: OrderAsk) -> Orders:
-        home = self._standing(ask.ledger)
+    def _orders(self, request: OrderRequest) -> Orders:
+        home = self._standing(request.ledger)
         orders: list[Ordering] = []
         count = 0
-        height = ask.height + 1
-        last = home.last_of(ask.ledger) if home is not None else 0
+        height = request.height + 1
+        last = home.last_of(request.ledger) if home is not None else 0
         while height <= last and len(orders) < ORDERS_A_PAGE:
-            raw = self._disk.get(Space.BLOCK, ask.ledger + height.to_bytes(8, "big"))
+            raw = self._disk.get(Space.BLOCK, request.ledger + height.to_bytes(8, "big"))
             if raw is None:
                 break
             content = codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX).block.content
@@ -274,22 +277,24 @@ class Giving:
             count += body.summary.count
             if orders and count > ORDER_IDS_MAX:
                 break
-            ordering = ordering_of(self._disk, self._logs, ask.ledger, height, body)
+            ordering = ordering_of(self._disk, self._logs, request.ledger, height, body)
             if ordering is None:
                 break
             orders.append(ordering)
             height += 1
-        return Orders(ledger=ask.ledger, orders=tuple(orders))
+        return Orders(ledger=request.ledger, orders=tuple(orders))
 
-    def _bodies(self, ask: BodyAsk) -> Bodies:
-        log_key = LogKey(ask.author, ask.incarnation)
+    def _bodies(self, request: BodyRequest) -> Bodies:
+        log_key = LogKey(request.author, request.incarnation)
         found: list[bytes] = []
         size = 0
-        end = min(ask.end, self._logs.next_seq(log_key))
-        for seq in range(end - 1, max(ask.start, end - BATCH_ENTRIES_MAX) - 1, -1):
+        end = min(request.end, self._logs.next_seq(log_key))
+        for seq in range(end - 1, max(request.start, end - BATCH_ENTRIES_MAX) - 1, -1):
             raws = self._logs.read(log_key, seq, seq + 1, bytes_max=1)
             size += len(raws[0]) if raws else 1
             if found and size > BODIES_BYTES_MAX:
                 break
             found += raws or [b""]
-        return Bodies(author=ask.author, incarnation=ask.incarnation, end=end, entries=tuple(found))
+        return Bodies(
+            author=request.author, incarnation=request.incarnation, end=end, entries=tuple(found)
+        )

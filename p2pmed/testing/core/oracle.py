@@ -152,7 +152,7 @@ class Oracle:
         if answer.height < before:
             raise Violation(f"reads: height {answer.height} where {before} was final before")
 
-    def ask_read(self, token: int) -> None:
+    def request_read(self, token: int) -> None:
         """A read with ``token`` is asked now."""
         self.reads[token] = max((len(m.disk.chain) for m in self.world.honest), default=0)
 

@@ -44,13 +44,13 @@ def _term_not_kept(self: Replica, term: int, voted_for: int | None) -> None:
 
 
 @RAFT.add("raft: two votes in a term", "one vote a term (5.2)", "figure 2", "one vote")
-@around(Election, "on_ask_vote")
-def _two_votes(real: Any, self: Election, ask: Any, validator_index: int) -> None:
+@around(Election, "on_request_vote")
+def _two_votes(real: Any, self: Election, request: Any, validator_index: int) -> None:
     """A vote is given to whoever asks, in one term."""
     r = self._replica
-    if ask.term == r.term and r.voted_for not in (None, r.seat):
+    if request.term == r.term and r.voted_for not in (None, r.seat):
         r.voted_for = None
-    real(self, ask, validator_index)
+    real(self, request, validator_index)
 
 
 @RAFT.add(
@@ -59,11 +59,11 @@ def _two_votes(real: Any, self: Election, ask: Any, validator_index: int) -> Non
     "tikv#3270",
     "progress",
 )
-@around(Election, "on_ask_pre_vote")
-def _pre_vote_moves(real: Any, self: Election, ask: Any, validator_index: int) -> None:
-    if ask.term > self._replica.term:
-        self._replica.follow(ask.term, None)
-    real(self, ask, validator_index)
+@around(Election, "on_request_pre_vote")
+def _pre_vote_moves(real: Any, self: Election, request: Any, validator_index: int) -> None:
+    if request.term > self._replica.term:
+        self._replica.follow(request.term, None)
+    real(self, request, validator_index)
 
 
 @RAFT.add(

@@ -270,7 +270,7 @@ class Run:
                 token = step["dice"]
                 member = dice.choice(self.world.honest)
                 if member.up:
-                    self.oracle.ask_read(token)
+                    self.oracle.request_read(token)
                     member.read(token)
             case kind:
                 self.mischief.strike(kind, dice)

@@ -14,11 +14,11 @@ from typing import Any, Final
 import cbor2
 
 from p2pmed.consensus.bft.messages import (
-    Ask,
     Body,
     Certificates,
     Decided,
     Message,
+    NewsRequest,
     Proposal,
     Vote,
     encode_message,
@@ -101,7 +101,7 @@ class WithholdCertificates(FaultyValidator):
     def twist(self, message: Message) -> Twisted:
         """Certificates stay here; proposals come without justification."""
         match message:
-            case Certificates() | Decided() | Body() | Ask():
+            case Certificates() | Decided() | Body() | NewsRequest():
                 return ()
             case Proposal():
                 bare = Proposal(block=message.block, justification=())
@@ -152,7 +152,7 @@ class StaleCertificates(FaultyValidator):
             count = dice.randint(1, min(6, len(self.certificates)))
             chosen = dice.sample(self.certificates, count)
             self.tell(self.some(), Certificates(certificates=tuple(chosen)))
-        self.tell(self.some(0.3), Ask(floor=0, start=0, blocks=()))
+        self.tell(self.some(0.3), NewsRequest(floor=0, start=0, blocks=()))
 
 
 class FutureVotes(FaultyValidator):
@@ -316,7 +316,7 @@ class LieInNews(FaultyValidator):
 
     def hear(self, sender: int, message: Message) -> None:
         """A wrong body, a wrong floor, an old certificate."""
-        if not isinstance(message, Ask):
+        if not isinstance(message, NewsRequest):
             return
         dice = self.world.dice
         header = next(iter(self.recent(1, below=self.view + 1)), None)

@@ -24,12 +24,12 @@ from simulation import (
 
 from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.messages import (
-    Ask,
     Body,
     Certificates,
     Decided,
     Hello,
     Message,
+    NewsRequest,
     Proposal,
     Standing,
     Vote,
@@ -277,7 +277,7 @@ class Disrupter:
     def _random_ask(self) -> None:
         wanted = tuple(self._any_digest() for _ in range(self._dice.randint(0, 4)))
         floor = self._dice.choice([0, self._view, 2**53])
-        self._to_some(Ask(floor=floor, start=self._dice.choice([0, 2**53]), blocks=wanted))
+        self._to_some(NewsRequest(floor=floor, start=self._dice.choice([0, 2**53]), blocks=wanted))
 
     def _replay(self) -> None:
         if self._heard:

@@ -12,10 +12,10 @@ from p2pmed.consensus.bft.ballots import AHEAD_MAX
 from p2pmed.consensus.bft.live import KEPT_VIEWS
 from p2pmed.consensus.bft.messages import (
     CONTENT_BYTES_MAX,
-    Ask,
     Body,
     Certificates,
     Decided,
+    NewsRequest,
     Proposal,
     Vote,
     Votes,
@@ -276,7 +276,7 @@ def test_a_skipped_view_needs_proof() -> None:
     block = bench.block(3, 5, parent_view=0)
     effects = bench.propose(block)
     assert votes(effects) == []
-    assert [ask.start for ask in said(effects, Ask)] == [1]
+    assert [ask.start for ask in said(effects, NewsRequest)] == [1]
     assert votes(bench.receive(3, Certificates(certificates=(bench.certificate(X, 1),)))) == [
         (N, 3)
     ]
@@ -409,7 +409,7 @@ def test_nothing_a_peer_sends_raises() -> None:
             assert bench.step(Receive(sender, raw)) == []
     assert bench.receive(1, Vote(kind=2, view=1, digest=bytes(32), signature=bytes(64))) == []
     assert bench.receive(1, Vote(kind=1, view=1, digest=b"", signature=bytes(64))) == []
-    assert bench.receive(1, Ask(floor=2**53, start=2**53, blocks=())) == []
+    assert bench.receive(1, NewsRequest(floor=2**53, start=2**53, blocks=())) == []
 
 
 @pytest.mark.promise("threats.md", "claims, lists and pages")
@@ -487,7 +487,7 @@ def test_a_certified_block_without_its_bytes_is_asked_for() -> None:
     bench.application.known[5] = None
     block = bench.block(1, 5)
     bench.receive(1, Certificates(certificates=(bench.certificate(F, block),)))
-    asks = said(bench.pass_time(DELTA_MS), Ask)
+    asks = said(bench.pass_time(DELTA_MS), NewsRequest)
     assert asks[0].blocks == (header_digest(block.header),)
     assert len(of(bench.receive(3, Body(block=block)), Decide)) == 1
 
@@ -553,10 +553,10 @@ def test_a_vote_from_the_future_is_asked_about() -> None:
     """R0, R10: nothing beyond the window is kept; the sender is asked, twice a delta at most."""
     bench = Bench()
     effects = bench.vote(3, X, 2 + AHEAD_MAX)
-    assert [type(m) for m in said(effects)] == [Ask]
+    assert [type(m) for m in said(effects)] == [NewsRequest]
     assert bench.vote(3, X, 50) == []
     bench.now += DELTA_MS // 2
-    assert len(said(bench.vote(3, X, 50), Ask)) == 1
+    assert len(said(bench.vote(3, X, 50), NewsRequest)) == 1
 
 
 def test_an_ask_is_answered_upward_from_where_it_stands() -> None:
@@ -564,7 +564,7 @@ def test_an_ask_is_answered_upward_from_where_it_stands() -> None:
     bench = Bench()
     first = bench.decide(1, 5)
     bench.receive(2, Certificates(certificates=tuple(bench.certificate(X, v) for v in (2, 3, 4))))
-    ask = Ask(floor=0, start=3, blocks=(header_digest(first.header), bytes(32)))
+    ask = NewsRequest(floor=0, start=3, blocks=(header_digest(first.header), bytes(32)))
     answer = said(bench.receive(3, ask))
     assert [type(m) for m in answer] == [Decided, Certificates, Body]
     assert [c.view for c in answer[1].certificates] == [3, 4]

@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 
 from p2pmed.consensus.bft import messages
 from p2pmed.consensus.bft.messages import (
-    Ask,
     Body,
     Certificates,
     Decided,
     Hello,
+    NewsRequest,
     Proposal,
     Standing,
     Vote,
@@ -42,7 +42,7 @@ def samples() -> tuple[bytes, ...]:
         bench.signed(1, N, 1, proof.digest),
         Certificates((bench.certificate(N, block), bench.certificate(X, 2))),
         decided,
-        Ask(0, 1, (proof.digest,)),
+        NewsRequest(0, 1, (proof.digest,)),
         Body(block),
         Votes((vote, bench.signed(1, N, 1, proof.digest))),
         Hello(7),

@@ -9,10 +9,10 @@ from p2pmed.consensus.bft.messages import (
     CERTIFICATES_MAX,
     CONTENT_BYTES_MAX,
     JUSTIFICATION_MAX,
-    Ask,
     Body,
     Certificates,
     Decided,
+    NewsRequest,
     Proposal,
     Vote,
     decode_message,
@@ -34,7 +34,7 @@ def samples() -> list:
         bench.signed(1, X, 2**53, b""),
         Certificates(certificates=(proof, bench.certificate(N, block))),
         Decided(header=block.header, certificate=proof),
-        Ask(floor=0, start=2**53, blocks=(bytes(32),)),
+        NewsRequest(floor=0, start=2**53, blocks=(bytes(32),)),
         Body(block=block),
     ]
 
@@ -44,7 +44,7 @@ def test_each_message_comes_back_as_it_was_sent(message) -> None:
     """Encoding and decoding are inverse, and the tag is the first item of the array."""
     raw = encode_message(message)
     assert decode_message(raw) == message
-    tags = {Proposal: 1, Vote: 2, Certificates: 3, Decided: 4, Ask: 5, Body: 6}
+    tags = {Proposal: 1, Vote: 2, Certificates: 3, Decided: 4, NewsRequest: 5, Body: 6}
     assert cbor.decode(raw)[0] == tags[type(message)]
 
 
@@ -81,7 +81,7 @@ def test_more_than_the_bound_is_refused() -> None:
     proof = Bench().certificate(X, 1)
     too_many = [
         Certificates(certificates=(proof,) * (CERTIFICATES_MAX + 1)),
-        Ask(floor=0, start=0, blocks=(bytes(32),) * 5),
+        NewsRequest(floor=0, start=0, blocks=(bytes(32),) * 5),
     ]
     for message in too_many:
         with pytest.raises(DecodeError):
@@ -94,5 +94,5 @@ def test_the_examples_of_the_specification() -> None:
     assert statement.hex() == "87687032706d65642f3164766f74655820" + "11" * 32 + "00020740"
     vote = Vote(kind=2, view=7, digest=b"", signature=b"\x55" * 64)
     assert encode_message(vote).hex() == "85020207405840" + "55" * 64
-    ask = Ask(floor=3, start=7, blocks=(b"\x22" * 32,))
+    ask = NewsRequest(floor=3, start=7, blocks=(b"\x22" * 32,))
     assert encode_message(ask).hex() == "84050307815820" + "22" * 32

@@ -10,18 +10,18 @@ from p2pmed.consensus.bft import news, reads
 from p2pmed.consensus.bft.ballots import AHEAD_MAX, SKIP_MAX
 from p2pmed.consensus.bft.live import KEPT_VIEWS
 from p2pmed.consensus.bft.messages import (
-    Ask,
     Body,
     Certificates,
     Decided,
     Hello,
+    NewsRequest,
     Proposal,
     Standing,
     Vote,
     Votes,
     encode_message,
 )
-from p2pmed.consensus.bft.news import ASK_MS
+from p2pmed.consensus.bft.news import REQUEST_MS
 from p2pmed.consensus.bft.pacemaker import DELTA_MS
 from p2pmed.consensus.bft.reads import READ_MS
 from p2pmed.consensus.interface import (
@@ -72,7 +72,7 @@ def test_a_seat_that_has_not_answered_is_asked_again_when_it_is_heard():
     bench.receive(1, standing(hello))
     assert said(bench.step(ValidatorAlive(2)), Hello) == [hello]
     assert said(bench.step(ValidatorAlive(2)), Hello) == [], "not twice at once"
-    bench.now += ASK_MS
+    bench.now += REQUEST_MS
     assert said(bench.step(ValidatorAlive(1)), Hello) == []
     bench.receive(2, standing(Hello(round=hello.round + 1)))
     assert status(bench, "phase", "lacking", "refused") == ("greeting", 1, 1)
@@ -186,8 +186,8 @@ def test_a_read_without_a_quorum_is_asked_again_and_then_fails(monkeypatch):
     bench = Bench()
     [hello] = said(bench.step(Read(1)), Hello)
     assert bench.step(Read(2)) == [ReadFailed(2)]
-    assert said(bench.pass_time(ASK_MS, hear=False), Hello) == [hello]
-    assert of(bench.pass_time(READ_MS - ASK_MS - 1, hear=False), ReadFailed) == []
+    assert said(bench.pass_time(REQUEST_MS, hear=False), Hello) == [hello]
+    assert of(bench.pass_time(READ_MS - REQUEST_MS - 1, hear=False), ReadFailed) == []
     assert of(bench.pass_time(1, hear=False), ReadFailed) == [ReadFailed(1)]
     assert bench.engine.deadline is None
 
@@ -240,8 +240,8 @@ def test_a_proposal_of_an_old_view_is_corrected_and_one_of_a_later_view_asked_ab
     bench.now += DELTA_MS
     assert len(said(bench.propose(first), Decided)) == 1
     for view in (2 + AHEAD_MAX + 1, 5):
-        bench.now += ASK_MS
-        assert len(said(bench.propose(bench.block(view, 6, parent=first)), Ask)) == 1
+        bench.now += REQUEST_MS
+        assert len(said(bench.propose(bench.block(view, 6, parent=first)), NewsRequest)) == 1
 
 
 def test_the_last_decided_blocks_are_given_to_a_seat_that_asks_but_not_twice_at_once(monkeypatch):
@@ -249,7 +249,9 @@ def test_the_last_decided_blocks_are_given_to_a_seat_that_asks_but_not_twice_at_
     bench = Bench()
     first = bench.decide(1, 5)
     second = bench.decide(2, 6, parent=first)
-    ask = Ask(floor=2, start=3, blocks=tuple(header_digest(e.header) for e in (first, second)))
+    ask = NewsRequest(
+        floor=2, start=3, blocks=tuple(header_digest(e.header) for e in (first, second))
+    )
     assert said(bench.receive(3, ask)) == [Body(block=second)]
     assert said(bench.receive(3, ask)) == []
 
@@ -277,7 +279,7 @@ def test_a_stuck_seat_repeats_the_proof_of_its_view_and_its_votes_and_asks_for_n
         assert [type(each) for each in said(bench.pass_time(20 * DELTA_MS))[-3:]] == [
             proof,
             Vote,
-            Ask,
+            NewsRequest,
         ]
 
 
@@ -286,7 +288,7 @@ def test_a_missing_block_is_asked_for_again_soon():
     bench.hear_all()
     block = bench.block(1, 5)
     bench.receive(1, Certificates(certificates=(bench.certificate(N, block),)))
-    asks = said(bench.pass_time(2 * ASK_MS), Ask)
+    asks = said(bench.pass_time(2 * REQUEST_MS), NewsRequest)
     assert {each.blocks for each in asks} == {(header_digest(block.header),)}
 
 

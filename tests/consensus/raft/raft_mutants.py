@@ -154,14 +154,14 @@ def empty_entry_left_out_of_the_floor(patch: pytest.MonkeyPatch) -> None:
 
 def pre_vote_adopts_term(patch: pytest.MonkeyPatch) -> None:
     """A pre-vote that is asked for raises the term of who is asked."""
-    real = election.Election.on_ask_pre_vote
+    real = election.Election.on_request_pre_vote
 
-    def on_ask(self: Any, ask: Any, seat: int) -> None:
+    def on_request(self: Any, ask: Any, seat: int) -> None:
         if ask.term > self._replica.term:
             self._replica.follow(ask.term, None)
         real(self, ask, seat)
 
-    patch.setattr(election.Election, "on_ask_pre_vote", on_ask)
+    patch.setattr(election.Election, "on_request_pre_vote", on_request)
 
 
 def certificates_not_said_again(patch: pytest.MonkeyPatch) -> None:

@@ -13,13 +13,13 @@ from p2pmed.consensus.raft.log import FloorRow, Log, make_slot
 from p2pmed.consensus.raft.messages import (
     Append,
     Appended,
-    AskVote,
     Attest,
     CertificateKnown,
     Confirm,
     Floor,
     Mismatch,
     Offer,
+    RequestVote,
 )
 from p2pmed.consensus.raft.progress import Pace, Progress
 from p2pmed.consensus.raft.rows import lost_key
@@ -97,7 +97,7 @@ def test_a_followers_window_fills_and_begins_empty_after_a_setback(setback):
 
 def test_a_promise_waits_for_a_flush_that_is_under_way():
     follower = Core(3, 1)
-    ask = AskVote(mesh=follower.mesh, term=1, last_index=0, last_term=0, **FORCED)
+    ask = RequestVote(mesh=follower.mesh, term=1, last_index=0, last_term=0, **FORCED)
     follower.wait(900)
     for _ in range(2):
         follower.tell(0, ask)
@@ -107,7 +107,7 @@ def test_a_promise_waits_for_a_flush_that_is_under_way():
     assert follower.engine.deadline == follower.now + 1_000, "a vote begins a new timeout"
 
 
-FORCED = dict.fromkeys(AskVote.__struct_fields__[4:], True)
+FORCED = dict.fromkeys(RequestVote.__struct_fields__[4:], True)
 
 
 def test_an_offered_block_enters_a_log_only_where_its_bodies_are():

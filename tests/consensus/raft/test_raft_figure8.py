@@ -6,7 +6,7 @@ import pytest
 import raft_mutants
 from raft_cores import Core, beat, carry, empty, rows_of, take_over
 
-from p2pmed.consensus.raft.messages import Append, Appended, AskVote, Attest, PreVote, Vote
+from p2pmed.consensus.raft.messages import Append, Appended, Attest, PreVote, RequestVote, Vote
 
 
 def test_figure_8_d_and_e() -> None:
@@ -26,7 +26,7 @@ def test_figure_8_d_and_e() -> None:
     s3.flush()
     s3.wait(1_000)
     s3.take()
-    claim = AskVote(mesh=s3.mesh, term=5, last_index=2, last_term=3, forced=False)
+    claim = RequestVote(mesh=s3.mesh, term=5, last_index=2, last_term=3, forced=False)
     s3.tell(4, claim)
     s3.flush()
     assert [v.granted for v in s3.take(Vote)] == [True], "(d): s5 may win and overwrite"

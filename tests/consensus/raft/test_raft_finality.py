@@ -11,9 +11,9 @@ from p2pmed.consensus.interface import Certified, Store
 from p2pmed.consensus.raft.messages import (
     Append,
     Appended,
-    AskVote,
     CertificateKnown,
     Floor,
+    RequestVote,
     Vote,
 )
 from p2pmed.errors import LocalProtocolError, StorageError
@@ -321,7 +321,7 @@ def test_who_lost_its_rows_votes_no_more() -> None:
         3, 0, rows={}, book=Book(), tip=signed.block.header, certificate=signed.certificate
     )
     assert wiped.status["trouble"] == "lost its memory"
-    wiped.tell(1, AskVote(mesh=wiped.mesh, term=9, last_index=99, last_term=8, forced=False))
+    wiped.tell(1, RequestVote(mesh=wiped.mesh, term=9, last_index=99, last_term=8, forced=False))
     wiped.flush()
     assert [v.granted for v in wiped.take(Vote)] == [False]
     wiped.wait(10_000)

@@ -12,19 +12,23 @@ from p2pmed.consensus.raft.log import FloorRow
 from p2pmed.consensus.raft.messages import (
     Append,
     Appended,
-    AskPreVote,
-    AskVote,
     HigherTerm,
     Mismatch,
     PreVote,
+    RequestPreVote,
+    RequestVote,
     TimeoutNow,
     Vote,
     encode,
 )
 
 
-def ask(core: Core, term: int, *, last: tuple[int, int] = (0, 0), forced: bool = False) -> AskVote:
-    return AskVote(mesh=core.mesh, term=term, last_index=last[0], last_term=last[1], forced=forced)
+def ask(
+    core: Core, term: int, *, last: tuple[int, int] = (0, 0), forced: bool = False
+) -> RequestVote:
+    return RequestVote(
+        mesh=core.mesh, term=term, last_index=last[0], last_term=last[1], forced=forced
+    )
 
 
 def test_5_1_a_higher_term_makes_a_leader_follow() -> None:
@@ -77,7 +81,7 @@ def test_5_2_an_own_candidacy_is_durable_before_it_is_announced() -> None:
     core.wait(1_000)
     core.tell(1, PreVote(mesh=core.mesh, term=1, granted=True))
     assert core.status["role"] == "candidate"
-    assert core.take(AskVote) == []
+    assert core.take(RequestVote) == []
     core.tell(1, Vote(mesh=core.mesh, term=1, granted=True))
     assert core.status["role"] == "candidate", "one foreign vote and an unflushed own: no quorum"
     core.flush(1)
@@ -243,7 +247,7 @@ def test_pre_vote_changes_nothing() -> None:
     """Thesis 9.6: who answers a pre-vote keeps its term, its vote and its timer."""
     core = Core(3)
     deadline, status = core.engine.deadline, core.status
-    core.tell(2, AskPreVote(mesh=core.mesh, term=7, last_index=0, last_term=0))
+    core.tell(2, RequestPreVote(mesh=core.mesh, term=7, last_index=0, last_term=0))
     assert [(v.term, v.granted) for v in core.take(PreVote)] == [(7, True)]
     assert (core.engine.deadline, core.status) == (deadline, status)
     assert core.stores == []
@@ -255,8 +259,8 @@ def test_a_restarted_leader_need_not_wait_for_its_own_shadow() -> None:
     core.tell(1, beat(core, 1))
     core.flush()
     core.take()
-    core.tell(1, AskPreVote(mesh=core.mesh, term=2, last_index=0, last_term=0))
-    core.tell(2, AskPreVote(mesh=core.mesh, term=2, last_index=0, last_term=0))
+    core.tell(1, RequestPreVote(mesh=core.mesh, term=2, last_index=0, last_term=0))
+    core.tell(2, RequestPreVote(mesh=core.mesh, term=2, last_index=0, last_term=0))
     assert [v.granted for v in core.take(PreVote)] == [True, False]
 
 

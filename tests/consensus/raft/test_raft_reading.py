@@ -12,11 +12,11 @@ from p2pmed.consensus.interface import Read, ReadAt, ReadFailed
 from p2pmed.consensus.raft.bounds import READ_MS, READS_MAX
 from p2pmed.consensus.raft.messages import (
     Appended,
-    AskRead,
     Confirm,
     Confirmed,
     HigherTerm,
     ReadIndex,
+    RequestRead,
 )
 
 
@@ -104,10 +104,10 @@ def test_readers_that_come_together_share_a_question() -> None:
     follower.take()
     for token in range(50):
         follower.event(Read(token))
-    assert len(follower.take(AskRead)) == 1
+    assert len(follower.take(RequestRead)) == 1
     follower.tell(0, ReadIndex(mesh=follower.mesh, term=1, number=1, height=0))
     assert answers(follower) == [ReadAt(0, 0)]
-    assert [ask.number for ask in follower.take(AskRead)] == [2]
+    assert [ask.number for ask in follower.take(RequestRead)] == [2]
     follower.tell(0, ReadIndex(mesh=follower.mesh, term=1, number=2, height=0))
     assert len(answers(follower)) == 50
 
@@ -176,7 +176,7 @@ def test_without_a_leader_a_read_fails_in_time() -> None:
 
 def test_lost_questions_and_answers_are_said_again() -> None:
     """A question, a round or an answer that is lost costs a heartbeat, not the read."""
-    for kind in (AskRead, Confirm, Confirmed, ReadIndex):
+    for kind in (RequestRead, Confirm, Confirmed, ReadIndex):
         cores = mesh(3)
         cores[1].event(Read(1))
         carry(cores, drop=lambda a, b, m, kind=kind: isinstance(m, kind))
@@ -200,7 +200,7 @@ def test_a_follower_leads_nobody() -> None:
     """A question that reaches no leader is dropped; a stray confirmation is, too."""
     follower = mesh(3)[1]
     follower.take()
-    follower.tell(2, AskRead(mesh=follower.mesh, term=1, number=1))
+    follower.tell(2, RequestRead(mesh=follower.mesh, term=1, number=1))
     follower.tell(2, Confirmed(mesh=follower.mesh, term=1, round=1))
     assert follower.take() == []
 
@@ -232,9 +232,9 @@ def test_a_question_whose_readers_gave_up_is_not_repeated() -> None:
         follower.tell(0, Confirm(mesh=follower.mesh, term=1, round=1))
         follower.engine._replica.note_leader(idle=False)
     assert answers(follower) == [ReadFailed(1)]
-    assert len(follower.take(AskRead)) <= READ_MS // 100 + 1
+    assert len(follower.take(RequestRead)) <= READ_MS // 100 + 1
     follower.event(Read(2))
-    assert len(follower.take(AskRead)) == 1
+    assert len(follower.take(RequestRead)) == 1
 
 
 @pytest.mark.lengthy

@@ -510,7 +510,7 @@ async def test_halted_validators_are_no_quorum_that_forbids_a_recovery(monkeypat
             await (await west.mesh.join()).receipt.final()
             await east.mesh.add([west.key])
             await until(lambda: len(west.inner.core.home.epoch.validators) == 2, "two validators")
-    monkeypatch.setattr(RuleOutlines, "leaves_unasked", lambda _: False)  # as four under BFT
+    monkeypatch.setattr(RuleOutlines, "leaves_by_itself", lambda _: False)  # as four under BFT
     async with joined("east", text) as east, joined("west", text, near=[east]) as west:
         await until(lambda: len(halted_validators(east)) == 2, "both halts")
         assert (await east.mesh.recover()).founded

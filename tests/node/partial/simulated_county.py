@@ -134,7 +134,7 @@ class County:
 
     def ask(self, node, thing=RECORD):
         """Ask the county, and return what the node keeps once the question is no longer flying."""
-        self.simulation.command(node, lambda request: events.AskQuestion(request, thing))
+        self.simulation.command(node, lambda request: events.SendQuestion(request, thing))
         self.run(50)
         self.until(lambda: not node.core.questions.is_flying(slot_of(thing)))
         self.run(50)

@@ -70,7 +70,7 @@ def test_an_answer_names_the_places_of_the_signer_the_authors_and_the_rows(count
     assert look_up(ROWS, (b"", b"", PATIENTS.prefix + PATIENT)).places == {"shan/tam": 0}
 
 
-def ask_for_verdicts(county):
+def request_verdicts(county):
     county.until(county.mu.core.county_verdicts.is_due)
     county.ask(county.mu, county.mu.core.county_verdicts.thing())
 
@@ -80,7 +80,7 @@ def test_a_village_learns_which_of_its_transactions_the_county_refused(county):
     good, bad = county.publish(mu), county.publish(mu, Dispense(gtin=GTIN, serial="A"), PATIENT)
     county.until(lambda: mu.core.is_anchored(bad))
     assert not mu.core.county_verdicts.is_known(good)
-    ask_for_verdicts(county)
+    request_verdicts(county)
     county.restart(mu)
     known, refusal = mu.core.county_verdicts, office.ledgers.final_verdict(bad)
     assert not refusal.applied

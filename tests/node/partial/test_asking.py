@@ -13,7 +13,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.patients import PATIENTS, patient_row
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.medical.supply.drugs.packs import Dispense
-from p2pmed.mesh.county_requests import ASK
+from p2pmed.mesh.county_requests import COUNTY_REQUEST
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node import county_questions as module
 from p2pmed.replica.components import make_kept_answers
@@ -86,7 +86,9 @@ async def test_logs_are_asked_for_once_and_are_here_when_the_call_returns(linked
     for node in (office, mu, mu):
         await node.desk.asking.fetch_logs(thing)
     assert patient_row(mu.desk.state(), thing.subject)
-    assert [e.author for e in office.desk.about(thing.subject) if e.kind == ASK] == [mu.key]
+    assert [e.author for e in office.desk.about(thing.subject) if e.kind == COUNTY_REQUEST] == [
+        mu.key
+    ]
 
 
 async def test_the_countys_refusals_come_home_in_the_background(linked, monkeypatch):

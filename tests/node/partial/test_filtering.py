@@ -7,7 +7,7 @@ from p2pmed.ledger.author_log import is_anchor_log
 from p2pmed.replica.county_sync.scope import is_for_all
 from p2pmed.replica.county_sync.whole_logs.filters import OnlyNeeded, OnlyPlace, OnlyPlaceReceived
 from p2pmed.replica.events import LinkUp
-from p2pmed.replica.transfer.chains import ChainAsk, ChainBlocks
+from p2pmed.replica.transfer.chains import ChainBlocks, ChainRequest
 from tests.node.partial.simulated_county import PATIENT, Parcel, sent
 
 PING = Ping(0, bytes(32), 0, 0, 0, ())
@@ -108,9 +108,9 @@ def test_a_village_hears_of_its_own_ledger_and_of_the_countys_founding_only(coun
     ours, theirs = mu.home.ledger, office.home.ledger
     assert dict(server.heads(mu.key)) == {ours: office.core.chains.height(ours), theirs: 0}
     turn = county.turn()
-    assert not server.answers(turn, mu.key, ChainAsk(ours, 0))
-    assert not server.answers(turn, b"s" * 32, ChainAsk(theirs, 0))
-    assert server.answers(turn, mu.key, ChainAsk(theirs, 0))
+    assert not server.answers(turn, mu.key, ChainRequest(ours, 0))
+    assert not server.answers(turn, b"s" * 32, ChainRequest(theirs, 0))
+    assert server.answers(turn, mu.key, ChainRequest(theirs, 0))
     [(peer, answer)] = sent(turn)
     assert (peer, type(answer), answer.ledger, answer.blocks) == (mu.key, ChainBlocks, theirs, ())
 

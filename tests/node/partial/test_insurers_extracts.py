@@ -10,9 +10,9 @@ from p2pmed.medical.insurance.scheme.rules import SETTLED, SchemeSettle
 from p2pmed.replica.county_sync.whole_logs import extracts
 from p2pmed.replica.county_sync.whole_logs.extracts import (
     AGAIN_MS,
-    ASK_MS,
-    ExtractAsk,
+    REQUEST_MS,
     ExtractClient,
+    ExtractRequest,
     Extracts,
     ExtractServer,
 )
@@ -52,7 +52,7 @@ def test_an_answer_has_few_extracts_and_a_lost_line_is_not_answered(county, insu
         settle(county, insurer, number, "shan/lo")
 
     def answered():
-        server.receive(turn := county.turn(), peer, ExtractAsk("shan/lo", ()))
+        server.receive(turn := county.turn(), peer, ExtractRequest("shan/lo", ()))
         return [len(answer.extracts) for _, answer in sent(turn)]
 
     assert answered() == [3]
@@ -61,7 +61,7 @@ def test_an_answer_has_few_extracts_and_a_lost_line_is_not_answered(county, insu
     monkeypatch.setattr(extracts, "ANSWER_BYTES_MAX", 1)
     assert answered() == [1]
     assert [*county.mu.core.component(ExtractServer).since("shan/lo", {})] == []
-    server.receive(turn := county.turn(), peer, ExtractAsk("shan/none", ()))
+    server.receive(turn := county.turn(), peer, ExtractRequest("shan/none", ()))
     server.peer_down(turn, peer)
     assert peer not in server._asks
 
@@ -101,7 +101,7 @@ def test_a_village_asks_again_after_a_minute_or_on_a_new_line(county):
     client.peer_down(turn := county.turn(), county.tam.key)
     client.on_deadline(turn)
     assert sent(turn) == []
-    client.on_deadline(turn := county.turn(ASK_MS))
+    client.on_deadline(turn := county.turn(REQUEST_MS))
     client.peer_down(turn, office)
     client.on_deadline(turn)
-    assert sent(turn) == [(office, ExtractAsk("shan/mu", ()))] * 2
+    assert sent(turn) == [(office, ExtractRequest("shan/mu", ()))] * 2

@@ -13,7 +13,7 @@ from p2pmed.replica.county_sync.questions.question_carrier import (
     RETRY_MS,
     TRIES,
     AnswerPiece,
-    AskCounty,
+    QueryCounty,
 )
 from p2pmed.replica.events import LinkUp
 from p2pmed.testing.disk import SimDisk
@@ -81,7 +81,7 @@ def test_a_long_answer_comes_in_pieces_and_only_from_the_device_that_was_asked(c
         pending, pieces = sent(taken(county, mu, office.key, piece)), pieces + 1
     assert pieces == -(-piece.size // 400) > 2
     assert mu.core.kept_answers.find(entry.id).raw == entry.raw
-    [(_, again)] = served(county, office, mu.key, AskCounty(piece.number, None, 400, False))
+    [(_, again)] = served(county, office, mu.key, QueryCounty(piece.number, None, 400, False))
     assert again.size == 0, "the county forgets an answer with its last piece"
 
 
@@ -91,7 +91,7 @@ def test_a_county_keeps_only_the_newest_half_sent_answers(county, monkeypatch):
     asks = [question(county)[1] for _ in range(3)]
     for ask in asks:
         served(county, county.office, county.mu.key, ask)
-    rests = [AskCounty(ask.number, None, 100, False) for ask in asks]
+    rests = [QueryCounty(ask.number, None, 100, False) for ask in asks]
     sizes = [served(county, county.office, county.mu.key, each)[0][1].size for each in rests]
     assert [bool(each) for each in sizes] == [False, True, True]
 

@@ -361,7 +361,7 @@ def test_no_answer_holds_what_must_stay() -> None:
     core = VaultCore(ENTROPY)
     said: list[bytes] = []
 
-    def ask(question: m.Ask) -> m.Answer:
+    def ask(question: m.VaultRequest) -> m.Answer:
         answer = core.answer(question)
         said.append(msgspec.msgpack.encode(answer))
         return answer

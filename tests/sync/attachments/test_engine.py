@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.replica.attachments.engine import AttachmentEngine
 from p2pmed.replica.attachments.events import Received
-from p2pmed.replica.attachments.messages import AskKeep, FileBytes, Keep
+from p2pmed.replica.attachments.messages import FileBytes, Keep, RequestKeep
 from p2pmed.replica.attachments.placement import rank
 from p2pmed.replica.attachments.shares import Wish
 from p2pmed.replica.attachments.step import Step
@@ -107,7 +107,7 @@ def test_one_attempt_gets_one_proof() -> None:
     keeper, asker = world.nodes
     file = world.put(keeper, 70_000, copies=1)
     for attempt in (b"a" * 16, b"a" * 16, b"b" * 16):
-        world.step(keeper, Received(asker.key, AskKeep(file, attempt, 0)))
+        world.step(keeper, Received(asker.key, RequestKeep(file, attempt, 0)))
         world.run(100)
     proofs = [said.attempt for _, _, said in world.sent if isinstance(said, Keep) and said.proof]
     assert proofs == [b"a" * 16, b"b" * 16]
@@ -367,7 +367,7 @@ def test_who_is_deleting_a_file_keeps_it_for_nobody(is_asked_first: bool) -> Non
     assert world.copies(file) == 2
     by_key = {node.key: node for node in world.nodes}
     asker, deleter = (by_key[key] for key in rank(file, tuple(by_key)))
-    question = Received(asker.key, AskKeep(file, b"a" * 16, 0))
+    question = Received(asker.key, RequestKeep(file, b"a" * 16, 0))
     if is_asked_first:
         world.step(deleter, question)
     deleter.engine.releasing.start(Step(world.agenda.now), file, 1, [asker.key])
@@ -383,7 +383,7 @@ def test_a_file_that_went_while_its_proof_was_read_is_kept_for_nobody() -> None:
     asker, deleter = world.nodes
     file = world.put(asker, 70_000, copies=2)
     world.run(10_000)
-    world.step(deleter, Received(asker.key, AskKeep(file, b"a" * 16, 0)))
+    world.step(deleter, Received(asker.key, RequestKeep(file, b"a" * 16, 0)))
     deleter.engine._let_go(Step(world.agenda.now), file)
     world.run(100)
     assert [said.proof for _, _, said in world.sent if isinstance(said, Keep)] == [b""]

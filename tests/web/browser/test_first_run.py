@@ -18,7 +18,7 @@ from person import faults
 from window import PASSPHRASE, PHONE
 
 from p2pmed import Config, open_node
-from p2pmed.app.admin.control_client import ask
+from p2pmed.app.admin.control_client import call_running_node
 from p2pmed.app.backup import daily_backup
 from p2pmed.app.provisioning.laptops.first_run import FirstRun
 from p2pmed.app.web.pages import first_run
@@ -278,7 +278,7 @@ class Machine:
         self._inside("umount /media/*")
 
     async def mesh(self):
-        return await ask(self.home, "mesh.show", {}, lambda progress: None)
+        return await call_running_node(self.home, "mesh.show", {}, lambda progress: None)
 
 
 @pytest.fixture
@@ -324,7 +324,7 @@ async def test_a_county_and_four_laptops_take_five_commands(browser, machines):
         await me.send("[value=close]")
         assert await browser.count(".done") == 4
         await me.look("four were added")
-        villages = await ask(county.home, "mesh.villages", {}, lambda progress: None)
+        villages = await call_running_node(county.home, "mesh.villages", {}, lambda progress: None)
         assert [each["ledger"] for each in villages["villages"]] == [mesh["ledger"]]
     assert sum(each.commands for each in machines) == 5
 

@@ -77,7 +77,7 @@ async def test_a_stop_loses_no_step_of_the_year(tmp_path, monkeypatch, capsys):
     async def work_with(*_):
         offices.append(len(done))
 
-    monkeypatch.setattr("p2pmed.app.admin.control_client.ask", ask)
+    monkeypatch.setattr("p2pmed.app.admin.control_client.call_running_node", ask)
     monkeypatch.setattr(practice, "FIRST_PAGE_S", 0)
     monkeypatch.setattr(practice, "_office", nullcontext)
     monkeypatch.setattr(history, "work_with", work_with)
@@ -116,7 +116,7 @@ async def test_every_chart_report_and_list_shows_something(tmp_path, country):
             if len(answers) == 50:
                 answers.append({})
                 raise asyncio.CancelledError  # Ctrl-C, and the same command again
-            answers.append(await practice._ask(node, operation, **values))
+            answers.append(await practice._query(node, operation, **values))
             if country == "cn" and not operation.startswith(("bundle.", "stock.item")):
                 told.add(answer_in_chinese(operation_named(operation, functions())[1], answers[-1]))
             return answers[-1]
@@ -161,7 +161,7 @@ async def test_every_chart_report_and_list_shows_something(tmp_path, country):
         assert [e.total.numerator == e.total.denominator >= 3 for e in weekly] == [True, True]
         for back in (40, 160, 300):
             month = f"{date.today() - timedelta(back):%Y-%m}"
-            rows = (await practice._ask(node, "reports.show", period=month))["rows"]
+            rows = (await practice._query(node, "reports.show", period=month))["rows"]
             totals = {each["row"]: each["total"] for each in rows}
             assert totals["visits"] >= 8
             assert totals["late"] == 0
@@ -175,7 +175,9 @@ async def test_no_page_of_a_year_shows_an_id_an_option_or_an_inner_word(tmp_path
     home, words = tmp_path / "Mu", ["practice", "--one-machine"]
     await asyncio.to_thread(practice._make, home, build_parser("practice").parse_args(words))
     async with open_node(home, passphrase=practice.PASSPHRASE, network=False) as node:
-        await write_year(partial(practice._ask, node), home, print, partial(practice._office, home))
+        await write_year(
+            partial(practice._query, node), home, print, partial(practice._office, home)
+        )
         async with pages_of(node, practice.PASSPHRASE) as clinic:
             wrong, tried = await walk(clinic, ["/"])
     assert (wrong, len(tried) > 300) == ([], True), "\n".join(wrong)

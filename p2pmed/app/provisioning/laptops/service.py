@@ -50,7 +50,7 @@ Clerk: TypeAlias = Annotated[
 ]
 
 
-class Asking(Value, kw_only=True):
+class ApplyingLaptop(Value, kw_only=True):
     """The laptop that asks. Its own words, until the first code was typed."""
 
     name: str
@@ -74,7 +74,7 @@ class Enrolling(Value, kw_only=True):
     """Until it closes by itself."""
     addresses: tuple[str, ...] = ()
     """To be typed at a laptop that does not find this one."""
-    asking: Asking | None = None
+    asking: ApplyingLaptop | None = None
     added: tuple[str, ...] = ()
     """Since it was last opened: each laptop's name and village."""
     villages: tuple[str, ...] = ()
@@ -86,16 +86,16 @@ class Enrolling(Value, kw_only=True):
 def _lines(answer: Mapping[str, Any]) -> list[str]:
     lines = [say("added: {0}", each) for each in answer["added"]]
     lines += filter(None, [answer["warning"]])
-    asking = answer["asking"]
+    requesting = answer["asking"]
     if not answer["is_open"]:
         return [*lines, say("not accepting laptops: `p2pmed laptops open` lets them ask to join")]
-    if asking is None:
+    if requesting is None:
         where = ", ".join(answer["addresses"])
         return [*lines, say("accepting laptops for {0} minutes at {1}", answer["minutes"], where)]
-    if asking["code"]:
-        return [*lines, say("type this code at {0}: {1}", asking["name"], asking["code"])]
-    who = f"{asking['name']} ({', '.join(asking['roles'])})"
-    if asking["is_namesake"]:
+    if requesting["code"]:
+        return [*lines, say("type this code at {0}: {1}", requesting["name"], requesting["code"])]
+    who = f"{requesting['name']} ({', '.join(requesting['roles'])})"
+    if requesting["is_namesake"]:
         lines.append(say("another computer has this name already"))
     return [*lines, say("{0} asks to join: `p2pmed laptops accept CODE VILLAGE`", who)]
 
@@ -175,10 +175,10 @@ class Laptops:
         window, config = self._open_window(), self._node.desk.settings
         if window is None:
             return Enrolling(is_open=False, added=tuple(self._added), warning=self._warning)
-        exchange, asking = window.current(_now()), None
+        exchange, requesting = window.current(_now()), None
         if exchange and exchange.request and exchange.stage is not Stage.COMMITTED:
             request = exchange.request
-            asking = Asking(
+            requesting = ApplyingLaptop(
                 name=request.name,
                 roles=request.roles,
                 code=exchange.code,
@@ -192,7 +192,7 @@ class Laptops:
             addresses=tuple(
                 format_address(ip, self._node.port) for link in links for ip, _ in link.ipv4
             ),
-            asking=asking,
+            asking=requesting,
             added=tuple(self._added),
             villages=tuple(each.name for each in self._villages()),
             warning=self._warning,

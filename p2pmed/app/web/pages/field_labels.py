@@ -82,7 +82,7 @@ SPELT: Final = {
     "work": "code system",
 }
 
-ASKED: Final = {"certificate.fit.result": "", "patient.policy.audiences": "category"}
+EMPTY_CHOICES: Final = {"certificate.fit.result": "", "patient.policy.audiences": "category"}
 """Choices that nobody makes by passing them over, though programs may leave them out; some only
 together with another field.
 """
@@ -174,9 +174,9 @@ def with_labels(fault: str, operation: DeclaredOperation, language: Language) ->
     return say("{0}", said)
 
 
-def asked(operation: DeclaredOperation, parameter: Parameter) -> bool:
+def has_no_default_choice(operation: DeclaredOperation, parameter: Parameter) -> bool:
     """Whether a form chooses nothing beforehand."""
-    return ASKED.get(f"{operation.operation}.{parameter.name}") == ""
+    return EMPTY_CHOICES.get(f"{operation.operation}.{parameter.name}") == ""
 
 
 def passed_over(operation: DeclaredOperation, given: Mapping[str, Any]) -> bool:
@@ -184,7 +184,7 @@ def passed_over(operation: DeclaredOperation, given: Mapping[str, Any]) -> bool:
     return any(
         not given.get(each.name) and (not beside or given.get(beside))
         for each in operation.parameters
-        if (beside := ASKED.get(f"{operation.operation}.{each.name}")) is not None
+        if (beside := EMPTY_CHOICES.get(f"{operation.operation}.{each.name}")) is not None
     )
 
 

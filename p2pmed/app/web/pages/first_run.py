@@ -73,7 +73,7 @@ class FirstRunPage:
         """The first step's form: ``about``, ``restore`` or ``kit``; empty until one is chosen."""
         self._language_of_kit = ""
         self._restored: dict[str, Any] | None = None
-        self._asking: asyncio.Task[None] | None = None
+        self._pairing_task: asyncio.Task[None] | None = None
         self._pairing: Pairing | None = None
         loop = asyncio.get_running_loop()
         self._node_pages: asyncio.Future[tuple[Site, int] | None] = loop.create_future()
@@ -166,7 +166,11 @@ class FirstRunPage:
                 shown, words = await in_thread(self._first_step)
             elif step is Step.DONE and self._restored is not None:
                 shown, words["restored"] = "restored", self._restored
-            is_looking = self._asking is not None and not self._asking.done() and not self._pairing
+            is_looking = (
+                self._pairing_task is not None
+                and not self._pairing_task.done()
+                and not self._pairing
+            )
             words |= {"fault": self._fault, "typed": self._typed, "pairing": self._pairing}
             page = self._page(request, "looking" if is_looking else shown, **words)
         if is_looking:
@@ -184,8 +188,8 @@ class FirstRunPage:
         return shown, {"kits": [each.name for each in labels], "today": date.today().isoformat()}
 
     def _language_of(self, request: web.Request) -> str:
-        asked = request.cookies.get(LANGUAGE) or self._language_of_kit
-        return chosen(asked, request.headers.get("Accept-Language", ""))
+        requested = request.cookies.get(LANGUAGE) or self._language_of_kit
+        return chosen(requested, request.headers.get("Accept-Language", ""))
 
     def _page(
         self, request: web.Request, step: str, status: int = 200, **words: Any
@@ -260,7 +264,9 @@ class FirstRunPage:
                 await self._stop_asking()
                 if act == "ask":
                     self._typed = {"address": form["address"].strip()}
-                    self._asking = asyncio.create_task(self._ask(self._typed["address"]))
+                    self._pairing_task = asyncio.create_task(
+                        self._keep_pairing(self._typed["address"])
+                    )
             case Step.KEYS, _:
                 clerk = form.new_passphrase()
                 await in_thread(
@@ -287,7 +293,7 @@ class FirstRunPage:
         self._language_of_kit = kit.label.language
         await self._run.begin_by_kit(kit, person=form["person"], passphrase=form.new_passphrase())
 
-    async def _ask(self, address: str) -> None:
+    async def _keep_pairing(self, address: str) -> None:
         """Keep an exchange with the county open while people type its codes."""
         try:
             async with pair(self._run.home, self._run.passphrase, address=address) as self._pairing:
@@ -296,10 +302,10 @@ class FirstRunPage:
             self._fault = error if isinstance(error, P2pmedError) else from_system(error)
 
     async def _stop_asking(self) -> None:
-        if self._asking is not None:
-            self._asking.cancel()
-            await asyncio.gather(self._asking, return_exceptions=True)
-        self._asking = self._pairing = None
+        if self._pairing_task is not None:
+            self._pairing_task.cancel()
+            await asyncio.gather(self._pairing_task, return_exceptions=True)
+        self._pairing_task = self._pairing = None
 
     async def _handed_over(self, request: web.Request) -> web.Response:
         if not self.passphrase.done():

@@ -50,10 +50,10 @@ class _Page:
         form, laptops = await request.post(), self._laptops
         village = str(form.get("new", "")).strip() or str(form.get("village", ""))
         self._refused = None
-        asking = laptops.show().asking
+        requesting = laptops.show().asking
         try:
-            if form.get("act") in ("accept", "refuse") and asking:
-                _must_be_shown(asking.device, form.get("asking"))
+            if form.get("act") in ("accept", "refuse") and requesting:
+                _must_be_shown(requesting.device, form.get("asking"))
             match form.get("act"):
                 case "open":
                     await laptops.open(str(form.get("passphrase", "")))
@@ -79,9 +79,9 @@ class _Page:
         return self._site.show(request, "renew.html", until=until, fault=fault)
 
 
-def _must_be_shown(asking: str, shown: object) -> None:
+def _must_be_shown(requesting: str, shown: object) -> None:
     """A page with a field does not reload, so the laptop that it names may have left."""
-    if shown != asking:
+    if shown != requesting:
         raise Conflict("a different laptop is now asking to join, so nothing was changed")
 
 

@@ -18,8 +18,8 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.aio.workbooks import table_file
 from p2pmed.app.web.pages.field_labels import (
     PAGE_LANGUAGE,
-    asked,
     called,
+    has_no_default_choice,
     offered,
     passed_over,
     with_labels,
@@ -59,7 +59,7 @@ def add_operation_forms(site: Site[Node]) -> None:
         usual: dict[str, Any] = {
             each.name: each.usual
             for each in operation.parameters
-            if each.usual is not None and not asked(operation, each)
+            if each.usual is not None and not has_no_default_choice(operation, each)
         }
         usual |= {
             e.name: e.says.begins(site.node.desk) for e in operation.parameters if e.says.begins
@@ -97,7 +97,7 @@ async def _form(
     operation: DeclaredOperation,
     given: Mapping[str, Any],
     fault: str,
-    asks: Sequence[str] = (),
+    requests: Sequence[str] = (),
     *,
     is_unclear: bool = False,
 ) -> web.StreamResponse:
@@ -120,7 +120,7 @@ async def _form(
         act=operation,
         given=given,
         fault=fault,
-        asks=asks,
+        asks=requests,
         kind=_kind,
         writes_words=function.context == "records" and _takes_free_text(operation),
         audience=_audience(site, given.get(CHOSEN.format("patient"), "")),
@@ -130,7 +130,7 @@ async def _form(
         fields=sorted(operation.parameters, key=lambda each: each.is_document and not each.needed),
         called=partial(called, operation),
         offered=offered,
-        asked=asked,
+        asked=has_no_default_choice,
         is_for_terminals=any(
             _kind(each) == "terminal" and (each.needed or each.says.roles is not None)
             for each in operation.parameters
@@ -203,9 +203,11 @@ async def _done(site: Site[Node], request: web.Request, form: Sent) -> web.Strea
         pins = [each.pin for each in shown if each.says.form == "card"]
         values |= {name: form.texts.get(name, "") for name in pins}  # never shown again
         given |= {each.name: "" for each in shown if _kind(each) == "secret"}
-        asks = await _asked_first(site, function, operation, values)
-        if asks and form.texts.get("agreed", "") != "; ".join(asks):  # or it was changed since
-            return await _form(site, request, function, operation, given, "", asks)
+        requests = await _asked_first(site, function, operation, values)
+        if requests and form.texts.get("agreed", "") != "; ".join(
+            requests
+        ):  # or it was changed since
+            return await _form(site, request, function, operation, given, "", requests)
         arguments = Arguments(values)  # its only paths are those of files that came along
         answer = await carry_out(function, operation, site.node, arguments, lambda progress: None)
     except P2pmedError as error:

@@ -460,10 +460,10 @@ class Site[NodeT: Node = Any]:
         ``reader`` says whose card is open there, as an author of drafts.
         """
 
-        def served(asked: Page) -> Page:
+        def served(requested: Page) -> Page:
             async def admitted(request: web.Request) -> web.StreamResponse:
                 with opening(OpenRequest(way=PATIENTS_PAGE)):  # a card stands in for a role
-                    return await asked(request)
+                    return await requested(request)
 
             async def answered(request: web.Request) -> web.StreamResponse:
                 is_plain = not request.content_type.startswith("multipart/")
@@ -628,8 +628,8 @@ class Site[NodeT: Node = Any]:
 
     def language(self, request: web.Request) -> str:
         """The code of the language in which a request is answered."""
-        asked = request.cookies.get(LANGUAGE) or self.node.desk.settings.language
-        return chosen(asked, request.headers.get("Accept-Language", ""))
+        requested = request.cookies.get(LANGUAGE) or self.node.desk.settings.language
+        return chosen(requested, request.headers.get("Accept-Language", ""))
 
     def file_language(self, request: web.Request) -> str:
         """The same for a file, if its address asks for that; else empty, as programs expect."""

@@ -46,7 +46,7 @@ SIDES: Final = (2_000, 1_600, 1_200, 800)
 """Of a photograph, until it is small enough."""
 
 
-class Asked(Redacted, kw_only=True):
+class ListedConsultation(Redacted, kw_only=True):
     """A consultation in a list."""
 
     consultation: Consultation
@@ -62,7 +62,7 @@ class Asked(Redacted, kw_only=True):
 
 def add_consulting(site: Site) -> None:
     """The list, the question, and one consultation."""
-    add_form(site, "/consult", _ask, _sent, of="consult", does="consult.ask")
+    add_form(site, "/consult", _request_consultation, _sent, of="consult", does="consult.ask")
     add_form(site, "/consult/{consult}", _one, _answer, of="consult", does="consult.reply")
     site.add(
         "/consult/{consult}/{number:[0-9]+}",
@@ -91,7 +91,7 @@ async def _answer(page: FormPage) -> None:
     page.done()
 
 
-async def open_questions(site: Site) -> AsyncIterator[Asked]:
+async def open_questions(site: Site) -> AsyncIterator[ListedConsultation]:
     """Open ones that this place asked or is asked, those with a date first."""
     node = site.node
     waiting = [each for each in node.consultations.all() if node.consultations.is_waiting(each)]
@@ -99,7 +99,7 @@ async def open_questions(site: Site) -> AsyncIterator[Asked]:
     people = await node.visits._people(each.patient for each in ours[:LISTED_MAX])
     for each in ours[:LISTED_MAX]:
         who, answers = people.get(each.patient), filter(None, map(node.find, each.replies))
-        yield Asked(
+        yield ListedConsultation(
             consultation=each,
             handle=site.handles.handle(each.id),
             name=who.name if who else "",
@@ -119,7 +119,7 @@ def _specialists(node: Node) -> dict[str, tuple[str, str]]:
     }
 
 
-async def _ask(page: FormPage) -> web.StreamResponse:
+async def _request_consultation(page: FormPage) -> web.StreamResponse:
     node, handle = page.node, page.request.query.get("for", "")
     if not handle:
         return page.show("consults.html", asked=[each async for each in open_questions(page.site)])
@@ -149,7 +149,7 @@ async def _sent(page: FormPage) -> None:
     patient = page.site.handles.patient(page.request.query.get("for", ""))
     reader = page.node.desk.reader
     ticked = (name[5:] for name in page.typed if name.startswith("with "))
-    asked = await page.node.consultations.ask(
+    requested = await page.node.consultations.ask(
         patient,
         reader(to),
         question,
@@ -157,7 +157,7 @@ async def _sent(page: FormPage) -> None:
         attachments=photos,
         records=tuple(map(page.site.handles.patient, ticked)),
     )
-    raise web.HTTPSeeOther(f"/consult/{page.site.handles.handle(asked.id)}")
+    raise web.HTTPSeeOther(f"/consult/{page.site.handles.handle(requested.id)}")
 
 
 def _attached(files: list[bytes]) -> tuple[Attachment, ...]:

@@ -190,11 +190,11 @@ def teaching_leave(row: ConsultRow, at_ms: int) -> bool:
 def _check_request(act: Act[ConsultRequest], view: View) -> Rejection | None:
     if fault := about_patient(act, view) or wraps_fault(act.body.wraps):
         return fault
-    asked = any(wrapped.grantee == act.body.to for wrapped in act.body.wraps)
-    return None if asked and act.body.sealed.whole else Rejection.MALFORMED
+    requested = any(wrapped.grantee == act.body.to for wrapped in act.body.wraps)
+    return None if requested and act.body.sealed.whole else Rejection.MALFORMED
 
 
-def _asked(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
+def _consulted_places(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
     """Whom places asked about patients that begin with ``first``."""
     for rest, row in CONSULTS.scan(state, first):
         whole = first + rest
@@ -206,7 +206,7 @@ def _asked(state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening
     "consult.request",
     ConsultRequest,
     _check_request,
-    concerns=Concerns(is_awaited=True, opens=_asked),
+    concerns=Concerns(is_awaited=True, opens=_consulted_places),
     scope="refer",
     roles=CARE_ROLES,
     title="question to a specialist",
@@ -279,7 +279,7 @@ _ABOUT: Final = "Refused `consult_unknown` or `reference_missing`"
     "consult.invite",
     ConsultInvite,
     _check_asker,
-    concerns=Concerns(opens=_asked),
+    concerns=Concerns(opens=_consulted_places),
     scope="refer",
     roles=CARE_ROLES,
     since=6,

@@ -196,8 +196,8 @@ class Consultations:
         further = [each for each in dict.fromkeys(also) if each != specialist]
         self._must_fit(1, further)
         files = await attached(node, patient, attachments)
-        asked = Question(words=question, attachments=tuple(files))
-        return await self._send(patient, [specialist, *further], asked, copied, deadline_ms, actor)
+        query = Question(words=question, attachments=tuple(files))
+        return await self._send(patient, [specialist, *further], query, copied, deadline_ms, actor)
 
     async def _send(
         self,
@@ -214,9 +214,9 @@ class Consultations:
         found = filter(None, map(node.find, copied))
         nameless = node.timelines.apart.nameless
         named = (each.id for each in found if each.kind not in nameless)  # whose, nobody learns
-        asked = Question(words=typed.words, attachments=(*typed.attachments, *copies))
-        check_body(asked)
-        decided = await self._island.decide(patient, asked, _words_of(typed), copied)
+        question = Question(words=typed.words, attachments=(*typed.attachments, *copies))
+        check_body(question)
+        decided = await self._island.decide(patient, question, _words_of(typed), copied)
         decided = replace(decided, category=decided.category or restricted)
         case = CaseKeys(key=new_case_key(node.desk.entropy), records=())
         wraps = wrap_case(
@@ -247,7 +247,7 @@ class Consultations:
         restricted. Raises ``Denied`` unless this facility asked, and the question is open.
         """
         self._island.must_treat()
-        found, (entry, body) = self.one(consult), self._asked(consult)
+        found, (entry, body) = self.one(consult), self._request_of(consult)
         if not is_of_this_place(self._node.desk, found.row.author):
             raise Denied("only the facility that sent the question can ask another specialist")
         refuse_closed(found.row.closed, 0, 0)
@@ -261,11 +261,11 @@ class Consultations:
             for each in self._current(copied)
             if self._island.restriction_among([each]) in (None, category)
         ]
-        asked = Question(words=old.words, attachments=files)
+        question = Question(words=old.words, attachments=files)
         sent = await self._send(
             found.patient,
             self._readers(found),
-            asked,
+            question,
             current,
             found.row.deadline,
             restricted=category,
@@ -278,14 +278,16 @@ class Consultations:
         rows = {e: record_row(state, e) for each in records for e in later_versions(state, each)}
         return [e for e, row in rows.items() if row and not (row.retracted or row.superseded_by)]
 
-    def _readers(self, asked: Consultation) -> list[bytes]:
+    def _readers(self, requested: Consultation) -> list[bytes]:
         """The keys of a question's specialists, as far as they are still in use."""
         state = self._node.state()
         members = (row for _, row in MEMBERS.scan(state) if not row.revoked)
         keys = (e for row in members for e in (row.box_key, current_facility_key(state, row.place)))
         listed = (key for place in self._node.desk.listed_places().values() for key in place.keys)
         known = {box_id(each): each for each in (*keys, *listed) if each}
-        if found := [known[to] for to in asked_of(state, asked.id, asked.row) if to in known]:
+        if found := [
+            known[to] for to in asked_of(state, requested.id, requested.row) if to in known
+        ]:
             return found
         raise Conflict(
             "this specialist's security key has changed: send your question as a new consultation"
@@ -310,24 +312,24 @@ class Consultations:
         if not is_of_this_place(self._node.desk, found.row.author):
             raise Denied("only the facility that sent the question can ask another specialist")
         refuse_closed(found.row.closed, 0, 0)
-        asked = asked_of(self._node.state(), consult, found.row)
-        if box_id(specialist) in asked:
+        requested = asked_of(self._node.state(), consult, found.row)
+        if box_id(specialist) in requested:
             raise Conflict("this specialist has already been asked")
-        self._must_fit(len(asked), [specialist])
+        self._must_fit(len(requested), [specialist])
         body = self._invitation(found.patient, self._keys(consult), specialist, 0, [consult])
         return await self._about(consult, body, b"")
 
     def _must_stand(self, consult: bytes) -> None:
         """Raises ``Denied`` if the question was erased, so that nothing new is written about it."""
-        must_be_whole(self._asked(consult)[0])
+        must_be_whole(self._request_of(consult)[0])
 
     def is_waiting(self, consultation: Consultation) -> bool:
         """Whether a question is neither closed nor erased."""
         entry = self._node.find(consultation.id)
         return not (consultation.row.closed or (entry and entry.is_blank))
 
-    def _must_fit(self, asked: int, further: Sequence[bytes]) -> None:
-        if asked + len(further) > SPECIALISTS_MAX:
+    def _must_fit(self, requested: int, further: Sequence[bytes]) -> None:
+        if requested + len(further) > SPECIALISTS_MAX:
             raise Invalid(say("you can ask at most {0} specialists", SPECIALISTS_MAX))
         if further and not self._node.desk.knows("consult.invite", 1):
             hint = "update all computers, or send each specialist a separate question"
@@ -348,7 +350,7 @@ class Consultations:
 
     def _keys(self, consult: bytes) -> CaseKeys:
         """By the question, or by an invitation. Raises ``Denied``."""
-        self._island.refuse_withdrawn(self._asked(consult)[0])
+        self._island.refuse_withdrawn(self._request_of(consult)[0])
         return self._keys_despite_no(consult)
 
     def own_consultation_keys(self, patient: bytes) -> list[CategoryKey]:
@@ -361,7 +363,7 @@ class Consultations:
         return found
 
     def _keys_despite_no(self, consult: bytes) -> CaseKeys:
-        node, (entry, body) = self._node, self._asked(consult)
+        node, (entry, body) = self._node, self._request_of(consult)
         sent = map(node.body, self._wrapping(consult))
         more = [each.wrap for each in sent if isinstance(each, ConsultInvite)]
         return self._island.keys(entry.envelope.subject, [*body.wraps, *more])
@@ -369,7 +371,7 @@ class Consultations:
     def _wrapping(self, consult: bytes) -> list[Entry]:
         """The transactions that hand out a consultation's key: the question, then invitations."""
         invited = (key[16:] for key, _ in INVITED.scan(self._node.state(), consult))
-        return [self._asked(consult)[0], *filter(None, map(self._node.find, invited))]
+        return [self._request_of(consult)[0], *filter(None, map(self._node.find, invited))]
 
     async def _copy(self, patient: bytes, record: bytes) -> Attachment:
         items = await self._node.timelines.of(patient, person=True, bundles=True, only=(record,))
@@ -419,7 +421,7 @@ class Consultations:
         ``Denied`` if the card is another's.
         """
         self._must_stand(consult)
-        patient = self._asked(consult)[0].envelope.subject
+        patient = self._request_of(consult)[0].envelope.subject
         if by.patient != patient or not by.owner:
             raise Denied("this permission needs the patient's own card")
         body = ConsultTeach(consult=consult, until=until_ms, proof=b"")
@@ -448,7 +450,7 @@ class Consultations:
 
         Raises ``Denied`` if this device was not asked, or the case is erased."""
         self._must_stand(consult)
-        patient, case = self._asked(consult)[0].envelope.subject, self._keys(consult)
+        patient, case = self._request_of(consult)[0].envelope.subject, self._keys(consult)
         self._row_of(patient, consult)
         answer = Reply(words=words, attachments=await attached(self._node, patient, attachments))
         drafts = await self._replying(patient, consult, case, answer, actor)
@@ -495,7 +497,7 @@ class Consultations:
             case = self._keys(consult)
         decided = await self._island.decide(patient, answer, _words_of(answer))
         if decided.category is None:  # an answer is as restricted as its question
-            entry, body = self._asked(consult)
+            entry, body = self._request_of(consult)
             with reads_to("select"):
                 question, kind = await self._island.decoded(entry, body.sealed, case.key, Question)
             decided = replace(decided, category=await self._category(question, kind))
@@ -508,7 +510,7 @@ class Consultations:
         )
 
     async def _about(self, consult: bytes, body: Any, actor: bytes) -> Receipt:
-        patient = self._asked(consult)[0].envelope.subject
+        patient = self._request_of(consult)[0].envelope.subject
         refs = ending_refs(self._node, patient, consult)
         draft = Draft(body=body, subject=patient, refs=refs, actor=actor)
         return (await self._node.submit_drafts([draft]))[-1]
@@ -561,8 +563,8 @@ class Consultations:
         )
 
     def _copied(self, consult: bytes) -> list[bytes]:
-        node, asked = self._node, self._node.find(consult)
-        named = filter(None, map(node.find, asked.envelope.refs if asked else ()))
+        node, requested = self._node, self._node.find(consult)
+        named = filter(None, map(node.find, requested.envelope.refs if requested else ()))
         copied = (each.id for each in named if each.kind != "patient.register")
         return [each for each in copied if record_row(node.state(), each)]
 
@@ -609,7 +611,7 @@ class Consultations:
 
     def one(self, consult: bytes) -> Consultation:
         """A consultation by its id. Raises ``NotFound`` if none counts here."""
-        for each in self.all(patient=self._asked(consult)[0].envelope.subject):
+        for each in self.all(patient=self._request_of(consult)[0].envelope.subject):
             if each.id == consult:
                 return each
         raise NotFound("no such case is here")
@@ -632,8 +634,8 @@ class Consultations:
         found = []
         for key, row in CONSULTS.scan(self._node.state(), patient):
             whole = patient + key
-            asked = not own.keys().isdisjoint(asked_of(self._node.state(), whole[16:], row))
-            if asked or not mine:
+            requested = not own.keys().isdisjoint(asked_of(self._node.state(), whole[16:], row))
+            if requested or not mine:
                 replies = [name for name, _ in REPLIES.scan(self._node.state(), whole[16:])]
                 found.append(
                     Consultation(
@@ -641,7 +643,7 @@ class Consultations:
                         patient=whole[:16],
                         row=row,
                         replies=tuple(replies),
-                        mine=asked,
+                        mine=requested,
                     )
                 )
         return sorted(
@@ -653,7 +655,7 @@ class Consultations:
 
         Raises ``Denied`` for a device that is no party to it.
         """
-        entry, body = self._asked(consult)
+        entry, body = self._request_of(consult)
         patient = entry.envelope.subject
         case = self._keys(consult)
         await self._node.reader.reading([entry], about=patient, under=consult)
@@ -685,7 +687,7 @@ class Consultations:
 
         After it is closed, the consulted facility can read only its own replies.
         """
-        entry = self._asked(consult)[0]
+        entry = self._request_of(consult)[0]
         patient = entry.envelope.subject
         names = [name for name, _ in REPLIES.scan(self._node.state(), consult)]
         here = self._island.worth_opening(entry, filter(None, map(self._node.find, names)))
@@ -704,7 +706,7 @@ class Consultations:
             self._refuse_stranger(patient, consult)  # it may have been closed meanwhile
         return [e for e in opened if e and (at := self._node.find(e.id)) and not at.is_blank]
 
-    async def _opened(self, entry: Entry, case: CaseKeys, asker: bytes) -> Answered | None:
+    async def _opened(self, entry: Entry, case: CaseKeys, requester: bytes) -> Answered | None:
         body = self._node.body(entry)
         if not isinstance(body, ConsultReply):
             return None
@@ -713,11 +715,11 @@ class Consultations:
         except (*REQUEST_ERRORS, DecodeError):
             return None
         category = sealed_category(kind, lambda: hints_at(_words_of(reply)))
-        is_declined = self._island.is_declined(self._asked(body.consult)[0])
+        is_declined = self._island.is_declined(self._request_of(body.consult)[0])
         patient, kept_in = entry.envelope.subject, category or Category.GENERAL
         if is_declined and not self._island.escapes_no(patient, entry.id, kept_in):
             return None
-        if self._island.withholds(entry, asker, category):
+        if self._island.withholds(entry, requester, category):
             return None
         is_wrong = entry.id in dict(withdrawals(self._node.state(), body.consult))
         return Answered(
@@ -757,9 +759,9 @@ class Consultations:
         It is if it is restricted, has a copy of a restricted record, or was kept from the
         requester's colleagues.
         """
-        state, (entry, body) = self._node.state(), self._asked(consult)
-        asker, parties = member(state, entry.author), {each.grantee for each in body.wraps}
-        shared = current_facility_key(state, asker.place) if asker else None
+        state, (entry, body) = self._node.state(), self._request_of(consult)
+        requester, parties = member(state, entry.author), {each.grantee for each in body.wraps}
+        shared = current_facility_key(state, requester.place) if requester else None
         _, kind = await self._island.decoded(entry, body.sealed, self._keys(consult).key, Question)
         return (
             self._island.restriction_among(entry.envelope.refs) is not None
@@ -773,7 +775,7 @@ class Consultations:
         The pseudonym is new at each call, and so is the shift of all dates. Raises ``Denied``
         unless the patient's permission is valid now.
         """
-        entry, _ = self._asked(consult)
+        entry, _ = self._request_of(consult)
         patient = entry.envelope.subject
         row = consult_row(self._node.state(), patient, consult)
         if row is None or not teaching_leave(row, self._node.opener.now_ms()):
@@ -798,5 +800,5 @@ class Consultations:
         await asyncio.to_thread(write_new, file, raw)
         return WrittenFile(str(file), len(raw))
 
-    def _asked(self, consult: bytes) -> tuple[Entry, ConsultRequest]:
+    def _request_of(self, consult: bytes) -> tuple[Entry, ConsultRequest]:
         return cast(tuple[Entry, ConsultRequest], self._island.entry(consult, ConsultRequest))

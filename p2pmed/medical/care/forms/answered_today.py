@@ -47,9 +47,9 @@ def answered_today(
             other and is_open and is_done and text_or_empty(response.get("authored"))[:10] == today
         ):
             continue
-        asked, said = {e.link_id: e for e in _questions(other.items)}, dict(_answers(response))
+        requested, said = {e.link_id: e for e in _questions(other.items)}, dict(_answers(response))
         for item in _questions(form.items):
-            link, earlier = item.link_id, asked.get(item.link_id)
+            link, earlier = item.link_id, requested.get(item.link_id)
             if earlier is None or (link not in said and (earlier.enable_when or item.required)):
                 continue
             if earlier == item:

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from p2pmed.errors import INPUT_ERRORS, Invalid
 from p2pmed.medical.care.forms.answer_parser import Member, given, shown
-from p2pmed.medical.care.forms.filled_form import Asked, Filled, exclusive_answers
+from p2pmed.medical.care.forms.filled_form import Filled, FilledItem, exclusive_answers
 from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnaire
 from p2pmed.medical.fhir.display.parts import join_parts
 from p2pmed.medical.fhir.json import Number
@@ -45,15 +45,15 @@ SUBJECTS: Final = ("subject", "patient", "for")
 
 def extracted(filled: Filled, response: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
     """Resources that the answers give. ``response`` has its id, subject and the time."""
-    for asked in filled.every():
-        if not asked.is_asked or not asked.is_answered():
+    for requested in filled.every():
+        if not requested.is_asked or not requested.is_answered():
             continue
-        is_new = asked.answers and not asked.known
-        if is_new and asked.item.code and _inherited(filled, asked, OBSERVATION) is True:
-            yield from _observations(filled, asked, response)
-        for each in asked.item.all(DEFINITION):
-            if not _fault(asked.item, each):
-                yield _defined(asked, each, response)
+        is_new = requested.answers and not requested.known
+        if is_new and requested.item.code and _inherited(filled, requested, OBSERVATION) is True:
+            yield from _observations(filled, requested, response)
+        for each in requested.item.all(DEFINITION):
+            if not _fault(requested.item, each):
+                yield _defined(requested, each, response)
 
 
 def danger_signs(filled: Filled) -> tuple[str, ...]:
@@ -98,9 +98,9 @@ def as_terms(value: Any, terms: frozenset[str]) -> Any:
     return found
 
 
-def _inherited(filled: Filled, asked: Asked, name: str) -> Any:
+def _inherited(filled: Filled, requested: FilledItem, name: str) -> Any:
     """What the nearest extension of a name says: the item's, of one above it, or the form's."""
-    here: Asked | None = asked
+    here: FilledItem | None = requested
     while here is not None:
         if (found := here.item.says(name)) is not None:
             return found
@@ -108,30 +108,30 @@ def _inherited(filled: Filled, asked: Asked, name: str) -> Any:
     return filled.form.says(name)
 
 
-def _id(response: Mapping[str, Any], asked: Asked, what: str) -> str:
-    return sha256(f"{response['id']} {asked.name} {what}".encode()).hexdigest()[:32]
+def _id(response: Mapping[str, Any], requested: FilledItem, what: str) -> str:
+    return sha256(f"{response['id']} {requested.name} {what}".encode()).hexdigest()[:32]
 
 
 # --- observations ----------------------------------------------------------------------------
 
 
 def _observations(
-    filled: Filled, asked: Asked, response: Mapping[str, Any]
+    filled: Filled, requested: FilledItem, response: Mapping[str, Any]
 ) -> Iterator[dict[str, Any]]:
     """One for each answer."""
-    item = asked.item
+    item = requested.item
     chosen = [each for each in item.code if any(_is_chosen(one) for one in each.extension)]
     codes = [
         {name: value for name, value in (("system", c.system), ("code", c.code)) if value}
         | ({"display": c.display} if c.display else {})
         for c in chosen or item.code
     ]
-    category = _inherited(filled, asked, CATEGORY)
-    for number, answer in enumerate(asked.answers):
+    category = _inherited(filled, requested, CATEGORY)
+    for number, answer in enumerate(requested.answers):
         name, value = _measured(item, answer)
         yield {
             "resourceType": "Observation",
-            "id": _id(response, asked, str(number)),
+            "id": _id(response, requested, str(number)),
             "status": "final",
             "category": [_concept(category) if category else SURVEY],
             "code": {"coding": codes, **({"text": item.text} if item.text else {})},
@@ -252,14 +252,16 @@ def _paths(item: Item, kind: str) -> Iterator[str]:
             yield path
 
 
-def _defined(asked: Asked, extension: Extension, response: Mapping[str, Any]) -> dict[str, Any]:
+def _defined(
+    requested: FilledItem, extension: Extension, response: Mapping[str, Any]
+) -> dict[str, Any]:
     kind = _kind(extension)
-    made: dict[str, Any] = {"resourceType": kind, "id": _id(response, asked, kind)}
+    made: dict[str, Any] = {"resourceType": kind, "id": _id(response, requested, kind)}
     for element in SUBJECTS:
         if spellings(kind, element):
             made[element] = response["subject"]
             break
-    for each in asked.every():
+    for each in requested.every():
         if not each.is_asked or not each.is_answered():
             continue
         for fixed in each.item.all(VALUE):

@@ -54,7 +54,7 @@ TITLE: Final = "http://hl7.org/fhir/StructureDefinition/display"
 """Of an answered form: what it was called, for those who do not have it."""
 ROUNDS_MAX: Final = 12
 REPEATS_MAX: Final = 100
-ASKED_MAX: Final = 5_000
+REQUESTED_MAX: Final = 5_000
 """Items, with every time of the groups that repeat."""
 CALCULATED: Final = "sdc-questionnaire-calculatedExpression"
 INITIAL: Final = "sdc-questionnaire-initialExpression"
@@ -79,12 +79,12 @@ class Offer(Value):
     """Its value set is long: these are those that fit the words that were typed."""
 
 
-class Asked(Mutable):
+class FilledItem(Mutable):
     """An item of the form, as it stands with these answers."""
 
     item: Item
     path: Path
-    above: Asked | None
+    above: FilledItem | None
     offer: Offer = Offer()
     typed: tuple[str, ...] = ()
     answers: tuple[Member, ...] = ()
@@ -100,7 +100,7 @@ class Asked(Mutable):
     """Why it is not known whether it applies. It is asked then, but needs no answer."""
     known: Known | None = None
     """Its answer stands in the record already, so no second Observation is made of it."""
-    below: list[Asked] = field(default_factory=list)
+    below: list[FilledItem] = field(default_factory=list)
 
     @property
     def name(self) -> str:
@@ -152,7 +152,7 @@ class Asked(Mutable):
         """Whether the form answers it by itself."""
         return self.item.calculates(CALCULATED) is not None
 
-    def every(self) -> Iterator[Asked]:
+    def every(self) -> Iterator[FilledItem]:
         """This one and all below, in their order."""
         yield self
         for each in self.below:
@@ -167,11 +167,11 @@ class Filled(Mutable):
     """An answered form."""
 
     form: Questionnaire
-    top: list[Asked]
-    given: list[Asked] = field(default_factory=list)
+    top: list[FilledItem]
+    given: list[FilledItem] = field(default_factory=list)
     """Items for which an answer was given."""
 
-    def every(self) -> Iterator[Asked]:
+    def every(self) -> Iterator[FilledItem]:
         """All items, in their order."""
         for each in self.top:
             yield from each.every()
@@ -179,17 +179,17 @@ class Filled(Mutable):
     def shorten_lists(self) -> None:
         """For a page: the longest lists of choices are searched by words, until the rest fits."""
         room = LISTED_MAX
-        for asked in sorted(self.every(), key=lambda each: len(each.offer.options)):
-            if len(options := asked.offer.options) > max(room, 0):
-                ticked = set(asked.typed)
+        for requested in sorted(self.every(), key=lambda each: len(each.offer.options)):
+            if len(options := requested.offer.options) > max(room, 0):
+                ticked = set(requested.typed)
                 chosen = [each for each in options if each.key in ticked or each.text in ticked]
-                words = asked.typed[-1].casefold() if asked.fault and ticked else None
+                words = requested.typed[-1].casefold() if requested.fault and ticked else None
                 fitting = (e for e in options if words and words in e.text.casefold())
                 found = {each.key: each for each in (*chosen, *islice(fitting, FITTING_MAX))}
-                asked.offer = Offer(options=tuple(found.values()), is_searched=True)
-            room -= len(asked.offer.options) * asked.is_asked
+                requested.offer = Offer(options=tuple(found.values()), is_searched=True)
+            room -= len(requested.offer.options) * requested.is_asked
 
-    def faults(self) -> list[Asked]:
+    def faults(self) -> list[FilledItem]:
         """What must be answered otherwise."""
         return [each for each in self.every() if each.fault and each.is_asked]
 
@@ -202,9 +202,9 @@ class Filled(Mutable):
 
     def not_kept(self) -> Iterator[str]:
         """Each answer that was given and is not in the response, with the reason."""
-        asked = {each.path for each in self.given if each.item.is_question}
+        requested = {each.path for each in self.given if each.item.is_question}
         for each in self.given:
-            if each.item.type == "display" and each.path in asked:
+            if each.item.type == "display" and each.path in requested:
                 continue
             if not each.is_asked:
                 yield say(
@@ -228,23 +228,27 @@ class Filled(Mutable):
         }
 
 
-def _question_of(asked: Asked) -> dict[str, Any]:
+def _question_of(requested: FilledItem) -> dict[str, Any]:
     """The elements by which a response names its question, and the unit of a bare number."""
-    head: dict[str, Any] = {"linkId": asked.item.link_id}
-    head |= {"text": asked.item.text} if asked.item.text else {}
-    if asked.item.type in ("decimal", "integer") and len(units := asked.item.units) == 1:
+    head: dict[str, Any] = {"linkId": requested.item.link_id}
+    head |= {"text": requested.item.text} if requested.item.text else {}
+    if requested.item.type in ("decimal", "integer") and len(units := requested.item.units) == 1:
         head["extension"] = [{"url": ANSWER_UNIT, "valueString": units[0].display or units[0].code}]
     return head
 
 
-def _kept(asked: Asked) -> dict[str, Any]:
+def _kept(requested: FilledItem) -> dict[str, Any]:
     """An item of the response; nothing if it was not asked or has no answer."""
-    below = [found for each in asked.below if (found := _kept(each))]
-    if not asked.is_asked or asked.item.type == "display" or not (asked.answers or below):
+    below = [found for each in requested.below if (found := _kept(each))]
+    if (
+        not requested.is_asked
+        or requested.item.type == "display"
+        or not (requested.answers or below)
+    ):
         return {}
-    head = _question_of(asked)
-    answers: list[dict[str, Any]] = [{name: value} for name, value in asked.answers]
-    if asked.item.is_question:
+    head = _question_of(requested)
+    answers: list[dict[str, Any]] = [{name: value} for name, value in requested.answers]
+    if requested.item.is_question:
         if below and answers:
             answers[0]["item"] = below
         return {**head, "answer": answers} if answers else {}
@@ -269,7 +273,7 @@ def fill(
     """
     page = _Page(offers, clock, seen, known or {}, [], [])
     _check_links(form.items, answers)
-    filled = Filled(form, _asked(form.items, answers, (), None, page), page.given)
+    filled = Filled(form, _filled_items(form.items, answers, (), None, page), page.given)
     calculation = _Calculation(filled, clock, patient or {})
     calculation.begin(seen)
     calculation.settle()
@@ -299,7 +303,7 @@ class _Page(Value):
     seen: Collection[str] | None
     known: Mapping[str, Known]
     made: list[Path]
-    given: list[Asked]
+    given: list[FilledItem]
 
 
 def _check_links(items: Sequence[Item], answers: Mapping[str, Any]) -> None:
@@ -316,21 +320,22 @@ def _check_links(items: Sequence[Item], answers: Mapping[str, Any]) -> None:
             )
 
 
-def _asked(
+def _filled_items(
     items: Sequence[Item],
     answers: Mapping[str, Any],
     prefix: Path,
-    above: Asked | None,
+    above: FilledItem | None,
     page: _Page,
-) -> list[Asked]:
+) -> list[FilledItem]:
     """Items with their answers, a group that repeats as often as it was answered."""
     made = []
     for item in items:
         page.made.append(prefix)
-        if len(page.made) > ASKED_MAX:
+        if len(page.made) > REQUESTED_MAX:
             raise Invalid(
                 say(
-                    "a form can have at most {0} questions and groups, including repeats", ASKED_MAX
+                    "a form can have at most {0} questions and groups, including repeats",
+                    REQUESTED_MAX,
                 )
             )
         if item.type == "group" and item.repeats:
@@ -338,17 +343,17 @@ def _asked(
             for number, inner in enumerate(times):
                 path = (*prefix, item.link_id, number)
                 _check_links(item.item, inner)
-                group = Asked(item, path, above)
-                group.below = _asked(item.item, inner, path, group, page)
+                group = FilledItem(item, path, above)
+                group.below = _filled_items(item.item, inner, path, group, page)
                 made.append(group)
             continue
         offer = page.offers.get(item.link_id, Offer())
-        one = Asked(item, (*prefix, item.link_id), above, offer)
+        one = FilledItem(item, (*prefix, item.link_id), above, offer)
         if answers.get(item.link_id) not in (None, "", []):
             page.given.append(one)
         if item.is_question:
             _answer(one, answers.get(item.link_id), page)
-        one.below = _asked(item.item, answers, prefix, one, page)
+        one.below = _filled_items(item.item, answers, prefix, one, page)
         made.append(one)
     return made
 
@@ -362,7 +367,7 @@ def _times(item: Item, answered: Any) -> list[Mapping[str, Any]]:
     return times or [{}]
 
 
-def _answer(one: Asked, answered: Any, page: _Page) -> None:
+def _answer(one: FilledItem, answered: Any, page: _Page) -> None:
     """What was typed, or what it has from the start."""
     item = one.item
     if one.is_calculated and item.read_only:
@@ -407,27 +412,31 @@ def _written(value: Any) -> str:
     return str(value)
 
 
-def _missing(asked: Asked) -> str:
+def _missing(requested: FilledItem) -> str:
     """Why an item is not answered enough; empty if it is."""
-    item = asked.item
-    if asked.is_contradicted:
+    item = requested.item
+    if requested.is_contradicted:
         return "this answer conflicts with another one: leave one of them empty"
-    if not asked.is_asked or item.type == "display" or (asked.is_fixed and item.is_question):
+    if (
+        not requested.is_asked
+        or item.type == "display"
+        or (requested.is_fixed and item.is_question)
+    ):
         return ""
-    is_needed = item.required and not asked.is_unsure and not asked.is_hidden
-    if is_needed and not asked.is_answered() and not _in_blank(asked):
+    is_needed = item.required and not requested.is_unsure and not requested.is_hidden
+    if is_needed and not requested.is_answered() and not _in_blank(requested):
         return "this question needs an answer"
     least, most = item.says("questionnaire-minOccurs"), item.says("questionnaire-maxOccurs")
-    if item.is_question and asked.answers and least and len(asked.answers) < least:
+    if item.is_question and requested.answers and least and len(requested.answers) < least:
         return say("at least {0} answers are needed", least)
-    if item.is_question and most and len(asked.answers) > most:
+    if item.is_question and most and len(requested.answers) > most:
         return say("at most {0} answers", most)
     return ""
 
 
-def _in_blank(asked: Asked) -> bool:
+def _in_blank(requested: FilledItem) -> bool:
     """Whether it is in a group that may repeat, and of which this time was left blank."""
-    here = asked.above
+    here = requested.above
     while here is not None:
         if isinstance(here.path[-1], int) and not here.item.required and not here.is_answered():
             return True
@@ -446,7 +455,7 @@ class _Calculation:
         self._every = list(filled.every())
         self._given = set(map(id, filled.given))
         self._budget = Budget()
-        self._within: dict[tuple[int, str], list[Asked]] = {}
+        self._within: dict[tuple[int, str], list[FilledItem]] = {}
         for each in self._every:
             for owner in (*_owners(each)[1:], None):
                 self._within.setdefault((id(owner), each.item.link_id), []).append(each)
@@ -524,17 +533,19 @@ class _Calculation:
             "item": self._seen(self._filled.top),
         }
 
-    def _seen(self, some: Sequence[Asked]) -> list[dict[str, Any]]:
+    def _seen(self, some: Sequence[FilledItem]) -> list[dict[str, Any]]:
         """Items as in the response, with weights and with those that are unknown."""
         found = []
-        for asked in some:
-            if not asked.is_asked or asked.item.type == "display":
+        for requested in some:
+            if not requested.is_asked or requested.item.type == "display":
                 continue
-            is_unknown = (asked.unknown and asked.item.is_question) or id(asked) in self._blank
-            item = self._items[id(asked)] = Unknown() if is_unknown else {}
-            item.update(linkId=asked.item.link_id, text=asked.item.text or None)
-            answers = [_seen_answer(asked, each) for each in asked.answers]
-            if below := self._seen(asked.below):
+            is_unknown = (requested.unknown and requested.item.is_question) or id(
+                requested
+            ) in self._blank
+            item = self._items[id(requested)] = Unknown() if is_unknown else {}
+            item.update(linkId=requested.item.link_id, text=requested.item.text or None)
+            answers = [_seen_answer(requested, each) for each in requested.answers]
+            if below := self._seen(requested.below):
                 (answers[0] if answers else item)["item"] = below
             if answers:
                 item["answer"] = answers
@@ -542,27 +553,27 @@ class _Calculation:
                 found.append(item)
         return found
 
-    def _is_asked(self, asked: Asked) -> bool:
-        above, asked.unsure = asked.above, ""
+    def _is_asked(self, requested: FilledItem) -> bool:
+        above, requested.unsure = requested.above, ""
         if above is not None and not above.is_asked:
             return False
         if above is not None and above.item.is_question and not above.answers:
             return False  # it belongs to an answer that was not given
-        if expression := asked.item.calculates(ASKED_IF):
+        if expression := requested.item.calculates(ASKED_IF):
             try:
-                return [each.data for each in self._value(asked, expression)] == [True]
+                return [each.data for each in self._value(requested, expression)] == [True]
             except INPUT_ERRORS as error:
-                asked.unsure = self._failure_reason(error)
+                requested.unsure = self._failure_reason(error)
                 return True
-        met = is_met(asked.item, lambda link: self._nearest(asked, link))
-        asked.unsure = NEEDS_UNKNOWN if met is None else ""
+        met = is_met(requested.item, lambda link: self._nearest(requested, link))
+        requested.unsure = NEEDS_UNKNOWN if met is None else ""
         return met is not False
 
-    def _nearest(self, asked: Asked, link: str) -> tuple[Member, ...] | None:
+    def _nearest(self, requested: FilledItem, link: str) -> tuple[Member, ...] | None:
         """The answers to a question that is asked: in the same time of a group that repeats, if
         there; else where it stands. ``None`` if they could not be calculated.
         """
-        places = (self._within.get((id(each), link)) for each in (*_owners(asked)[1:], None))
+        places = (self._within.get((id(each), link)) for each in (*_owners(requested)[1:], None))
         found = [each for each in next(filter(None, places), []) if each.is_asked]
         if any(each.unknown for each in found):
             return None
@@ -574,12 +585,14 @@ class _Calculation:
             raise Invalid(say("not calculated: {0}", error))
         return error.sentence
 
-    def _value(self, asked: Asked, expression: Expression) -> list[Found]:
+    def _value(self, requested: FilledItem, expression: Expression) -> list[Found]:
         """What an item's expression gives. Raises ``Invalid``."""
-        return self._calculate(expression, asked, len(asked.item.extension), is_inside=False)
+        return self._calculate(
+            expression, requested, len(requested.item.extension), is_inside=False
+        )
 
     def _calculate(
-        self, expression: Expression, owner: Asked | None, at: int, *, is_inside: bool
+        self, expression: Expression, owner: FilledItem | None, at: int, *, is_inside: bool
     ) -> list[Found]:
         """An expression that stands at the extension ``at`` of an item, or of the form.
 
@@ -596,11 +609,11 @@ class _Calculation:
 
         return calculate(expression.path, focus, variable, self._clock.now, self._budget, own)
 
-    def _variable(self, name: str, asked: Asked | None, before: int) -> list[Found] | None:
+    def _variable(self, name: str, requested: FilledItem | None, before: int) -> list[Found] | None:
         """The value of the nearest definition, worked out once in a round; ``None`` without one."""
-        for owner in (*(_owners(asked) if asked else ()), None):
+        for owner in (*(_owners(requested) if requested else ()), None):
             extensions = (owner.item if owner else self._filled.form).extension
-            for at in reversed(range(before if owner is asked else len(extensions))):
+            for at in reversed(range(before if owner is requested else len(extensions))):
                 self._budget.left -= 1
                 found = extensions[at].value_expression
                 if found and found.name == name and extensions[at].name == "variable":
@@ -611,7 +624,9 @@ class _Calculation:
                     return self._variables[id(owner), at]
         return None
 
-    def _built_in(self, name: str, asked: Asked | None, focus: dict[str, Any]) -> list[Found]:
+    def _built_in(
+        self, name: str, requested: FilledItem | None, focus: dict[str, Any]
+    ) -> list[Found]:
         if name in ("questionnaire", "qitem") and not self._source:
             self._source = _read(bytes(self._filled.form.source))
             waiting = list(self._source.get("item", ()))
@@ -623,34 +638,36 @@ class _Calculation:
             "context": focus,
             "patient": self._patient,
             "questionnaire": self._source,
-            "qitem": self._defined.get(asked.item.link_id) if asked else None,
+            "qitem": self._defined.get(requested.item.link_id) if requested else None,
             "ucum": "http://unitsofmeasure.org",
         }
         if name not in known:
             raise Invalid(say("%{0} is not known", name[:64]))
         return [Found(known[name])] if known[name] else []
 
-    def _work_out(self, asked: Asked, expression: Expression) -> None:
+    def _work_out(self, requested: FilledItem, expression: Expression) -> None:
         """Answer an item by a calculation. A result outside the form's limits is a fault where
         people can see it.
         """
-        item, texts = asked.item, []
-        asked.answers, asked.fault, asked.unknown = (), "", ""
+        item, texts = requested.item, []
+        requested.answers, requested.fault, requested.unknown = (), "", ""
         try:
-            texts = [_as_typed(item, each.data) for each in self._value(asked, expression)]
+            texts = [_as_typed(item, each.data) for each in self._value(requested, expression)]
             if len(texts) > (REPEATS_MAX if item.repeats else 1):
                 raise Invalid("there are several values where one is needed")
-            if texts and item.type in _NUMBERS and self._is_partial(asked, expression):
+            if texts and item.type in _NUMBERS and self._is_partial(requested, expression):
                 raise Invalid(PARTLY)
-            asked.is_void = not texts and self._is_all_weighed(expression)
-            asked.answers = tuple(
-                read_answer(item, text, asked.offer.options, self._clock) for text in texts
+            requested.is_void = not texts and self._is_all_weighed(expression)
+            requested.answers = tuple(
+                read_answer(item, text, requested.offer.options, self._clock) for text in texts
             )
         except Fault as fault:
             said = say("calculated as {0}: {1}", texts[0][:40], fault)
-            asked.unknown, asked.fault = (sentence_of(fault), "") if asked.is_hidden else ("", said)
+            requested.unknown, requested.fault = (
+                (sentence_of(fault), "") if requested.is_hidden else ("", said)
+            )
         except INPUT_ERRORS as error:
-            asked.unknown = self._failure_reason(error)
+            requested.unknown = self._failure_reason(error)
 
     def _is_all_weighed(self, expression: Expression) -> bool:
         """Whether it adds up weights, and every question that has some is answered."""
@@ -660,7 +677,7 @@ class _Calculation:
         weighed = [e for e in self._every if e.is_asked and any(o.weight for o in e.offer.options)]
         return bool(weighed) and all(each.answers for each in weighed)
 
-    def _is_partial(self, asked: Asked, expression: Expression) -> bool:
+    def _is_partial(self, requested: FilledItem, expression: Expression) -> bool:
         """Whether a sum or score reads a question that counts, is asked, and was left blank."""
         if expression.path not in self._scores:
             self._scores[expression.path] = _kind_of_score(expression.path, self._filled.form)
@@ -668,13 +685,15 @@ class _Calculation:
         if not sums and not weighs:
             return False
         self._budget.left -= len(self._every)
-        self._blank = {id(e) for e in self._every if e is not asked and _is_gap(e, weighs=weighs)}
+        self._blank = {
+            id(e) for e in self._every if e is not requested and _is_gap(e, weighs=weighs)
+        }
         if not self._blank:
             return False
         kept = self._response, self._items, self._variables
         try:
             self._look()
-            self._value(asked, expression)
+            self._value(requested, expression)
         except INPUT_ERRORS as error:
             return bool(self._failure_reason(error))
         finally:
@@ -697,21 +716,21 @@ def _kind_of_score(expression: str, form: Questionnaire) -> tuple[bool, bool]:
     return sums, weighs or not functions.isdisjoint(("weight", "ordinal"))
 
 
-def _is_gap(asked: Asked, *, weighs: bool) -> bool:
+def _is_gap(requested: FilledItem, *, weighs: bool) -> bool:
     """Whether an answer is lacking that would count. Of boxes to tick, none is an answer."""
-    item, options = asked.item, asked.offer.options
-    if asked.answers or item.repeats or asked.is_fixed or asked.is_calculated:
+    item, options = requested.item, requested.offer.options
+    if requested.answers or item.repeats or requested.is_fixed or requested.is_calculated:
         return False
     if weighs:
         counts = any(each.weight is not None for each in options)
     else:
         counts = item.type in _NUMBERS or any(each.key.isdecimal() for each in options)
-    return counts and not _in_blank(asked)
+    return counts and not _in_blank(requested)
 
 
-def _owners(asked: Asked) -> list[Asked]:
+def _owners(requested: FilledItem) -> list[FilledItem]:
     """An item and all that it stands in, the nearest first."""
-    found = [asked]
+    found = [requested]
     while (above := found[-1].above) is not None:
         found.append(above)
     return found
@@ -722,11 +741,11 @@ def _read(raw: bytes | str) -> Any:
     return json.loads(raw, parse_float=Decimal)
 
 
-def _seen_answer(asked: Asked, answer: Member) -> dict[str, Any]:
+def _seen_answer(requested: FilledItem, answer: Member) -> dict[str, Any]:
     """An answer as expressions see it."""
     name, value = answer
     plain: dict[str, Any] = _read(encode_json({name: value}))
-    if asked.item.type not in ("choice", "open-choice"):
+    if requested.item.type not in ("choice", "open-choice"):
         return plain
 
     def key(of: Any) -> Any:
@@ -735,7 +754,7 @@ def _seen_answer(asked: Asked, answer: Member) -> dict[str, Any]:
         )
 
     chosen = Chosen(plain)
-    fitting = (each for each in asked.offer.options if key(each.member[1]) == key(value))
+    fitting = (each for each in requested.offer.options if key(each.member[1]) == key(value))
     chosen.weight = next((each.weight for each in fitting), None)
     return chosen
 

@@ -23,7 +23,13 @@ from p2pmed.app.web.pages.uploads import sent
 from p2pmed.errors import Invalid, NotFound
 from p2pmed.medical.care.forms.answer_parser import shown
 from p2pmed.medical.care.forms.answered_today import AnsweredToday, answered_today
-from p2pmed.medical.care.forms.filled_form import ASKED_IF, ASKED_MAX, CHECK_FIRST, Asked, Filled
+from p2pmed.medical.care.forms.filled_form import (
+    ASKED_IF,
+    CHECK_FIRST,
+    REQUESTED_MAX,
+    Filled,
+    FilledItem,
+)
 from p2pmed.medical.care.forms.questionnaire import Questionnaire
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.pages.person import OpenedPatient
@@ -125,7 +131,8 @@ def _not_ours() -> Invalid:
 
 
 def _path(name: str) -> tuple[list[tuple[str, int]], str]:
-    """A field's name (``Asked.name``): the groups around it, each with its time, and its linkId."""
+    """A field's name (``FilledItem.name``): the groups around it, each with its time, and its
+    linkId."""
     try:
         *groups, link = msgspec.json.decode(name, type=list[str | int])
         pairs = list(zip(groups[::2], groups[1::2], strict=True))
@@ -136,11 +143,13 @@ def _path(name: str) -> tuple[list[tuple[str, int]], str]:
 
 def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
     """What a page sent, by linkId. Raises ``ConfigError`` for what no page of a form sends."""
-    answers, room = dict[str, Any](), ASKED_MAX
+    answers, room = dict[str, Any](), REQUESTED_MAX
     names = [name for name in dict.fromkeys(fields) if name.startswith("[")]
-    if len(names) > ASKED_MAX:
+    if len(names) > REQUESTED_MAX:
         raise Invalid(
-            say("a form can have at most {0} questions and groups, including repeats", ASKED_MAX)
+            say(
+                "a form can have at most {0} questions and groups, including repeats", REQUESTED_MAX
+            )
         )
     for name in names:
         (groups, link), here = _path(name), answers
@@ -250,23 +259,25 @@ async def _answered(site: Site, request: web.Request) -> web.StreamResponse:
     )
 
 
-def _is_notice(asked: Asked) -> bool:
+def _is_notice(requested: FilledItem) -> bool:
     """Whether it is a text that the form shows for certain answers only."""
-    item = asked.item
+    item = requested.item
     return item.type == "display" and bool(item.enable_when or item.all(ASKED_IF))
 
 
-def _is_to_answer(asked: Asked) -> bool:
+def _is_to_answer(requested: FilledItem) -> bool:
     """Whether it is a question for a person, or a notice that doubts an answer."""
-    is_question = asked.item.is_question and not (asked.is_calculated or asked.item.read_only)
-    return is_question or bool(asked.item.says(CHECK_FIRST))
+    is_question = requested.item.is_question and not (
+        requested.is_calculated or requested.item.read_only
+    )
+    return is_question or bool(requested.item.says(CHECK_FIRST))
 
 
-def is_news(asked: Asked, seen: frozenset[str]) -> bool:
+def is_news(requested: FilledItem, seen: frozenset[str]) -> bool:
     """Whether whoever saves has not seen it yet."""
-    visible = asked.is_asked and not asked.is_hidden and asked.item.type != "group"
-    has_news = not asked.is_calculated or bool(asked.answers or asked.unknown)
-    return visible and asked.mark not in seen and has_news
+    visible = requested.is_asked and not requested.is_hidden and requested.item.type != "group"
+    has_news = not requested.is_calculated or bool(requested.answers or requested.unknown)
+    return visible and requested.mark not in seen and has_news
 
 
 def add_time(answers: dict[str, Any], name: str) -> None:

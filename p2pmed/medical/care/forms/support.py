@@ -141,7 +141,7 @@ def lacking(form: Questionnaire) -> Iterator[str]:
         links = ", ".join(unused[:8]) + (", …" if unused[8:] else "")
         yield say("{0}: answers stay in the form: a definition alone makes no record", links)
     for item in form.every():
-        if needed := unknown & _asked_by(item):
+        if needed := unknown & _requested_by(item):
             name = item.link_id or "a text"
             yield say(
                 "{0}: asked whether it applies or not: {1} is not calculated", name, min(needed)
@@ -173,7 +173,7 @@ def _scoped(
         yield from _scoped(item.item, here)
 
 
-def _asked_by(item: Item) -> frozenset[str]:
+def _requested_by(item: Item) -> frozenset[str]:
     """The linkIds that the condition of an item names."""
     if found := item.calculates(ASKED_IF):
         return names_in(found.expression, "literal")

@@ -305,9 +305,10 @@ class Occasions:
         await read_calls(self._node, self.key)
         return max(unread, await self._node.views.refresh(TEXTED, patience_s=patience_s))
 
-    def of_lots(self, asked: tuple[str, str] | None = None) -> Iterator[Due]:
-        """Who got a medicine or an implant: of a lot that is recalled, or of the ``asked`` one."""
-        return map(self.call_to, recipients(self._node, asked))
+    def of_lots(self, requested: tuple[str, str] | None = None) -> Iterator[Due]:
+        """Who got a medicine or an implant: of a lot that is recalled, or of the ``requested``
+        one."""
+        return map(self.call_to, recipients(self._node, requested))
 
     def call_to(self, got: LotRecipient) -> Due:
         """The reminder for somebody who got a lot."""

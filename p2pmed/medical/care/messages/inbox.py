@@ -270,10 +270,10 @@ class Inbox:
     async def _must_be_listed(self, patient: bytes) -> None:
         """*Today* keeps a patient's last few questions: one more must not push out an open one."""
         facts = await self._node.visits._agenda.of(patient)
-        asked = [each.record for each in facts if each.what is FactKind.ASKED and each.mine]
+        requested = [each.record for each in facts if each.what is FactKind.ASKED and each.mine]
         rows = rows_of(facts, self._node.desk.days.this_day())
-        is_open = (row.record == asked[-1] for row in rows if row.on is DayList.ASKED)
-        if len(asked) >= KEPT[FactKind.ASKED] and any(is_open):
+        is_open = (row.record == requested[-1] for row in rows if row.on is DayList.ASKED)
+        if len(requested) >= KEPT[FactKind.ASKED] and any(is_open):
             raise Conflict("answer this patient’s earlier questions first")
 
     async def _confirms(self, patient: bytes, at_ms: int) -> bool:

@@ -47,16 +47,16 @@ class LotRecipient(Redacted):
 
 
 def recipients(
-    node: MessagesContext, asked: tuple[str, str] | None, *, with_own_packs: bool = False
+    node: MessagesContext, requested: tuple[str, str] | None, *, with_own_packs: bool = False
 ) -> list[LotRecipient]:
     """List this clinic's patients who got a recalled lot, each once for each lot.
 
-    For an ``asked`` code and lot, it also has other clinics' patients who got it here.
+    For an ``requested`` code and lot, it also has other clinics' patients who got it here.
     """
     recalls, found = Recalls(node.desk), dict[tuple[bytes, str], list[LotRecipient]]()
-    if not (asked or recalls.has_any):
+    if not (requested or recalls.has_any):
         return []
-    is_meant, whose = _test(recalls, asked), "(ours OR given_here)" if asked else "ours"
+    is_meant, whose = _test(recalls, requested), "(ours OR given_here)" if requested else "ours"
     apart = f"apart_lot JOIN registration USING (patient) WHERE {whose} AND serial IS"
     shelf = () if with_own_packs else shelf_of(node.state(), node.key)
     for each in (
@@ -74,23 +74,23 @@ def recipients(
 
 
 async def customers(
-    node: MessagesContext, asked: tuple[str, str] | None, passed: set[bytes] | None = None
+    node: MessagesContext, requested: tuple[str, str] | None, passed: set[bytes] | None = None
 ) -> list[LotRecipient]:
     """List who got a loose lot here on a prescription, and has no record that opens here.
 
-    Without an ``asked`` lot, every recalled one is meant. Hand-overs in ``passed`` are not opened,
-    and those of other lots are added to it.
+    Without an ``requested`` lot, every recalled one is meant. Hand-overs in ``passed`` are not
+    opened, and those of other lots are added to it.
     """
-    found = await fills_of_lots(node, asked, set() if passed is None else passed)
+    found = await fills_of_lots(node, requested, set() if passed is None else passed)
     known = await owners_of(node, [each[0] for each in found])
     return [LotRecipient(known.get(e.subject, e.subject), c, lot_number(n)) for e, c, n in found]
 
 
 async def fills_of_lots(
-    node: MessagesContext, asked: tuple[str, str] | None, passed: set[bytes]
+    node: MessagesContext, requested: tuple[str, str] | None, passed: set[bytes]
 ) -> list[tuple[Fill, str, str]]:
     """The hand-overs behind ``customers``, each with its code and lot."""
-    desk, is_meant, found = node.desk, _test(Recalls(node.desk), asked), []
+    desk, is_meant, found = node.desk, _test(Recalls(node.desk), requested), []
     rows = written_here(desk, desk.now_ms() - LOT_DAYS * DAY_MS)
     async for key in desk.paced([row[0] for row in rows if row[0] not in passed], 16):
         if (fill := fill_of(desk, key)) is None:  # it may open later
@@ -133,14 +133,14 @@ def _goods_in(item: TimelineItem) -> list[tuple[str, str, str, str]]:
     return got + [(e.gtin, e.name, e.lot, e.name) for e in implants_in([members])]
 
 
-def _test(recalls: Recalls, asked: tuple[str, str] | None) -> _Test:
+def _test(recalls: Recalls, requested: tuple[str, str] | None) -> _Test:
     @cache
     def is_meant(code: str, lot: str) -> bool:
-        if asked is None:
+        if requested is None:
             return bool(recalls.of(code, lot))
         # An implant whose lot nobody wrote down may be of any.
         is_open = not lot and code.isdecimal()
-        return recalls.is_same_lot((code, asked[1] if is_open else lot), asked)
+        return recalls.is_same_lot((code, requested[1] if is_open else lot), requested)
 
     return is_meant
 

@@ -59,7 +59,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
 FACT: Final[msgspec.msgpack.Decoder[Fact]] = msgspec.msgpack.Decoder(Fact)
-ASK: Final = say("This reading may be wrong: ask, and correct it")
+DOUBTFUL_READING: Final = say("This reading may be wrong: ask, and correct it")
 OLD: Final = say("This reading is old: check its date, and ask how the patient is now")
 OLD_DAYS: Final = 30
 """The alarm of an older reading is one step less urgent. It stays: the date may be wrong."""
@@ -279,7 +279,9 @@ class History:
         for some in groups.values():
             first = max(reversed(some), key=self._is_unusual)
             urgency = Urgency.NOW if _may_be_grave(first) else Urgency.TODAY
-            raised = _raised(Threshold(topic="", urgency=urgency, action=ASK, source=""), first)
+            raised = _raised(
+                Threshold(topic="", urgency=urgency, action=DOUBTFUL_READING, source=""), first
+            )
             yield replace(
                 _aged(raised, today - max(each.day for each in some)),
                 covers=tuple(dict.fromkeys(each.record for each in some)),

@@ -110,8 +110,11 @@ def _column_unit(table: MappedSheet, name: str, at: int) -> str:
     unit = "" if MEAL.fullmatch(unit) else unit
     is_bare = any(e.cells[at][-1:].isdecimal() and not table.cell(e, "unit") for e in table.rows)
     if name in UNITS and is_bare and not _is_unit(name, unit):
-        asked = say("which unit does the column {0} use?", repr(key)), (*UNITS[name], AS_WRITTEN)
-        answer = table.choices.ask(f"{key}/unit", *asked, usual=AS_WRITTEN, holds_for="source")
+        requested = (
+            say("which unit does the column {0} use?", repr(key)),
+            (*UNITS[name], AS_WRITTEN),
+        )
+        answer = table.choices.ask(f"{key}/unit", *requested, usual=AS_WRITTEN, holds_for="source")
         return unit if answer == AS_WRITTEN else answer
     return unit
 
@@ -212,6 +215,6 @@ def _zoned(table: MappedSheet, row: Row, zone: str) -> Stamp:
         there = datetime.fromisoformat(row.stamp.date) + timedelta(seconds=row.stamp.second)
         if "/" in zone and (ahead := ZoneInfo(zone).utcoffset(there)) is not None:
             return replace(row.stamp, zone_s=int(ahead.total_seconds()))
-    asked = say("{0}: which time zone is this?", zone[:CELL_MAX]), ("local", "UTC")
-    is_utc = table.choices.ask("/zone", *asked, holds_for="file") == "UTC"
+    requested = say("{0}: which time zone is this?", zone[:CELL_MAX]), ("local", "UTC")
+    is_utc = table.choices.ask("/zone", *requested, holds_for="file") == "UTC"
     return replace(row.stamp, zone_s=0 if is_utc else None)

@@ -159,8 +159,8 @@ def read_typed(
         is_half = each.name in PRESSURES and bool(lacking) and not sure
         if (doubted or is_half) and each.question is None:
             text = say("{0}: a number is needed", label_of(lacking[0])) if is_half else ""
-            asked = Question(name=each.name, typed=each.typed, text=text, recorded=True)
-            each = replace(each, question=asked)
+            question = Question(name=each.name, typed=each.typed, text=text, recorded=True)
+            each = replace(each, question=question)
         found.append(each)
     return found
 

@@ -744,11 +744,11 @@ def _question(reading: Taken, history: History, *, jin: bool = False) -> str:
         return say("The meter gave a limit, and no value: measure again")
     age, weighed = history.age(reading.day), history.weighed(reading.day)
     read = read_typed(reading.typed, age, weighed=weighed, jin=jin)
-    asked = next((each.question for each in read if each.question), None)
-    if asked is None:
+    requested = next((each.question for each in read if each.question), None)
+    if requested is None:
         return ASK_WHEN if reading.misdated else ""
-    is_pair = re.fullmatch(r"\d+/\d+", asked.typed) and not asked.offers
-    return say("{0}? That cannot be right", reading.text) if is_pair else asked.text
+    is_pair = re.fullmatch(r"\d+/\d+", requested.typed) and not requested.offers
+    return say("{0}? That cannot be right", reading.text) if is_pair else requested.text
 
 
 def _alarms(person: Person, history: History, today: int, *, jin: bool) -> tuple[HomeAlarm, ...]:

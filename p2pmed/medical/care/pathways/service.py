@@ -64,7 +64,7 @@ from p2pmed.medical.fhir.common_elements import status_of
 from p2pmed.medical.fhir.display.stored_summary import describe_person
 from p2pmed.medical.fhir.json import encode_json, parse_json
 from p2pmed.medical.fhir.rest.questions import Question
-from p2pmed.medical.fhir.rest.search_parser import read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import parse_search_pairs
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.opener import parse_record
 from p2pmed.medical.record.links import linked_pseudonyms
@@ -387,8 +387,8 @@ class Pathways:
         index = self._node.resources
         await index.filled()
         pairs = [("status", "active"), ("instantiates-canonical:missing", "false")]
-        asked = Question(read_search_asked("CarePlan", pairs), index.begins)
-        rows = index.table.rows(index.table.find(asked) or ())
+        question = Question(parse_search_pairs("CarePlan", pairs), index.begins)
+        rows = index.table.rows(index.table.find(question) or ())
         return list(dict.fromkeys(row.patient for row in rows))
 
     def _entries(self, patient: bytes) -> list[Entry]:

@@ -72,7 +72,7 @@ class PhoneVisits:
             )
         patient = self._patient(visit, secrets)
         people = await self._node.visits._people([patient])
-        question, alike = await self._asked(carried, visit, patient)
+        question, alike = await self._open_question(carried, visit, patient)
         return WaitingVisit(
             visit=carried.visit,
             name=visit.new.name if visit.new else people[patient].name if people else "",
@@ -101,7 +101,7 @@ class PhoneVisits:
             if patient is not None:
                 await self._rows.was(met, patient)
                 met = patient
-            elif not sure and (await self._asked(carried, visit, met))[0]:
+            elif not sure and (await self._open_question(carried, visit, met))[0]:
                 return None
             return await self._save(carried, visit, met, secrets)
         except Locked:
@@ -122,7 +122,7 @@ class PhoneVisits:
             return self._rows.met(_pseudonym(visit.new, secrets))
         return secrets.people[visit.who or 0]
 
-    async def _asked(
+    async def _open_question(
         self, carried: Carried, visit: CarriedVisit, patient: bytes
     ) -> tuple[str, tuple[Alike, ...]]:
         """What somebody must answer first, with who may be whom the phone met."""

@@ -69,14 +69,14 @@ async def verdict_abroad(node: Records, found: FoundPrescription, hold: Entry) -
 
     Raises ``TimeoutError`` at once if the county has just said that it has no line to that place.
     """
-    asking, prescription = node.desk.asking, thing_of(node.desk, found)
+    requesting, prescription = node.desk.asking, thing_of(node.desk, found)
     thing = replace(prescription, topic="hold", arguments=(found.id, hold.id))
     while True:
-        await asking.ask(thing, force=True)
-        if code := asking.result(thing, VERDICT):
-            await asking.ask(prescription, force=True)
+        await requesting.ask(thing, force=True)
+        if code := requesting.result(thing, VERDICT):
+            await requesting.ask(prescription, force=True)
             return Verdict(code=code.decode())
-        dated, place = asking.as_of(prescription), node.desk.describe(found.by).place
+        dated, place = requesting.as_of(prescription), node.desk.describe(found.by).place
         if dated.recent and any(each.place == place and not each.linked for each in dated.news):
             raise TimeoutError
         await asyncio.sleep(POLL_S)

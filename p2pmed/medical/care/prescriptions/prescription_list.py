@@ -7,7 +7,11 @@ from typing import TYPE_CHECKING
 
 from p2pmed.medical.care.prescriptions.answers import Waiting
 from p2pmed.medical.record.access import visitor_records
-from p2pmed.medical.record.access.medicine_list import ask_for_list, is_list_awaited, is_list_closed
+from p2pmed.medical.record.access.medicine_list import (
+    is_list_awaited,
+    is_list_closed,
+    request_medicine_list,
+)
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.request import running_call
 from p2pmed.values import replace
@@ -25,7 +29,7 @@ async def list_prescriptions(
     if patient is not None:
         with with_card(node, card):
             await visitor_records.refresh(node, patient)
-            await ask_for_list(node, patient)
+            await request_medicine_list(node, patient)
             is_closed = is_list_closed(node, patient)
             # The answer is dated after the card has left, so without the names that it gives.
             is_behind = card and visitor_records.awaits_news(node, patient)

@@ -18,7 +18,7 @@ from p2pmed.medical.care.prescriptions.prescription_lookup import FoundPrescript
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
-from p2pmed.medical.supply.medicines.checks import ASK, Checked, SafetyFinding
+from p2pmed.medical.supply.medicines.checks import ALLERGY_QUESTION, Checked, SafetyFinding
 from p2pmed.medical.supply.medicines.gate import (
     CONSIDERED,
     REASON,
@@ -100,7 +100,7 @@ def ask_about(desk: Desk, found: FoundPrescription, medicine: str, reason: str) 
             ),
         )
     # The clinic has compared allergies with what it prescribed, and the record is closed here.
-    gap = say("allergies, and what {0} does not go with. {1}", medicine, say(ASK))
+    gap = say("allergies, and what {0} does not go with. {1}", medicine, say(ALLERGY_QUESTION))
     return () if same else (gap,)
 
 

@@ -168,8 +168,8 @@ def _carried(
     fresh: CheckedMedicine, answered: Sequence[SafetyFinding], before: PrescriptionContent | None
 ) -> PrescriptionCheck:
     """Turn the ``answered`` findings into notes, and find their lines."""
-    asked = [_shared(e, fresh) for e in fresh.whole.found if e.level and e not in answered]
-    kept = [e for e in fresh.shared.found if e.level and e not in asked]
+    requested = [_shared(e, fresh) for e in fresh.whole.found if e.level and e not in answered]
+    kept = [e for e in fresh.shared.found if e.level and e not in requested]
     earlier = before.accepted if before else ()
 
     def line(text: str) -> str:
@@ -187,7 +187,7 @@ def _carried(
         shared=replace(fresh.shared, found=noted(fresh.shared.found, kept)),
     )
     lines = tuple(dict.fromkeys(line(each.text) for each in kept))
-    if before and not asked and {*lines} == {*earlier}:
+    if before and not requested and {*lines} == {*earlier}:
         return PrescriptionCheck(judged=judged, lines=earlier, agreed=before.agreed)
     if (
         SafetyFinding(level=FindingLevel.STOP, text=CONSIDERED) in kept

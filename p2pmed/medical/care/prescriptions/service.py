@@ -150,7 +150,7 @@ from p2pmed.medical.supply.medicines.argument_types import (
 )
 from p2pmed.medical.supply.medicines.chart_loader import open_for_checks
 from p2pmed.medical.supply.medicines.checked_product import CheckedProduct
-from p2pmed.medical.supply.medicines.checks import ASK, SafetyFinding
+from p2pmed.medical.supply.medicines.checks import ALLERGY_QUESTION, SafetyFinding
 from p2pmed.medical.supply.medicines.dosing.quantities import Unit, unit_in
 from p2pmed.medical.supply.medicines.gate import CheckedMedicine
 from p2pmed.medical.supply.medicines.joined_medicines import must_be_one
@@ -293,10 +293,14 @@ class Prescriptions:
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
 
         async def take() -> FromShelf:
-            asked = renewed(self._desk, found), other.prescribed, whole, scan, lot
+            requested = renewed(self._desk, found), other.prescribed, whole, scan, lot
             is_answered = bool(because.strip())
             return await from_shelf(
-                self._node, *asked, is_answered=is_answered, is_typed=quantity > 0, asks=not short
+                self._node,
+                *requested,
+                is_answered=is_answered,
+                is_typed=quantity > 0,
+                asks=not short,
             )
 
         await take()  # a barred lot refuses it before it is reserved
@@ -957,7 +961,7 @@ class Prescriptions:
         """
         patient = await patient_of(self._node, found)
         if patient is None:
-            gap = (f"allergies recorded since it was prescribed. {ASK}",)
+            gap = (f"allergies recorded since it was prescribed. {ALLERGY_QUESTION}",)
             return [], gap if is_ours(self._desk, found) else ()
         noted = noted_order(self._node, patient, found.id, found.terms.days)
         row = self._node.medicines.row_of(said.medicine, said.unit)

@@ -20,24 +20,24 @@ if TYPE_CHECKING:
 
 BACKLOG_MIN: Final = 256
 """Entries that are still to come; fewer take under half a minute at 40 kbit/s."""
-ASK_S: Final = 20.0
-ASKED_MAX: Final = 16
+REQUEST_S: Final = 20.0
+REQUESTED_MAX: Final = 16
 """Of the open referrals, those that end last."""
 
 
 async def keep_answers_ahead(desk: NodeDesk) -> None:
     """Background task: while logs lag, ask about the patients whom this place has referred."""
     while True:
-        await asyncio.sleep(ASK_S)
+        await asyncio.sleep(REQUEST_S)
         if desk.scope.held and not desk.syncs_by_need and desk.entries_to_come >= BACKLOG_MIN:
             with suppress(P2pmedError):  # a damaged row, say: the next round asks again
-                await ask_for_answers(desk)
+                await request_answers(desk)
 
 
-async def ask_for_answers(desk: NodeDesk) -> None:
+async def request_answers(desk: NodeDesk) -> None:
     """Ask the county for the record of each patient with an open referral from here."""
     own, now = desk.scope.own_place, desk.now_ms()
     rows = ((row, key[:16]) for key, row in REFERRALS.scan(desk.state()) if row.place == own)
     sent = [(row, patient) for row, patient in rows if not row.has_ended(now)]
-    for row, patient in sorted(sent, key=lambda each: -each[0].until)[:ASKED_MAX]:
+    for row, patient in sorted(sent, key=lambda each: -each[0].until)[:REQUESTED_MAX]:
         await desk.asking.ask(replace(patient_thing(desk, patient), kept_at=row.to), force=True)

@@ -548,8 +548,8 @@ class Referrals:
         node, parties = self._node, referral_parties(self._node.desk, to)  # before any reading
         if urgency is None:
             urgency = Urgency.EMERGENCY if await node.hooks.dangers(patient) else Urgency.ROUTINE
-        chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
-        found = await self._duplicates(patient, asked) if asked else []
+        chosen, requested = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
+        found = await self._duplicates(patient, requested) if requested else []
         named = own_records(node, patient, records)
         opened, chart = await self._chart(patient)
         contents = choose_contents(opened, chart, named, leave_out)
@@ -558,7 +558,9 @@ class Referrals:
         lent = await lend(node, patient, opened, contents, named, TEXT_CHARS_MAX - len(text))
         names, text = tuple(e.record for e in lent.keys), "\n".join((text, *lent.lines))
         text = text.removeprefix("\n")
-        letter = Letter(reason=reason, text=text, records=names, categories=chosen, orders=asked)
+        letter = Letter(
+            reason=reason, text=text, records=names, categories=chosen, orders=requested
+        )
         check_body(letter)
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent.keys))
         case = self._new_case(patient, (*lent.keys, *person, *lent.allergies), lent.quotes)

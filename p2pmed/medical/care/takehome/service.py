@@ -46,7 +46,9 @@ if TYPE_CHECKING:
 PAPER: Final = "80mm"
 """As narrow as a phone: its lines are read without zooming."""
 SCAN: Final = say("A clinic can scan the code to check who signed this.")
-ASK_FIRST: Final = say("If you have an illness, ask your clinician whether this advice fits you.")
+REQUEST_FIRST: Final = say(
+    "If you have an illness, ask your clinician whether this advice fits you."
+)
 """In every copy too: the advice knows only some illnesses."""
 
 
@@ -121,7 +123,7 @@ class TakeHome:
                 (say(each.section.title), lines or [say("nothing in the available records")])
             )
         delicate = tuple(str(line) for _, lines in headings for line in lines if hints_at(line))
-        headings.append((say("Advice"), [*advice_lines(_plain(advice)), ASK_FIRST]))
+        headings.append((say("Advice"), [*advice_lines(_plain(advice)), REQUEST_FIRST]))
         left_out = {"closed": printed.summary.closed, "without_closed": chosen.without_closed}
         remarks = notes({**left_out, "is_practice": node.is_practice})
         maker = ", ".join(filter(None, (printed.maker.name, printed.maker.place)))

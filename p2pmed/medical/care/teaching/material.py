@@ -73,8 +73,8 @@ async def material_of(node: TeachingContext, found: Consultation) -> Material:
     terms = [term for each in people for term in of_person(each)]
     terms += (each.name for each in node.consultations.specialists(found))
     terms += _of_carers(node, found.row.place, [found.row.author, *(e.author for e in answers)])
-    born, asked = text_or_empty(patient.get("birthDate")), node.find(found.id)
-    then = day_at(node.desk.days, asked.envelope.hlc >> 16) if asked else None
+    born, requested = text_or_empty(patient.get("birthDate")), node.find(found.id)
+    then = day_at(node.desk.days, requested.envelope.hlc >> 16) if requested else None
     age = spoken_age(born, today(node) if then is None else EPOCH + timedelta(days=then))
     old = "{} {}".format(*age).replace("about", "years (about)") if age else ""
     if (now := spoken_age(born, today(node))) and now[0] > OLDEST_YEARS:
@@ -103,8 +103,8 @@ async def material_of(node: TeachingContext, found: Consultation) -> Material:
 
 def refiled_in(node: Records, consult: bytes) -> list[Entry]:
     """The versions by which records that came with a question were closed or opened since."""
-    asked = node.find(consult)
-    return refilings(node, asked.envelope.refs if asked else ())
+    requested = node.find(consult)
+    return refilings(node, requested.envelope.refs if requested else ())
 
 
 def _of_carers(node: Records, place: str, devices: Sequence[bytes]) -> Iterator[str]:

@@ -430,8 +430,8 @@ def _of_concepts(system: str, concepts: Sequence[Concept], roles: Mapping[str, s
 def _loaded(rows: Rows, code: Coding) -> _Weights:
     if work := system_of(rows, code.system):
         roles = msgspec.json.decode(work.body, type=CodeSystem).roles
-        asked = "SELECT more FROM concept WHERE work = ? AND code = ?"
-        for (raw,) in rows.execute(asked, (work.id, code.code)).fetchall():
+        requested = "SELECT more FROM concept WHERE work = ? AND code = ?"
+        for (raw,) in rows.execute(requested, (work.id, code.code)).fetchall():
             yield from _said(code.system, msgspec.json.decode(raw, type=Concept), roles)
 
 

@@ -19,7 +19,7 @@ from p2pmed.medical.pages.answer_buttons import save_answers
 from p2pmed.medical.pages.form_page import FormPage, add_form
 from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.storeroom import second_person, staff_of
-from p2pmed.medical.supply.medicines.checks.findings import ASK, OF_NO_USE
+from p2pmed.medical.supply.medicines.checks.findings import ALLERGY_QUESTION, OF_NO_USE
 from p2pmed.medical.supply.medicines.name_spelling import herb_key
 from p2pmed.wire.hashing import digest
 
@@ -48,7 +48,7 @@ async def _pressed(page: FormPage) -> None:
         await traditional.formula(name, ingredients=lines)
     kept = {herb_key(each.name) for each in read_ingredients(lines)}
     left_out = () if typed["act"] == "keep" else read_ingredients(usual)
-    asked: dict[str, Any] = {
+    requested: dict[str, Any] = {
         "diagnoses": tuple(typed["diagnoses"].splitlines()),
         "illnesses": tuple(filter(str.strip, typed["illnesses"].splitlines())),
         "ingredients": lines,
@@ -58,10 +58,10 @@ async def _pressed(page: FormPage) -> None:
     }
     shown = None
     if typed["allergies"] == "none" and typed["seen"] and not typed["pregnancy"] and kept:
-        shown = _seal(await traditional.check(patient, name, **asked), typed["days"])
+        shown = _seal(await traditional.check(patient, name, **requested), typed["days"])
     await save_answers(page, patient)
     if name or kept:
-        result["check"] = check = await traditional.check(patient, name, **asked)
+        result["check"] = check = await traditional.check(patient, name, **requested)
         result["gaps"] = _gaps(check)
         result["seen"] = _seal(check, typed["days"])
         if typed["seen"] == shown:  # *No known allergy* has only closed a gap
@@ -77,7 +77,7 @@ async def _pressed(page: FormPage) -> None:
             because=typed["because"],
             second=await second_person(page.node, typed, stack),
             happened=typed["act"] == "happened",
-            **asked,
+            **requested,
         )
     if not (saved.not_given or saved.questions or saved.withheld or saved.unchecked_codes):
         raise web.HTTPSeeOther(f"/p/{page.request.match_info['handle']}/visit/slip")
@@ -88,7 +88,11 @@ def _gaps(check: FormulaCheck) -> list[str]:
     tagged = [f"{each.name}: " for each in check.ingredients if not each.known]
     said = (*tagged, "allergies: ") if check.asks_allergies else (*tagged,)
     gaps = dict.fromkeys(gap for each in check.ingredients for gap in each.unchecked)
-    return [e for e in gaps if e not in OF_NO_USE and not (e.startswith(said) and e.endswith(ASK))]
+    return [
+        e
+        for e in gaps
+        if e not in OF_NO_USE and not (e.startswith(said) and e.endswith(ALLERGY_QUESTION))
+    ]
 
 
 def _seal(check: FormulaCheck, days: str) -> str:

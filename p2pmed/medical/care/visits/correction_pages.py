@@ -47,7 +47,7 @@ DRAFT: Final = b"correct."
 def add_correction(site: Site) -> None:
     """Register the routes for correcting a visit, and for quick changes to the last one."""
     forms = site.shared(OpenForms)
-    shown = forms.shown(partial(_asked, site))
+    shown = forms.shown(partial(_question_page, site))
     add = partial(site.add, of="visits")
     add("/p/{handle}/visit/next", _to_today, changes=partial(_planned, site), does="visits.plan")
     add(
@@ -59,7 +59,7 @@ def add_correction(site: Site) -> None:
     )
 
 
-async def _asked(site: Site, request: web.Request) -> web.StreamResponse:
+async def _question_page(site: Site, request: web.Request) -> web.StreamResponse:
     person = await site.person(request)
     if not (record := named_visit(site, person, request.query.get("of", ""))):
         raise web.HTTPSeeOther(f"/p/{person.handle}")
@@ -116,8 +116,8 @@ async def _corrected(site: Site, request: web.Request) -> web.StreamResponse:
     try:
         must_be_complete(typed)
         visit, clashes = await _merged(site, typed, stored, person.opened)
-        if clashes and one_of(typed, "asked") != (asked := as_shown({"clashes": clashes})):
-            typed = {**typed, "asked": [asked]}
+        if clashes and one_of(typed, "asked") != (requested := as_shown({"clashes": clashes})):
+            typed = {**typed, "asked": [requested]}
             return await _form(site, request, person, stored, typed, status=409, clashes=clashes)
         record = stored.record if SHOWN in typed else record
         async with overrides(site, typed) as said:

@@ -22,9 +22,9 @@ from p2pmed.values import replace
 def typed_tests(typed: Typed) -> list[LabTest]:
     """The rows that are not empty, as they were typed."""
     rows = zip_longest(typed.get("test", ()), typed.get("result", ()), fillvalue="")
-    asked = typed.get("parted", ())  # a name that was put together again is only a name
+    requested = typed.get("parted", ())  # a name that was put together again is only a name
     return [
-        LabTest(name.strip(), said.strip(), literal=name.strip() in asked)
+        LabTest(name.strip(), said.strip(), literal=name.strip() in requested)
         for name, said in rows
         if (name + said).strip()
     ]

@@ -76,7 +76,7 @@ _TEST_ROWS: Final = ("test", "result", "parted")
 def add_visit(site: Site) -> None:
     """``/p/HANDLE/visit`` and what belongs to it."""
     forms = site.shared(OpenForms)
-    add = partial(site.add, page=forms.shown(partial(_asked, site)), of="visits")
+    add = partial(site.add, page=forms.shown(partial(_question_page, site)), of="visits")
     add("/p/{handle}/arrive", changes=forms.sent(partial(_arrived, site)), does="visits.arrive")
     add(
         "/p/{handle}/visit/check", changes=forms.sent(partial(_checked, site)), does="visits.record"
@@ -89,7 +89,7 @@ def add_visit(site: Site) -> None:
     )
 
 
-async def _asked(site: Site, request: web.Request) -> web.StreamResponse:
+async def _question_page(site: Site, request: web.Request) -> web.StreamResponse:
     person = await site.person(request)
     if not request.path.endswith("/arrive"):
         return await show_new_visit(site, request, person)
@@ -158,8 +158,8 @@ async def _recorded(site: Site, request: web.Request) -> web.StreamResponse:
     last = await _last_saved(site, patient)
     if last and typed.get("after", [last]) != [last]:  # saved since the form was shown
         return await again()
-    if asked := with_results_apart(site.node.codes.catalogue(), typed):
-        typed = asked
+    if requested := with_results_apart(site.node.codes.catalogue(), typed):
+        typed = requested
         await _seen_first_meanwhile(site, patient, typed)
         return await again()
     try:
@@ -343,9 +343,13 @@ async def _arrived(site: Site, request: web.Request) -> web.StreamResponse:
         )
     await _withdraw_unreplaced(site, request, wrong)
     if clashes or any(doubts) or unsaved:
-        asked: Any = {"clashes": clashes, "doubts": [*filter(None, doubts)], "question": question}
-        again = {**_still_asked(typed, {each.name for each in asked["doubts"]}), **unsaved}
-        return await _check_in_form(site, request, await site.person(request), again, **asked)
+        requested: Any = {
+            "clashes": clashes,
+            "doubts": [*filter(None, doubts)],
+            "question": question,
+        }
+        again = {**_still_asked(typed, {each.name for each in requested["doubts"]}), **unsaved}
+        return await _check_in_form(site, request, await site.person(request), again, **requested)
     raise web.HTTPSeeOther(f"/p/{handle}/visit" if goes_on else "/today")
 
 
@@ -404,9 +408,9 @@ def _correctable(
     """The check-in's entries, each with its words and whether the form asks for it again."""
     found, doubted = _found(person), {each.name for each in doubts}
     last = {e.name: record for record, members in found for e in readings_of(members)}
-    asked = {record for name, record in last.items() if name in doubted}
+    requested = {record for name, record in last.items() if name in doubted}
     for record, _ in found:
-        yield record.hex(), person.opened.said[record][0].sentence(), record in asked
+        yield record.hex(), person.opened.said[record][0].sentence(), record in requested
 
 
 def _found(person: OpenedPatient) -> list[SourceRecord]:
@@ -418,12 +422,14 @@ async def _tests_at_door(
 ) -> tuple[list[LabTest], Typed, str]:
     """The tests to save, the fields of those that the form must ask about first, and its words."""
     catalogue, question = site.node.codes.catalogue(), ""
-    asked = with_results_apart(catalogue, typed)
-    if not asked and all(each.name for each in typed_tests(typed)):
+    requested = with_results_apart(catalogue, typed)
+    if not requested and all(each.name for each in typed_tests(typed)):
         tests = entered_tests(catalogue, typed)
         if not (question := await _unnamed_danger(site, patient, tests)):
             return tests, {}, ""
-    rows = {e: each for e, each in (asked or typed).items() if e in _TEST_ROWS or "as test" in e}
+    rows = {
+        e: each for e, each in (requested or typed).items() if e in _TEST_ROWS or "as test" in e
+    }
     return entered_tests(catalogue, {**typed, "test": (), "result": ()}), rows, question
 
 

@@ -486,8 +486,10 @@ def _regimens(
     grams = weight.grams if weight.state is FactState.KNOWN and not weight.again else None
     rows, book = medicines.rows(), medicines.tables
     found = proposals(site.node.desk.disk, rows.values(), book, chart.age, typed or grams)
-    said, asked = _words(site, request).amount, (found, rows, chart, book, typed)
-    fit = site.node.charts._derive_now(person.opened, "regimens", asked, lambda: suitable(*asked))
+    said, requested = _words(site, request).amount, (found, rows, chart, book, typed)
+    fit = site.node.charts._derive_now(
+        person.opened, "regimens", requested, lambda: suitable(*requested)
+    )
     return {
         code: {name: said(text) for name, text in asdict(each).items()}
         for code, each in fit.items()

@@ -148,14 +148,14 @@ async def ask_about_listings(node: OperatorPort, place: str, route: Route) -> No
 
 
 async def own_part_for(
-    node: FilesOperatorPort, reader: Visitor, room: int, asked: LackingFiles = ()
+    node: FilesOperatorPort, reader: Visitor, room: int, requested: LackingFiles = ()
 ) -> OwnPartParcel:
     """What a village lacks of its own part, in about ``room`` bytes."""
     desk = node.desk
     note = partial(desk.shared_logs.note_for_drive, present=[reader.place])
     await node.inner.ask(partial(FromDrive, take=note))
     received_ms = desk.sync_times.received_ms
-    files = await list_files(node, reader.part, asked)
+    files = await list_files(node, reader.part, requested)
     part_list = parts.PartList(node, [reader], Quota(room // 2))
     raw = await part_list.make()
     want = due_to(node, reader, part_list)

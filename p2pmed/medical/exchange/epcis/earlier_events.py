@@ -82,8 +82,8 @@ async def receipts_before(desk: Desk, index: Index, events: Iterable[Event]) -> 
 
 async def _recent_shipments(desk: Desk, index: Index) -> list[dict[str, Any]]:
     since = written(desk.now_ms() - EXPECTED_MS)
-    asked = {"EQ_bizStep": "shipping|void_shipping", "GE_recordTime": since}
-    numbers = index.find(read_query(asked, index.prefixes))
+    requested = {"EQ_bizStep": "shipping|void_shipping", "GE_recordTime": since}
+    numbers = index.find(read_query(requested, index.prefixes))
     events = [await index.read(each) for each in numbers if index.captured(each)[0]]
     holding = (e for e in events if e and not index.known(str(e["eventID"]), declared=True))
     return sorted(holding, key=lambda each: (in_time(each)[1], each["bizStep"] != "shipping"))

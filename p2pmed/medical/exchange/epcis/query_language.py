@@ -84,13 +84,13 @@ class Query(Value, kw_only=True):
     """Refuse to answer with more (``maxEventCount``)."""
 
 
-def read_query(asked: Mapping[str, Any], spaces: Mapping[str, str] | None = None) -> Query:
+def read_query(requested: Mapping[str, Any], spaces: Mapping[str, str] | None = None) -> Query:
     """Parameters by name; a value is a text, a number, or a list of them. ``spaces`` are namespaces
     by prefix, beside those of an ``@context`` within. Raises ``QueryFault``.
     """
-    known = {**prefixes(asked.get(CONTEXT)), **(spaces or {})}
+    known = {**prefixes(requested.get(CONTEXT)), **(spaces or {})}
     conditions, reported = [], {}
-    for name, value in asked.items():
+    for name, value in requested.items():
         if name in ("orderBy", "orderDirection", "eventCountLimit", "maxEventCount"):
             reported[name] = value
         elif name != CONTEXT:

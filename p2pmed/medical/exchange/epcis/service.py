@@ -138,9 +138,9 @@ class Epcis:
 
         The list ends after 50 events or 50,000 codes, and says how many events it leaves out.
         """
-        asked = dict(each.partition("=")[::2] for each in conditions)
+        requested = dict(each.partition("=")[::2] for each in conditions)
         await self.index.catch_up()
-        query = read_query({"orderBy": "eventTime", **asked}, self.index.prefixes)
+        query = read_query({"orderBy": "eventTime", **requested}, self.index.prefixes)
         found: list[Seen] = []
         numbers = self.index.find(query)
         more = len(numbers)

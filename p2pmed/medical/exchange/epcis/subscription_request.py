@@ -76,10 +76,10 @@ def read_subscription(body: Any) -> Wanted:
     if not isinstance(dest, str):
         raise QueryFault.of("dest", "it is missing")
     secret = body.get("signatureToken") or body.get("secret") or ""
-    asked = body.get("schedule")
-    if asked is None and body.get("stream") is not True:
+    requested = body.get("schedule")
+    if requested is None and body.get("stream") is not True:
         raise QueryFault.of("stream", "say true, or give a schedule")
-    if asked is not None and "stream" in body:
+    if requested is not None and "stream" in body:
         raise QueryFault.of("schedule", "not together with stream")
     since = body.get("initialRecordTime")
     since_ms = moment_ms(str(since)) if since is not None else None
@@ -88,22 +88,22 @@ def read_subscription(body: Any) -> Wanted:
     return Wanted(
         dest=dest,
         secret=str(secret),
-        schedule=None if asked is None else read_schedule(asked),
-        told=asked or {},
+        schedule=None if requested is None else read_schedule(requested),
+        told=requested or {},
         if_empty=body.get("reportIfEmpty") is True,
         since_ms=since_ms,
     )
 
 
-def read_schedule(asked: Any) -> Schedule:
+def read_schedule(requested: Any) -> Schedule:
     """From fields such as ``{"hour": "1", "minute": "5,[10-12]"}``. Raises ``QueryFault``."""
-    if not isinstance(asked, dict) or not asked.keys() <= FIELDS.keys() or not asked:
+    if not isinstance(requested, dict) or not requested.keys() <= FIELDS.keys() or not requested:
         raise QueryFault("schedule: not an object with " + ", ".join(FIELDS))
-    smallest = max((CLOCK.index(name) for name in asked if name in CLOCK), default=-1)
+    smallest = max((CLOCK.index(name) for name in requested if name in CLOCK), default=-1)
     allowed = {}
     for name, (first, last) in FIELDS.items():
-        if name in asked:
-            allowed[name] = _numbers(f"schedule.{name}", str(asked[name]), first, last)
+        if name in requested:
+            allowed[name] = _numbers(f"schedule.{name}", str(requested[name]), first, last)
         elif name in CLOCK and CLOCK.index(name) > smallest:
             allowed[name] = (first,)
         else:

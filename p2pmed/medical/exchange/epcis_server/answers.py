@@ -25,8 +25,8 @@ from p2pmed.values import Redacted
 __all__ = [
     "JSON",
     "VERSIONS",
-    "Asked",
     "EpcisError",
+    "EpcisRequest",
     "address",
     "collection",
     "discovery",
@@ -69,7 +69,7 @@ class EpcisError(Invalid):
         self.kind = kind or TYPES.get(status, "ImplementationException")
 
 
-class Asked(Redacted, kw_only=True):
+class EpcisRequest(Redacted, kw_only=True):
     """A request, taken apart."""
 
     method: str
@@ -93,10 +93,10 @@ class Asked(Redacted, kw_only=True):
     @property
     def links(self) -> bool:
         """Whether codes are given out as GS1 Digital Links."""
-        asked = self.headers.get("GS1-EPC-Format", LINKS)
-        if asked not in FORMATS:
+        requested = self.headers.get("GS1-EPC-Format", LINKS)
+        if requested not in FORMATS:
             raise EpcisError(406, f"GS1-EPC-Format: one of {', '.join(FORMATS)}")
-        return bool(asked == LINKS)
+        return bool(requested == LINKS)
 
 
 def path_of(request: web.Request) -> tuple[str, ...]:
@@ -121,11 +121,11 @@ async def read_body(request: web.Request) -> bytes:
     return bytes(found)
 
 
-def json_of(asked: Asked) -> Any:
+def json_of(call: EpcisRequest) -> Any:
     """The body, where it is JSON. Raises ``EpcisError`` or ``Fault``."""
-    if not asked.body or not asked.request.content_type.endswith("json"):
+    if not call.body or not call.request.content_type.endswith("json"):
         raise EpcisError(415, "this is sent as JSON", hint=say("Content-Type: {0}", JSON))
-    return from_json(asked.body)
+    return from_json(call.body)
 
 
 # --- answers -------------------------------------------------------------------------------

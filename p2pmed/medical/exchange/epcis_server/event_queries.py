@@ -24,8 +24,8 @@ from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.medical.exchange.epcis.to_xml import xml_document
 from p2pmed.medical.exchange.epcis_server.answers import (
     VERSIONS,
-    Asked,
     EpcisError,
+    EpcisRequest,
     address,
     collection,
     json_answer,
@@ -55,7 +55,7 @@ stand, and those that there always are."""
 TABLE: Final = "CREATE TABLE IF NOT EXISTS epcis_query (name TEXT PRIMARY KEY, query BLOB)"
 
 
-class Asking:
+class EventQueries:
     """For one node."""
 
     def __init__(self, node: Node, pages: Pages) -> None:
@@ -65,28 +65,28 @@ class Asking:
 
     # --- events -------------------------------------------------------------------------------
 
-    def spaces(self, asked: Asked) -> dict[str, str]:
+    def spaces(self, call: EpcisRequest) -> dict[str, str]:
         """Namespaces by prefix: as this client names them, else as the authors of events did."""
-        named = asked.headers.get("GS1-Extensions", "").split(",")
+        named = call.headers.get("GS1-Extensions", "").split(",")
         own = (each.strip().partition("=")[::2] for each in named if "=" in each)
         return {**self._node.epcis.index.prefixes, **dict(own)}
 
     async def events(
-        self, asked: Asked, more: Mapping[str, Any] | None = None, name: str = SIMPLE
+        self, call: EpcisRequest, more: Mapping[str, Any] | None = None, name: str = SIMPLE
     ) -> web.Response:
         """A page of what the address, and ``more``, ask for."""
         await self._node.epcis.index.catch_up()
-        page = self._pages.going_on(asked)
+        page = self._pages.going_on(call)
         if page is None:
             left_out = ("perPage", "nextPageToken")
-            values = {key: each for key, each in asked.values.items() if key not in left_out}
+            values = {key: each for key, each in call.values.items() if key not in left_out}
             if strange := values.keys() & (more or {}).keys():
                 raise QueryFault(say("{0}: the address says it already", min(strange)))
-            query = read_query({**(more or {}), **values}, self.spaces(asked))
-            page = self._pages.first(asked, self.find(query))
-        page = self._pages.cut(asked, page, len(await self._node.epcis.index.fitting(page.items)))
-        document = await self.document(page.items, name, links=asked.links)
-        return await asyncio.to_thread(_encoded_events, asked, document, page.headers)
+            query = read_query({**(more or {}), **values}, self.spaces(call))
+            page = self._pages.first(call, self.find(query))
+        page = self._pages.cut(call, page, len(await self._node.epcis.index.fitting(page.items)))
+        document = await self.document(page.items, name, links=call.links)
+        return await asyncio.to_thread(_encoded_events, call, document, page.headers)
 
     def find(self, query: Query) -> Sequence[int]:
         """Numbers of events. Raises ``EpcisError`` if there are more than the query allows."""
@@ -109,23 +109,23 @@ class Asking:
             subscription=subscription,
         )
 
-    async def event(self, asked: Asked, name: str) -> web.Response:
+    async def event(self, call: EpcisRequest, name: str) -> web.Response:
         """One event, with what declares it an error."""
         index = self._node.epcis.index
         await index.catch_up()
         found = [each.n for said in (False, True) for each in index.known(name, declared=said)]
-        document = await self.document(found, SIMPLE, links=asked.links)
+        document = await self.document(found, SIMPLE, links=call.links)
         if not events_of(document):
             raise EpcisError(404, "no such event is here")
-        return await asyncio.to_thread(_encoded_events, asked, document, {})
+        return await asyncio.to_thread(_encoded_events, call, document, {})
 
     # --- what events are about ----------------------------------------------------------------
 
-    async def resources(self, asked: Asked, kind: str) -> web.Response:
+    async def resources(self, call: EpcisRequest, kind: str) -> web.Response:
         """Everything of a kind that events name."""
-        page = self._pages.going_on(asked)
+        page = self._pages.going_on(call)
         if page is None:
-            page = self._pages.first(asked, await self._known(kind), NAMES_A_PAGE)
+            page = self._pages.first(call, await self._known(kind), NAMES_A_PAGE)
         return collection(page.items, page.headers)
 
     async def resource(self, kind: str, name: str) -> web.Response:
@@ -165,22 +165,22 @@ class Asking:
         """What a query asks for; GS1's file has it in a list."""
         return json_answer([{"name": name, "query": await self.named(name)}])
 
-    async def list_queries(self, asked: Asked) -> web.Response:
+    async def list_queries(self, call: EpcisRequest) -> web.Response:
         """All of them."""
         known = [{"name": name, "query": query} for name, query in (await self.queries()).items()]
-        page = self._pages.going_on(asked) or self._pages.first(asked, known)
+        page = self._pages.going_on(call) or self._pages.first(call, known)
         return json_answer(page.items, headers=page.headers)
 
-    async def create_query(self, asked: Asked) -> web.Response:
+    async def create_query(self, call: EpcisRequest) -> web.Response:
         """Keep a query under a name."""
-        body = json_of(asked)
+        body = json_of(call)
         name = body.get("name") if isinstance(body, dict) else None
         if not isinstance(name, str) or not name.strip() or len(name) > 200:
             raise QueryFault.of("name", "a text of 1 to 200 characters")
         query = body.get("query")
         if not isinstance(query, dict):
             raise QueryFault.of("query", "not an object")
-        read_query(query, self.spaces(asked))
+        read_query(query, self.spaces(call))
         known = await self.queries()
         if name in known:
             raise EpcisError(409, "name: there is a query of this name")
@@ -197,7 +197,7 @@ class Asking:
         except BaseException:
             del known[name]
             raise
-        headers = {**VERSIONS, "Location": address(asked.base, "queries", name)}
+        headers = {**VERSIONS, "Location": address(call.base, "queries", name)}
         return web.Response(status=201, headers=headers)
 
     async def delete_query(self, name: str) -> web.Response:
@@ -211,10 +211,10 @@ class Asking:
 
 
 def _encoded_events(
-    asked: Asked, document: dict[str, Any], headers: Mapping[str, str]
+    call: EpcisRequest, document: dict[str, Any], headers: Mapping[str, str]
 ) -> web.Response:
     """Events in the language that the client reads."""
-    if not asked.wants_xml:
+    if not call.wants_xml:
         return json_answer(document, headers=headers)
     try:
         raw = xml_document(document)

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 from p2pmed.medical.exchange.epcis.query_language import QueryFault
 from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.exchange.epcis_server.answers import Asked, EpcisError
+from p2pmed.medical.exchange.epcis_server.answers import EpcisError, EpcisRequest
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -49,9 +49,9 @@ class Pages:
         self._desk = desk
         self._rests: OrderedDict[str, _Rest] = OrderedDict()
 
-    def going_on(self, asked: Asked) -> Page | None:
+    def going_on(self, call: EpcisRequest) -> Page | None:
         """The page that a token asks for; ``None`` if none is named."""
-        token = asked.values.get("nextPageToken")
+        token = call.values.get("nextPageToken")
         if token is None:
             return None
         rest = self._rests.get(str(token))
@@ -59,7 +59,7 @@ class Pages:
         if (
             rest is None
             or rest.until_ms < now
-            or (rest.reader, rest.path) != (asked.reader, asked.path)
+            or (rest.reader, rest.path) != (call.reader, call.path)
         ):
             # The standard has no name for it; a client must not take it for the last page.
             raise EpcisError(
@@ -67,42 +67,40 @@ class Pages:
                 "nextPageToken: not yours, or no longer valid",
                 hint="ask for the first page again",
             )
-        return self._page(asked, rest.items)
+        return self._page(call, rest.items)
 
-    def first(self, asked: Asked, items: Sequence[Any], size: int = PER_PAGE) -> Page:
+    def first(self, call: EpcisRequest, items: Sequence[Any], size: int = PER_PAGE) -> Page:
         """The first page, of ``size`` unless the client says otherwise."""
-        return self._page(asked, items, size)
+        return self._page(call, items, size)
 
-    def cut(self, asked: Asked, page: Page, count: int) -> Page:
+    def cut(self, call: EpcisRequest, page: Page, count: int) -> Page:
         """``page`` with its first ``count`` items only; the next begins with the others."""
-        return (
-            page if count == len(page.items) else self._cut(asked, page.onwards, page.size, count)
-        )
+        return page if count == len(page.items) else self._cut(call, page.onwards, page.size, count)
 
-    def forget(self, asked: Asked, token: str) -> None:
+    def forget(self, call: EpcisRequest, token: str) -> None:
         """End a token. Raises ``EpcisError`` if it is not theirs."""
         rest = self._rests.get(token)
-        if rest is not None and rest.reader == asked.reader:
+        if rest is not None and rest.reader == call.reader:
             del self._rests[token]
 
-    def _page(self, asked: Asked, items: Sequence[Any], size: int = PER_PAGE) -> Page:
+    def _page(self, call: EpcisRequest, items: Sequence[Any], size: int = PER_PAGE) -> Page:
         try:
-            size = int(asked.values.get("perPage", size))
+            size = int(call.values.get("perPage", size))
         except TypeError, ValueError:
             raise QueryFault.of("perPage", "not a whole number") from None
         size = min(max(1, size), PER_PAGE_MAX)
-        return self._cut(asked, items, size, size)
+        return self._cut(call, items, size, size)
 
-    def _cut(self, asked: Asked, items: Sequence[Any], size: int, count: int) -> Page:
+    def _cut(self, call: EpcisRequest, items: Sequence[Any], size: int, count: int) -> Page:
         if len(items) <= count:
             return Page(items, {}, items, size)
         token = self._desk.entropy.token(16).hex()
         until = self._desk.clock.wall_ms() + LASTS_MS
-        self._rests[token] = _Rest(asked.reader, asked.path, items[count:], until)
+        self._rests[token] = _Rest(call.reader, call.path, items[count:], until)
         if len(self._rests) > TOKENS_MAX:
             self._rests.popitem(last=False)
         query = urlencode({"perPage": size, "nextPageToken": token})
-        here = str(asked.request.url.with_query(None))
+        here = str(call.request.url.with_query(None))
         headers = {
             "Link": f'<{here}?{query}>; rel="next"',
             "GS1-Next-Page-Token-Expires": written(until),

@@ -23,8 +23,8 @@ from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.medical.exchange.epcis_server import ROOT
 from p2pmed.medical.exchange.epcis_server.answers import (
     VERSIONS,
-    Asked,
     EpcisError,
+    EpcisRequest,
     address,
     collection,
     discovery,
@@ -34,7 +34,7 @@ from p2pmed.medical.exchange.epcis_server.answers import (
     problem_of,
     read_body,
 )
-from p2pmed.medical.exchange.epcis_server.event_queries import RESOURCES, Asking
+from p2pmed.medical.exchange.epcis_server.event_queries import RESOURCES, EventQueries
 from p2pmed.medical.exchange.epcis_server.pages import Pages
 from p2pmed.medical.exchange.epcis_server.subscriptions import Subscriptions
 from p2pmed.node.roles import require
@@ -59,9 +59,9 @@ class Server:
     def __init__(self, node: Node) -> None:
         self._node = node
         self._pages = Pages(node.desk)
-        self._asking = Asking(node, self._pages)
+        self._event_queries = EventQueries(node, self._pages)
         self._capturing = Capturing(node, self._pages)
-        self.subscriptions = Subscriptions(node, self._asking, self._pages)
+        self.subscriptions = Subscriptions(node, self._event_queries, self._pages)
         self._once = Idempotent(
             node, lambda status, text, hint: problem(EpcisError(status, text, hint=hint)), problem
         )
@@ -77,14 +77,16 @@ class Server:
             needed = EPCIS_READ if request.method in READS else EPCIS_WRITE
             if not token.allows(needed):
                 raise EpcisError(403, f"this token does not allow {needed}")
-            asked = await _asked(request, token.id)
+            requested = await _read_request(request, token.id)
             with self._node.tokens.using(token):
                 require(
                     self._node.sessions,
                     "epcis.capture" if needed == EPCIS_WRITE else "epcis.events",
                 )
-                serve = partial(self._answer, asked)
-                return await self._once.answer(request, token.id, asked.body, serve, changes=True)
+                serve = partial(self._answer, requested)
+                return await self._once.answer(
+                    request, token.id, requested.body, serve, changes=True
+                )
         except P2pmedError as error:
             return problem(error)
         except Exception as error:
@@ -92,73 +94,75 @@ class Server:
             log.debug("where it failed", exc_info=error)
             return problem(EpcisError(500, "the node failed to answer", hint="see the node's log"))
 
-    async def _answer(self, asked: Asked) -> web.StreamResponse:
-        methods = _methods(asked.path)
+    async def _answer(self, call: EpcisRequest) -> web.StreamResponse:
+        methods = _methods(call.path)
         if not methods:
-            raise EpcisError(404, "there is no such address", hint=say("GET {0}", asked.base))
-        if asked.method == "OPTIONS":
-            return discovery([*methods, "OPTIONS"], asked.path)
-        method = "GET" if asked.method == "HEAD" else asked.method
+            raise EpcisError(404, "there is no such address", hint=say("GET {0}", call.base))
+        if call.method == "OPTIONS":
+            return discovery([*methods, "OPTIONS"], call.path)
+        method = "GET" if call.method == "HEAD" else call.method
         if method not in methods:
             answer = problem(EpcisError(405, "nothing is done at this address in this way"))
             answer.headers["Allow"] = ", ".join([*methods, "OPTIONS"])
             return answer
-        return await self._at(method, asked)
+        return await self._at(method, call)
 
-    async def _at(self, method: str, asked: Asked) -> web.StreamResponse:
-        match method, asked.path:
+    async def _at(self, method: str, call: EpcisRequest) -> web.StreamResponse:
+        match method, call.path:
             case "GET", ():
                 return collection(["events", "capture", "queries", *RESOURCES])
             case "POST", ("capture",):
-                return await self._capturing.capture(asked)
+                return await self._capturing.capture(call)
             case "GET", ("capture",):
-                return self._capturing.jobs(asked)
+                return self._capturing.jobs(call)
             case "GET", ("capture", name):
-                return self._capturing.job(asked, name)
+                return self._capturing.job(call, name)
             case "POST", ("events",):
-                return await self._capturing.create(asked)
+                return await self._capturing.create(call)
             case "GET", ("events",):
-                return await self._asking.events(asked)
+                return await self._event_queries.events(call)
             case "GET", ("events", name):
-                return await self._asking.event(asked, name)
+                return await self._event_queries.event(call, name)
             case _, ("queries", *rest):
-                return await self._queries(method, rest, asked)
+                return await self._queries(method, rest, call)
             case "DELETE", ("nextPageToken", token):
-                self._pages.forget(asked, token)
+                self._pages.forget(call, token)
                 return web.Response(status=204, headers=VERSIONS)
             case _, (kind,):
-                return await self._asking.resources(asked, kind)
+                return await self._event_queries.resources(call, kind)
             case _, (kind, name):
-                return await self._asking.resource(kind, name)
-        kind, name, _ = asked.path
-        return await self._asking.events(asked, {RESOURCES[kind][0]: [name]})
+                return await self._event_queries.resource(kind, name)
+        kind, name, _ = call.path
+        return await self._event_queries.events(call, {RESOURCES[kind][0]: [name]})
 
-    async def _queries(self, method: str, rest: Sequence[str], asked: Asked) -> web.StreamResponse:
-        asking, subscriptions = self._asking, self.subscriptions
+    async def _queries(
+        self, method: str, rest: Sequence[str], call: EpcisRequest
+    ) -> web.StreamResponse:
+        requesting, subscriptions = self._event_queries, self.subscriptions
         match method, rest:
             case "GET", []:
-                return await asking.list_queries(asked)
+                return await requesting.list_queries(call)
             case "POST", []:
-                return await asking.create_query(asked)
+                return await requesting.create_query(call)
             case "GET", [name]:
-                return await asking.query(name)
+                return await requesting.query(name)
             case "DELETE", [name]:
                 await subscriptions.end_of(name)
-                return await asking.delete_query(name)
+                return await requesting.delete_query(name)
             case "GET", [name, "events"]:
-                if asked.headers.get("Upgrade", "").lower() == "websocket":
-                    return await subscriptions.socket(asked, name)
-                if "text/event-stream" in asked.headers.get("Accept", ""):
-                    return await subscriptions.stream(asked, name)
-                return await asking.events(asked, await asking.named(name), name)
+                if call.headers.get("Upgrade", "").lower() == "websocket":
+                    return await subscriptions.socket(call, name)
+                if "text/event-stream" in call.headers.get("Accept", ""):
+                    return await subscriptions.stream(call, name)
+                return await requesting.events(call, await requesting.named(name), name)
             case "GET", [name, "subscriptions"]:
-                return await subscriptions.listed(asked, name)
+                return await subscriptions.listed(call, name)
             case "POST", [name, "subscriptions"]:
-                return await subscriptions.create(asked, name)
+                return await subscriptions.create(call, name)
             case "GET", [name, "subscriptions", subscription]:
-                return subscriptions.one(asked, name, subscription)
+                return subscriptions.one(call, name, subscription)
         name, _, subscription = rest
-        return await subscriptions.delete(asked, name, subscription)
+        return await subscriptions.delete(call, name, subscription)
 
 
 def _methods(path: Sequence[str]) -> list[str]:
@@ -177,7 +181,7 @@ def _methods(path: Sequence[str]) -> list[str]:
     return []
 
 
-async def _asked(request: web.Request, reader: str) -> Asked:
+async def _read_request(request: web.Request, reader: str) -> EpcisRequest:
     """A request with all of its body. Raises ``EpcisError`` if it cannot be answered."""
     if len(str(request.rel_url)) > URL_CHARS_MAX:
         hint = "keep the query under a name: POST /queries"
@@ -191,7 +195,7 @@ async def _asked(request: web.Request, reader: str) -> Asked:
     for name, value in request.query.items():
         before = values.get(name)
         values[name] = value if before is None else f"{before}|{value}"
-    return Asked(
+    return EpcisRequest(
         method=request.method,
         path=path,
         values=values,
@@ -226,24 +230,24 @@ class Capturing:
         self._reading = asyncio.Lock()
         """One document at a time is in memory, and takes a thread."""
 
-    async def _read(self, asked: Asked) -> Document:
-        kind = asked.request.content_type
+    async def _read(self, call: EpcisRequest) -> Document:
+        kind = call.request.content_type
         if kind not in XML and not kind.endswith("json"):
             raise EpcisError(
                 415, "events are sent as JSON or XML", hint="Content-Type: application/json"
             )
         try:
             async with self._reading:
-                return await asyncio.to_thread(read_document, asked.body, xml=kind in XML)
+                return await asyncio.to_thread(read_document, call.body, xml=kind in XML)
         except TooLarge as fault:
             raise EpcisError(413, str(fault), hint=fault.hint) from None
 
-    async def capture(self, asked: Asked) -> web.Response:
+    async def capture(self, call: EpcisRequest) -> web.Response:
         """Keep a document; what came of it is told at an address of its own."""
-        behaviour = asked.headers.get("GS1-Capture-Error-Behaviour", BEHAVIOURS[0])
+        behaviour = call.headers.get("GS1-Capture-Error-Behaviour", BEHAVIOURS[0])
         if behaviour not in BEHAVIOURS:
             raise EpcisError(400, f"GS1-Capture-Error-Behaviour: {' or '.join(BEHAVIOURS)}")
-        began, document = self._now(), await self._read(asked)
+        began, document = self._now(), await self._read(call)
         if document.faults and (behaviour == "rollback" or not document.events):
             raise document.faults[0]
         errors: list[P2pmedError] = list(document.faults)
@@ -261,28 +265,28 @@ class Capturing:
             "errorFile": None,  # GS1's file wants one of the two to be no valid value
             "p2pmed:moved": msgspec.to_builtins(tally.result(), enc_hook=str),
         }
-        self._jobs[name] = _Job(asked.reader, result)
+        self._jobs[name] = _Job(call.reader, result)
         if len(self._jobs) > JOBS_MAX:
             self._jobs.popitem(last=False)
-        headers = {**VERSIONS, "Location": address(asked.base, "capture", name)}
+        headers = {**VERSIONS, "Location": address(call.base, "capture", name)}
         return web.Response(status=202, headers=headers)
 
-    def job(self, asked: Asked, name: str) -> web.Response:
+    def job(self, call: EpcisRequest, name: str) -> web.Response:
         """What came of a document."""
         job = self._jobs.get(name)
-        if job is None or job.reader != asked.reader:
+        if job is None or job.reader != call.reader:
             raise EpcisError(404, "no such capture job", hint="jobs end when the node does")
         return json_answer(job.told)
 
-    def jobs(self, asked: Asked) -> web.Response:
+    def jobs(self, call: EpcisRequest) -> web.Response:
         """Those of one program, the newest first."""
-        own = [job.told for job in reversed(self._jobs.values()) if job.reader == asked.reader]
-        page = self._pages.going_on(asked) or self._pages.first(asked, own)
+        own = [job.told for job in reversed(self._jobs.values()) if job.reader == call.reader]
+        page = self._pages.going_on(call) or self._pages.first(call, own)
         return json_answer(page.items, headers=page.headers)
 
-    async def create(self, asked: Asked) -> web.Response:
+    async def create(self, call: EpcisRequest) -> web.Response:
         """Keep one event, and say where it is."""
-        document = await self._read(asked)
+        document = await self._read(call)
         if document.faults:
             raise document.faults[0]
         if len(document.events) != 1:
@@ -295,7 +299,7 @@ class Capturing:
             raise EpcisError(409, "eventID: this event is here already")
         for fault in await self._node.epcis.keep(document, proceed=False):
             raise fault
-        headers = {"Location": address(asked.base, "events", name)}
+        headers = {"Location": address(call.base, "events", name)}
         return json_answer({CONTEXT: event[CONTEXT], **event}, status=201, headers=headers)
 
     def _now(self) -> str:

@@ -26,13 +26,13 @@ from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.medical.exchange.epcis_server import KIND
 from p2pmed.medical.exchange.epcis_server.answers import (
     JSON,
-    Asked,
     EpcisError,
+    EpcisRequest,
     address,
     json_answer,
     json_of,
 )
-from p2pmed.medical.exchange.epcis_server.event_queries import Asking
+from p2pmed.medical.exchange.epcis_server.event_queries import EventQueries
 from p2pmed.medical.exchange.epcis_server.pages import Pages
 from p2pmed.medical.fhir.rest.subscription_request import check_endpoint
 from p2pmed.values import Mutable, replace
@@ -100,9 +100,9 @@ class Subscription(Mutable, kw_only=True):
 class Subscriptions:
     """For one node."""
 
-    def __init__(self, node: Node, asking: Asking, pages: Pages) -> None:
+    def __init__(self, node: Node, requesting: EventQueries, pages: Pages) -> None:
         self._node = node
-        self._asking = asking
+        self._event_queries = requesting
         self._pages = pages
         self._known: dict[str, Subscription] = {}
         self._kept = Kept(node, KIND, KeptSubscription)
@@ -112,7 +112,7 @@ class Subscriptions:
         """Go on with those that the home has."""
         over = []
         for name, kept in (await self._kept.all()).items():
-            if kept.query not in await self._asking.queries():
+            if kept.query not in await self._event_queries.queries():
                 over.append(name)
                 continue
             self._known[name] = Subscription(
@@ -152,12 +152,12 @@ class Subscriptions:
 
     # --- calls to an address ------------------------------------------------------------------
 
-    async def create(self, asked: Asked, query: str) -> web.Response:
+    async def create(self, call: EpcisRequest, query: str) -> web.Response:
         """Begin to tell an address."""
-        spaces = self._asking.spaces(asked)
-        read_query(await self._asking.named(query), spaces)
+        spaces = self._event_queries.spaces(call)
+        read_query(await self._event_queries.named(query), spaces)
         hosts = frozenset(self._node.desk.settings.hooks.split())
-        wanted = read_subscription(json_of(asked))
+        wanted = read_subscription(json_of(call))
         try:
             check_endpoint(wanted.dest, hosts, "dest")
         except InvalidTransaction as error:
@@ -171,53 +171,53 @@ class Subscriptions:
         name = self._node.desk.entropy.token(16).hex()
         subscription = self._known[name] = Subscription(
             query=query,
-            asked=as_json(json_of(asked)),
+            asked=as_json(json_of(call)),
             spaces=spaces,
-            links=asked.links,
+            links=call.links,
             wanted=wanted,
-            reader=asked.reader,
+            reader=call.reader,
             created=written(self._node.desk.clock.wall_ms()),
             after=index.last if wanted.since_ms is None else 0,
             frontier=dict(self._node.desk.logs.readable_ends()) if wanted.since_ms is None else {},
         )
         await self._kept.keep(name, subscription.kept())
         await self._start(name)
-        where = {"Location": address(asked.base, "queries", query, "subscriptions", name)}
+        where = {"Location": address(call.base, "queries", query, "subscriptions", name)}
         return json_answer(_public_form(name, subscription), status=201, headers=where)
 
     async def _start(self, name: str, *, again: bool = False) -> None:
         subscription = self._known[name]
-        query = read_query(await self._asking.named(subscription.query), subscription.spaces)
+        query = read_query(await self._event_queries.named(subscription.query), subscription.spaces)
         if (since_ms := subscription.wanted.since_ms) is not None:
             since = Condition("SELECT n FROM event WHERE record_ms >= ?", (since_ms,))
             query = replace(query, conditions=(*query.conditions, since))
         work = self._notify(name, subscription, query, again=again)
         subscription.work = asyncio.create_task(work)
 
-    def _of(self, asked: Asked, query: str, name: str) -> Subscription:
+    def _of(self, call: EpcisRequest, query: str, name: str) -> Subscription:
         found = self._known.get(name)
-        if found is None or (found.reader, found.query) != (asked.reader, query):
+        if found is None or (found.reader, found.query) != (call.reader, query):
             raise EpcisError(404, "no such subscription")
         return found
 
-    async def listed(self, asked: Asked, query: str) -> web.Response:
+    async def listed(self, call: EpcisRequest, query: str) -> web.Response:
         """Those of one program to a query."""
-        await self._asking.named(query)
+        await self._event_queries.named(query)
         own = [
             _public_form(name, each)
             for name, each in self._known.items()
-            if (each.reader, each.query) == (asked.reader, query)
+            if (each.reader, each.query) == (call.reader, query)
         ]
-        page = self._pages.going_on(asked) or self._pages.first(asked, own)
+        page = self._pages.going_on(call) or self._pages.first(call, own)
         return json_answer(page.items, headers=page.headers)
 
-    def one(self, asked: Asked, query: str, name: str) -> web.Response:
+    def one(self, asked: EpcisRequest, query: str, name: str) -> web.Response:
         """What was asked for, and when it was last told."""
         return json_answer(_public_form(name, self._of(asked, query, name)))
 
-    async def delete(self, asked: Asked, query: str, name: str) -> web.Response:
+    async def delete(self, call: EpcisRequest, query: str, name: str) -> web.Response:
         """End a subscription."""
-        self._of(asked, query, name)
+        self._of(call, query, name)
         await self._end([name])
         return web.Response(status=204)
 
@@ -238,7 +238,7 @@ class Subscriptions:
                     subscription.after = index.last
                 while found or (wanted.schedule and wanted.if_empty):
                     some = await index.fitting(found[:TOGETHER_MAX])
-                    document = await self._asking.document(
+                    document = await self._event_queries.document(
                         some, subscription.query, links=subscription.links, subscription=name
                     )
                     if not self._node.tokens.holds(subscription.reader):
@@ -278,24 +278,24 @@ class Subscriptions:
 
     # --- open connections ---------------------------------------------------------------------
 
-    async def _documents(self, asked: Asked, name: str) -> AsyncGenerator[bytes]:
+    async def _documents(self, call: EpcisRequest, name: str) -> AsyncGenerator[bytes]:
         """New events as they come; empty if there were none for a while."""
-        query = read_query(await self._asking.named(name), self._asking.spaces(asked))
+        query = read_query(await self._event_queries.named(name), self._event_queries.spaces(call))
         await self._node.epcis.index.catch_up()
         after = self._node.epcis.index.last
         closing = asyncio.ensure_future(self._closing.wait())
-        ended = asyncio.ensure_future(self._node.tokens.ended(asked.reader))
+        ended = asyncio.ensure_future(self._node.tokens.ended(call.reader))
         try:
             while not closing.done() and not ended.done():
                 change_event = self._node.heard
                 found = await self._new(query, after)
-                if not self._node.tokens.holds(asked.reader):
+                if not self._node.tokens.holds(call.reader):
                     return
                 after = max(found, default=after)
                 while found:
                     some = await self._node.epcis.index.fitting(found)
-                    document = await self._asking.document(some, name, links=asked.links)
-                    if not self._node.tokens.holds(asked.reader):
+                    document = await self._event_queries.document(some, name, links=call.links)
+                    if not self._node.tokens.holds(call.reader):
                         return
                     found = found[len(some) :]
                     yield as_json(document)
@@ -312,32 +312,32 @@ class Subscriptions:
             closing.cancel()
             ended.cancel()
 
-    async def stream(self, asked: Asked, name: str) -> web.StreamResponse:
+    async def stream(self, call: EpcisRequest, name: str) -> web.StreamResponse:
         """As server-sent events."""
-        await self._asking.named(name)
+        await self._event_queries.named(name)
         response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
         with contextlib.suppress(ConnectionResetError):
-            await response.prepare(asked.request)
+            await response.prepare(call.request)
             await response.write(b": waiting\n\n")
-            async with contextlib.aclosing(self._documents(asked, name)) as documents:
+            async with contextlib.aclosing(self._documents(call, name)) as documents:
                 async for document in documents:
                     await response.write(
                         b"data: " + document + b"\n\n" if document else b": beat\n\n"
                     )
         return response
 
-    async def socket(self, asked: Asked, name: str) -> web.StreamResponse:
+    async def socket(self, call: EpcisRequest, name: str) -> web.StreamResponse:
         """Over a WebSocket."""
-        await self._asking.named(name)
+        await self._event_queries.named(name)
         response = web.WebSocketResponse(heartbeat=BEAT_S)
-        await response.prepare(asked.request)
+        await response.prepare(call.request)
 
         async def hear() -> None:
             async for _ in response:  # nothing is asked here; it ends with the connection
                 pass
 
         async def tell() -> None:
-            async with contextlib.aclosing(self._documents(asked, name)) as documents:
+            async with contextlib.aclosing(self._documents(call, name)) as documents:
                 async for document in documents:
                     if document:
                         await response.send_str(document.decode())

@@ -12,7 +12,13 @@ from urllib.parse import urlencode
 import msgspec
 
 from p2pmed.medical.care.terminology import Work, works
-from p2pmed.medical.exchange.fhir_server.requests import READS, Answer, Asked, json_answer, one
+from p2pmed.medical.exchange.fhir_server.requests import (
+    READS,
+    Answer,
+    FhirRequest,
+    json_answer,
+    one,
+)
 from p2pmed.medical.exchange.fhir_server.store import Given
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.capability import DEFINITIONS
@@ -37,11 +43,11 @@ class Definitions:
     def __init__(self, node: Node) -> None:
         self._node = node
 
-    async def answer(self, asked: Asked) -> Answer:
+    async def answer(self, call: FhirRequest) -> Answer:
         """Give one definition, or those that a search finds."""
-        kind, *rest = asked.path
+        kind, *rest = call.path
         is_search = not rest or rest == ["_search"]
-        if (asked.method not in READS and rest != ["_search"]) or len(rest) > 1:
+        if (call.method not in READS and rest != ["_search"]) or len(rest) > 1:
             raise RestError(
                 405,
                 f"{kind}: it is read and searched here",
@@ -49,10 +55,10 @@ class Definitions:
             )
         every = await self._all(kind)
         if is_search:
-            return json_answer(_found(asked, every))
+            return json_answer(_found(call, every))
         for each in every:
             if each.id == rest[0]:
-                return one(each, asked.base)
+                return one(each, call.base)
         raise RestError(404, f"{kind}: there is none of this id")
 
     async def _all(self, kind: str) -> list[Given]:
@@ -76,15 +82,15 @@ def _given(work: Work) -> Given:
     )
 
 
-def _found(asked: Asked, every: list[Given]) -> bytes:
-    kind, conditions, shape = asked.path[0], [], {}
-    for name, value in asked.pairs:
+def _found(call: FhirRequest, every: list[Given]) -> bytes:
+    kind, conditions, shape = call.path[0], [], {}
+    for name, value in call.pairs:
         head, _, modifier = name.partition(":")
         if head in (AFTER, *RESULT):
             shape[head] = value
         elif head in DEFINITIONS[kind] and modifier in ("", "exact", "contains"):
             conditions.append((head, modifier, value))
-        elif not asked.lenient:
+        elif not call.lenient:
             known = " ".join(DEFINITIONS[kind])
             raise RestError(400, f"{name[:64]}: not known here", hint=say("there are: {0}", known))
     fits = [each for each in every if all(_has(each, *condition) for condition in conditions)]
@@ -93,12 +99,12 @@ def _found(asked: Asked, every: list[Given]) -> bytes:
         raise RestError(400, "_count: not a whole number")
     page = [each for each in fits if each.id > shape.get(AFTER, "")]
     some = page[: min(int(count[:4]), COUNT_MAX)]
-    links = [("self", _link(asked, conditions))]
+    links = [("self", _link(call, conditions))]
     if some and len(page) > len(some):
         links.append(
-            ("next", _link(asked, [*conditions, ("_count", "", count), (AFTER, "", some[-1].id)]))
+            ("next", _link(call, [*conditions, ("_count", "", count), (AFTER, "", some[-1].id)]))
         )
-    entries = [sets.entry(each.raw, f"{asked.base}{kind}/{each.id}", "match") for each in some]
+    entries = [sets.entry(each.raw, f"{call.base}{kind}/{each.id}", "match") for each in some]
     return sets.written("searchset", entries, total=len(fits), links=links)
 
 
@@ -113,9 +119,9 @@ def _has(each: Given, name: str, modifier: str, value: str) -> bool:
     return any(plain.startswith(folded(one)) for one in value.split(","))
 
 
-def _link(asked: Asked, conditions: list[tuple[str, str, str]]) -> str:
+def _link(call: FhirRequest, conditions: list[tuple[str, str, str]]) -> str:
     pairs = [
         (f"{name}:{modifier}" if modifier else name, value) for name, modifier, value in conditions
     ]
     query = urlencode(pairs)
-    return f"{asked.base}{asked.path[0]}{'?' * bool(query)}{query}"
+    return f"{call.base}{call.path[0]}{'?' * bool(query)}{query}"

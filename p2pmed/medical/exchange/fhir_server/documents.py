@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.exchange.fhir_server.requests import Answer, Asked, json_answer
+from p2pmed.medical.exchange.fhir_server.requests import Answer, FhirRequest, json_answer
 from p2pmed.medical.exchange.intake.store import FHIR_DOOR
 from p2pmed.medical.fhir.bundle_slices import split_bundle
 from p2pmed.medical.fhir.rest.changes import BUNDLE_VALUES_MAX, check_size
@@ -50,14 +50,14 @@ def types_in(raw: bytes) -> list[str]:
     return list(dict.fromkeys(each.resource.type for each in entries))
 
 
-async def take_document(node: Node, asked: Asked) -> Answer:
+async def take_document(node: Node, call: FhirRequest) -> Answer:
     """Write a document's resources: 201, or 200 if all were known, or 202 if it waits."""
 
     def relative(raw: bytes) -> bytes:
-        own = (name for name in references(raw) if name.startswith(asked.base))
-        return led_to(raw, {name: name.removeprefix(asked.base) for name in own})
+        own = (name for name in references(raw) if name.startswith(call.base))
+        return led_to(raw, {name: name.removeprefix(call.base) for name in own})
 
-    raw = await node.desk.by_size(len(asked.body), relative, asked.body)
+    raw = await node.desk.by_size(len(call.body), relative, call.body)
     try:
         counts = await node.intake.take(raw, FHIR_DOOR, OWN)
     except Question as question:

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from aiohttp import web
 
-from p2pmed.medical.exchange.fhir_server.requests import LOOKS, Answer, Asked, json_answer
+from p2pmed.medical.exchange.fhir_server.requests import LOOKS, Answer, FhirRequest, json_answer
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import resource_types
-from p2pmed.medical.fhir.rest.search_parser import read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import parse_search_pairs
 from p2pmed.medical.fhir.rest.served_resources import instant
 from p2pmed.medical.fhir.rest.tables import record
 from p2pmed.node.roles import require
@@ -60,15 +60,15 @@ class Exports:
         self._store = store
         self._jobs: OrderedDict[str, Job] = OrderedDict()
 
-    async def answer(self, asked: Asked) -> Answer:
+    async def answer(self, call: FhirRequest) -> Answer:
         """Begin an export, tell how far it is, give a file of it, or end it."""
-        _, *rest = asked.path[asked.path.index(EXPORT) :]
+        _, *rest = call.path[call.path.index(EXPORT) :]
         if not rest:
-            return self._begin(asked)
+            return self._begin(call)
         job = self._jobs.get(rest[0])
-        if job is None or job.reader != asked.reader or job.session != self._node.sessions._number:
+        if job is None or job.reader != call.reader or job.session != self._node.sessions._number:
             raise RestError(404, f"{EXPORT}: there is no such export")
-        if asked.method == "DELETE":
+        if call.method == "DELETE":
             del self._jobs[rest[0]]
             if job.work:
                 job.work.cancel()
@@ -79,25 +79,25 @@ class Exports:
             job.work.result()
         if len(rest) == 1:
             await self._narrow(job)
-            return self._manifest(job, f"{asked.base}{EXPORT}/{rest[0]}")
+            return self._manifest(job, f"{call.base}{EXPORT}/{rest[0]}")
         if rest[1] not in job.found:
             raise RestError(404, f"{EXPORT}: it has no such file")
-        lines = self._lines(job.found[rest[1]], asked)
+        lines = self._lines(job.found[rest[1]], call)
         return web.Response(body=lines, headers={"Content-Type": NDJSON})
 
-    def _begin(self, asked: Asked) -> Answer:
-        if "respond-async" not in asked.headers.get("Prefer", ""):
+    def _begin(self, call: FhirRequest) -> Answer:
+        if "respond-async" not in call.headers.get("Prefer", ""):
             raise RestError(400, f"{EXPORT}: it takes a while", hint="Prefer: respond-async")
-        values = {name: value for name, value in asked.pairs if name not in LOOKS}
+        values = {name: value for name, value in call.pairs if name not in LOOKS}
         kinds = [kind for kind in values.pop("_type", "").split(",") if kind]
         since = values.pop("_since", "")
         values.pop("_outputFormat", "")
         if unknown := values.keys() | set(kinds) - set(resource_types()):
             raise RestError(400, f"{min(unknown)[:64]}: not known here", hint="_type _since")
         job = Job(
-            reader=asked.reader,
+            reader=call.reader,
             session=self._node.sessions._number,
-            asked=f"{asked.base}{'/'.join(asked.path)}{'?' * bool(asked.query)}{asked.query}",
+            asked=f"{call.base}{'/'.join(call.path)}{'?' * bool(call.query)}{call.query}",
             began_ms=self._node.inner.world.clock.wall_ms(),
         )
         job.work = asyncio.create_task(self._find(job, kinds, since))
@@ -107,7 +107,7 @@ class Exports:
             _, old = self._jobs.popitem(last=False)
             if old.work:
                 old.work.cancel()
-        where = f"{asked.base}{EXPORT}/{token}"
+        where = f"{call.base}{EXPORT}/{token}"
         return web.Response(status=202, headers={"Content-Location": where})
 
     async def _find(self, job: Job, kinds: Sequence[str], since: str) -> None:
@@ -116,7 +116,7 @@ class Exports:
         job.deletions = self._node.views.deletions()
         pairs = [("_lastUpdated", f"ge{since}")] if since else []
         for kind in kinds or resource_types():
-            search = read_search_asked(kind, pairs)
+            search = parse_search_pairs(kind, pairs)
             if found := index.table.numbers(record(search, None, [kind], index.begins)):
                 job.found[kind] = array("q", found)
 
@@ -144,15 +144,15 @@ class Exports:
             msgspec.json.encode(result), headers={"Content-Type": "application/json"}
         )
 
-    async def _lines(self, found: array[int], asked: Asked) -> AsyncIterator[bytes]:
+    async def _lines(self, found: array[int], call: FhirRequest) -> AsyncIterator[bytes]:
         """Resources, each on a line; as they are now."""
         index = self._store.index
         for at in range(0, len(found), OPENED_AT_ONCE):
-            with self._node.tokens.resuming(asked.reader):
+            with self._node.tokens.resuming(call.reader):
                 require(self._node.sessions, "export.fhir")  # the role may have ended meanwhile
                 rows = await self._store.rows(index.table.names(found[at : at + OPENED_AT_ONCE]))
                 given = await self._store.open(rows, found=False)
-            if not self._node.tokens.holds(asked.reader):  # broken off: never taken for whole
+            if not self._node.tokens.holds(call.reader):  # broken off: never taken for whole
                 raise RestError(401, "this needs a token that holds")
             # A line break within a text is escaped; others are spaces between members.
             yield b"".join(each.raw.replace(b"\n", b" ") + b"\n" for each in given)

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import urlencode
 
-from p2pmed.medical.exchange.fhir_server.requests import Asked, version_entry
+from p2pmed.medical.exchange.fhir_server.requests import FhirRequest, version_entry
 from p2pmed.medical.exchange.fhir_server.search_results import PAGE_MIB_MAX, number_in
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store, is_given
 from p2pmed.medical.exchange.resources.index_table import Position, Row
@@ -36,10 +36,10 @@ def since_ms(store: Store, values: Mapping[str, str]) -> int:
     return int(since[0])
 
 
-async def feed(store: Store, asked: Asked) -> bytes:
+async def feed(store: Store, call: FhirRequest) -> bytes:
     """A Bundle with one page of what became readable, the newest first."""
-    values = {name: value for name, value in asked.pairs if value}
-    kinds = asked.path[:-1] or tuple(resource_types())
+    values = {name: value for name, value in call.pairs if value}
+    kinds = call.path[:-1] or tuple(resource_types())
     since, count = since_ms(store, values), min(number_in(values, "_count") or COUNT, COUNT_MAX)
     await store.index.everybody(restated=True)
     found = store.index.table.changed(kinds, since, _position(values.get(BEFORE)), count + 1)
@@ -51,11 +51,11 @@ async def feed(store: Store, asked: Asked) -> bytes:
             gone = Given(
                 type=row.type, id=row.id, version=row.version, updated_ms=row.updated_ms, raw=b""
             )
-            entries.append(version_entry(gone, asked.base, first=False))
+            entries.append(version_entry(gone, call.base, first=False))
         elif each := given.get((row.type, row.id)):
             is_first = row.type != PATIENT and row.version == row.id
-            entries.append(version_entry(each, asked.base, first=is_first))
-    address = asked.base + "/".join(asked.path)
+            entries.append(version_entry(each, call.base, first=is_first))
+    address = call.base + "/".join(call.path)
     links = [("self", f"{address}?{urlencode(values)}".rstrip("?"))]
     if len(rows) < len(found):
         last = f"{rows[-1].updated_ms}-{rows[-1].id}-{rows[-1].type}"

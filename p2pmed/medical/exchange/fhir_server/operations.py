@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.json import decode_json_as
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of
 from p2pmed.medical.fhir.rest.parameters import resource_types
-from p2pmed.medical.fhir.rest.search_parser import read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import parse_search_pairs
 from p2pmed.medical.fhir.rest.tables import record
 from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.sentences import say
@@ -71,7 +71,7 @@ class Operations:
             pairs.append(("_lastUpdated", f"ge{since}"))
         if count := called.values.get("_count"):
             pairs.append(("_count", count))
-        search = read_search_asked(PATIENT, pairs)
+        search = parse_search_pairs(PATIENT, pairs)
         await self._store.index.whole([row.patient], restated=True)
         numbers = self._store.index.table.numbers(
             record(search, row.patient, kinds, self._store.index.begins)
@@ -278,7 +278,7 @@ class CodeOperations:
             await self._node.codes.validate(
                 each.code, system=each.system, within=within, display=each.display
             )
-            for each in _asked(called)
+            for each in _requested_codes(called)
         ]
         found = next((each for each in every if each.result), every[0])
         words = {"message": found.message, "display": found.display}
@@ -313,7 +313,7 @@ class _Concept(Value):
     coding: tuple[Coding, ...] = ()
 
 
-def _asked(called: Called) -> list[Coding]:
+def _requested_codes(called: Called) -> list[Coding]:
     """The codes that ``$validate-code`` is asked about; at least one."""
     system, values = _system(called), called.values
     if "codeableConcept" not in values:

@@ -40,7 +40,7 @@ LOOKS: Final = ("_format", "_pretty")
 Answer = web.StreamResponse
 
 
-class Asked(Redacted, kw_only=True):
+class FhirRequest(Redacted, kw_only=True):
     """A request, taken apart."""
 
     method: str
@@ -97,7 +97,7 @@ def base_of(request: web.Request) -> str:
     return f"{request.scheme}://{request.host}{ROOT}/"
 
 
-async def read_asked(request: web.Request, token: Token) -> Asked:
+async def read_fhir_request(request: web.Request, token: Token) -> FhirRequest:
     """A request with all of its body. Raises ``RestError`` if it cannot be answered in JSON."""
     accepts = request.headers.get("Accept", "")
     wants = request.query.get("_format", accepts)
@@ -110,7 +110,7 @@ async def read_asked(request: web.Request, token: Token) -> Asked:
     if path:
         check_size(body)
     pairs = pairs_of(query) + (pairs_of(body.decode("utf-8", "replace")) if is_form else [])
-    return Asked(
+    return FhirRequest(
         method=request.method,
         path=path,
         query=query,
@@ -166,13 +166,13 @@ def still_pregnant_outcome() -> dict[str, Any]:
     return outcome(STILL_PREGNANT, severity="warning", code="security", hint=hint)
 
 
-def wants_resource(asked: Asked) -> bool:
+def wants_resource(call: FhirRequest) -> bool:
     """Whether the answer to a change is to hold the resource."""
-    prefers = asked.headers.get("Prefer", "")
+    prefers = call.headers.get("Prefer", "")
     return "return=minimal" not in prefers and "return=OperationOutcome" not in prefers
 
 
-def one(found: Given, base: str, *, status: int = 200, asked: Asked | None = None) -> Answer:
+def one(found: Given, base: str, *, status: int = 200, asked: FhirRequest | None = None) -> Answer:
     """A resource as an answer; after a change, in the form that the client prefers."""
     headers = headers_of(found, base)
     if status == 201:

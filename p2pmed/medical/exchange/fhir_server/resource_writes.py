@@ -218,15 +218,22 @@ class Writing:
         raw = given(encode_json({"resourceType": kind, "meta": _WITHHELD, **masked(kind)}), result)
         return Given(type=kind, id=name, version=version, updated_ms=updated_ms, raw=raw)
 
-    async def only(self, kind: str, asked: str, base: str, *, withdrawn: bool = True) -> Row | None:
+    async def only(
+        self, kind: str, requested: str, base: str, *, withdrawn: bool = True
+    ) -> Row | None:
         """The one resource that a search finds, if any. Raises ``RestError`` if there are more.
 
         What was entered in error counts: else a message that is sent again would bring it back.
         """
         rows = await self._find(
-            kind, await self.ids.condition(kind, asked), base, withdrawn=withdrawn
+            kind, await self.ids.condition(kind, requested), base, withdrawn=withdrawn
         )
-        if len(rows) > 1 and kind == PATIENT and not withdrawn and (search := read_search(asked)):
+        if (
+            len(rows) > 1
+            and kind == PATIENT
+            and not withdrawn
+            and (search := read_search(requested))
+        ):
             node = self._node  # a reference by number means the patient who is tied to it
             journal = ImportJournal(node.desk.disk, journal_key(node.keys.signing_seed))
             tied = tied_to(node, journal, [search[1]])
@@ -515,7 +522,14 @@ class Writing:
             self._node.desk.require("prescription.issue")
 
     async def update_found(
-        self, kind: str, raw: bytes, base: str, asked: str, match: str = "", *, patch: bool = False
+        self,
+        kind: str,
+        raw: bytes,
+        base: str,
+        requested: str,
+        match: str = "",
+        *,
+        patch: bool = False,
     ) -> tuple[Given, bool]:
         """Update the one resource that a search finds, or write a new one, and whether it is new.
 
@@ -523,7 +537,7 @@ class Writing:
         """
         resource = None if patch else await self.checked(kind, raw, base)
         async with self.one_by_one:
-            row = await self.found(kind, asked, base, match)
+            row = await self.found(kind, requested, base, match)
             if row is None:
                 if resource is None:
                     raise RestError(404, f"{kind}: there is none that fits")
@@ -546,10 +560,10 @@ class Writing:
         earlier = self.way_back.earlier(said)
         return earlier is not None and earlier.is_current and earlier.first.hex() == row.id
 
-    async def delete(self, kind: str, name: str, match: str, asked: str, base: str) -> None:
+    async def delete(self, kind: str, name: str, match: str, requested: str, base: str) -> None:
         """Retract a resource, unless that was done already. Raises ``RestError``."""
         async with self.one_by_one:
-            if row := await self.deletable(kind, name, match, asked, base):
+            if row := await self.deletable(kind, name, match, requested, base):
                 along, drafts = Withdrawals(), await self.deletion(row)
                 if self.way_back.is_referred(row.patient):
                     along = await self.way_back.withdrawals(
@@ -562,10 +576,10 @@ class Writing:
                 await self._node.hooks.follow_readings([row.record])
 
     async def deletable(
-        self, kind: str, name: str, match: str, asked: str, base: str
+        self, kind: str, name: str, match: str, requested: str, base: str
     ) -> Row | None:
-        """The row of a resource to be deleted, by its id or else by the search ``asked``; ``None``
-        if it was deleted, or the search finds none. Raises ``RestError``.
+        """The row of a resource to be deleted, by its id or else by the search ``requested``;
+        ``None`` if it was deleted, or the search finds none. Raises ``RestError``.
         """
         if kind == PATIENT:
             raise RestError(
@@ -573,7 +587,9 @@ class Writing:
                 "Patient: a patient is not deleted over FHIR",
                 hint="`p2pmed patient erase` destroys what a patient wants destroyed",
             )
-        row = await (self._own_row(kind, name) if name else self.found(kind, asked, base, match))
+        row = await (
+            self._own_row(kind, name) if name else self.found(kind, requested, base, match)
+        )
         if row is None or row.how is How.DELETED:
             return None
         return await self.changeable(kind, row.id, match)
@@ -724,12 +740,12 @@ class ChosenIds:
             for name, value in pairs
         ]
 
-    async def condition(self, kind: str, asked: str) -> str:
+    async def condition(self, kind: str, requested: str) -> str:
         """The same for the condition of a change, which may be a whole address."""
-        start = re.match(r"[^?=]*\?|", asked)
-        pairs = pairs_of(asked[start.end() if start else 0 :])
+        start = re.match(r"[^?=]*\?|", requested)
+        pairs = pairs_of(requested[start.end() if start else 0 :])
         own = await self.pairs(kind, pairs)
-        return asked if own == list(pairs) else urlencode(own)
+        return requested if own == list(pairs) else urlencode(own)
 
     async def _value(self, kind: str, name: str, value: str) -> str:
         known = parameters(kind).get(name.partition(":")[0]) if "." not in name else None

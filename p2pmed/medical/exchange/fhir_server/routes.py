@@ -43,7 +43,7 @@ from p2pmed.medical.exchange.fhir_server.requests import (
     READS,
     STILL_PREGNANT,
     Answer,
-    Asked,
+    FhirRequest,
     base_of,
     headers_of,
     in_pieces,
@@ -52,7 +52,7 @@ from p2pmed.medical.exchange.fhir_server.requests import (
     one,
     only_reads,
     path_of,
-    read_asked,
+    read_fhir_request,
     still_pregnant_outcome,
     version_entry,
     version_of,
@@ -115,11 +115,11 @@ BEYOND: Final = re.compile(r"^_(?:has|include|revinclude|filter)|\.")
 log = logging.getLogger("p2pmed.web")
 
 
-def _readers(asked: Asked, method: str, path: tuple[str, ...]) -> StaffRoles:
+def _readers(call: FhirRequest, method: str, path: tuple[str, ...]) -> StaffRoles:
     """The roles that may be shown the answer. What reaches beyond one type is for ``CARE``."""
     if path[0] in DEFINITIONS or path[-1] == "$validate":
         return ANYBODY
-    pairs = (*asked.pairs, *pairs_of(asked.headers.get("If-None-Exist", "")))
+    pairs = (*call.pairs, *pairs_of(call.headers.get("If-None-Exist", "")))
     is_within = any(step.startswith("$") or is_resource_type(step) for step in path[1:])
     if is_within or any(BEYOND.search(name) for name, _ in pairs):
         return CARE
@@ -129,21 +129,21 @@ def _readers(asked: Asked, method: str, path: tuple[str, ...]) -> StaffRoles:
     return COUNTER if path[0].startswith(("Medication", "Allergy")) else CARE
 
 
-def _must_heed_conditions(asked: Asked, *unknown: str) -> None:
+def _must_heed_conditions(call: FhirRequest, *unknown: str) -> None:
     """Refuse a change with a condition that would not be looked at. Raises ``RestError``."""
-    creates = asked.method == "POST"
+    creates = call.method == "POST"
     unheeded = ["If-None-Match", "If-Unmodified-Since", "If-Match" if creates else "If-None-Exist"]
-    found = [name for name in (*unheeded, *unknown) if asked.headers.get(name)]
-    if asked.condition and (unknown or len(asked.path) > 1 or asked.headers.get("If-None-Exist")):
+    found = [name for name in (*unheeded, *unknown) if call.headers.get(name)]
+    if call.condition and (unknown or len(call.path) > 1 or call.headers.get("If-None-Exist")):
         found.append("search")
     if found:
-        raise RestError(400, f"{found[0]}: this condition is not known for {asked.method}")
+        raise RestError(400, f"{found[0]}: this condition is not known for {call.method}")
 
 
-def _must_know(asked: Asked, *known: str) -> None:
+def _must_know(call: FhirRequest, *known: str) -> None:
     """Refuse a reading with a parameter that would be ignored. Raises ``RestError``."""
-    unknown = {name for name, value in asked.pairs if value} - {*known, *LOOKS, *HARMLESS}
-    if unknown and not asked.lenient:
+    unknown = {name for name, value in call.pairs if value} - {*known, *LOOKS, *HARMLESS}
+    if unknown and not call.lenient:
         raise RestError(400, f"{min(unknown)[:64]}: not known here", hint=" ".join(known))
 
 
@@ -183,19 +183,19 @@ class Server:
                 raise RestError(401, "this needs a token that holds", hint="`p2pmed token create`")
             if not token.allows(FHIR_READ):
                 raise RestError(403, f"this token does not allow {FHIR_READ}")
-            asked = await read_asked(request, token)
+            requested = await read_fhir_request(request, token)
             with self._node.tokens.using(token):
-                asked = await self._by_own_ids(asked)
+                requested = await self._by_own_ids(requested)
             if token.patient:
-                asked = confined(asked, token.patient)
+                requested = confined(requested, token.patient)
             directory = directory_of(self._node) if token.patient else b""
             with (
                 self._node.tokens.using(token),
                 reading_only(token.patient, directory),
             ):
-                serve = partial(self._by_chosen_ids, asked)
-                changes = bool(asked.path) and not only_reads(asked.path)
-                once = self._once.answer(request, token.id, asked.body, serve, changes=changes)
+                serve = partial(self._by_chosen_ids, requested)
+                changes = bool(requested.path) and not only_reads(requested.path)
+                once = self._once.answer(request, token.id, requested.body, serve, changes=changes)
                 return in_pieces(await once)
         except P2pmedError as error:
             result, status = (
@@ -211,17 +211,17 @@ class Server:
             result = outcome("the node failed to answer", severity="fatal", code="exception")
             return json_answer(msgspec.json.encode(result), status=500)
 
-    async def _by_own_ids(self, asked: Asked) -> Asked:
+    async def _by_own_ids(self, call: FhirRequest) -> FhirRequest:
         """A request in whose address no id stands that a client chose."""
-        ids, path = self._writing.ids, asked.path
+        ids, path = self._writing.ids, call.path
         if len(path) > 1:
             path = (path[0], await ids.own(*path[:2]), *path[2:])
         kind = path[2] if len(path) == 3 and path[2] in resource_types() else "".join(path[:1])
-        return replace(asked, path=path, pairs=tuple(await ids.pairs(kind, asked.pairs)))
+        return replace(call, path=path, pairs=tuple(await ids.pairs(kind, call.pairs)))
 
-    async def _by_chosen_ids(self, asked: Asked) -> Answer:
+    async def _by_chosen_ids(self, call: FhirRequest) -> Answer:
         """The answer, in which the ids stand that clients chose."""
-        answer, answered = await self._answer(asked), self._writing.ids.answered
+        answer, answered = await self._answer(call), self._writing.ids.answered
         if isinstance(answer, web.Response) and isinstance(answer.body, bytes):
             answer.body = answered(answer.body)
         for name in {"Location", "Content-Location"} if not answer.prepared else ():
@@ -233,66 +233,66 @@ class Server:
         made = instant(self._node.inner.world.clock.wall_ms())
         return json_answer(msgspec.json.encode(capability(base, running_version(), made)))
 
-    async def _answer(self, asked: Asked) -> Answer:
-        path = asked.path
-        is_bundle = path in ((), ("Bundle",)) and asked.method == "POST"
-        if is_bundle and await in_thread_if_large(len(asked.body), is_document, asked.body):
-            for kind in await in_thread_if_large(len(asked.body), types_in, asked.body):
-                self._must_be_allowed(asked, "POST", (kind,))
+    async def _answer(self, call: FhirRequest) -> Answer:
+        path = call.path
+        is_bundle = path in ((), ("Bundle",)) and call.method == "POST"
+        if is_bundle and await in_thread_if_large(len(call.body), is_document, call.body):
+            for kind in await in_thread_if_large(len(call.body), types_in, call.body):
+                self._must_be_allowed(call, "POST", (kind,))
             async with counting_as(self._node, WRITES_AS):
-                return await take_document(self._node, asked)
-        if not path and asked.method == "POST":
-            return await self._bundle(asked)
+                return await take_document(self._node, call)
+        if not path and call.method == "POST":
+            return await self._bundle(call)
         if not path:
-            raise RestError(404, "nothing is asked for", hint=say("GET {0}metadata", asked.base))
+            raise RestError(404, "nothing is asked for", hint=say("GET {0}metadata", call.base))
         if path[0] == EXPORT or path[1:2] == (EXPORT,):
             require(self._node.sessions, "export.fhir")
-            return await self._exports.answer(asked)
-        self._must_be_allowed(asked, asked.method, path)
+            return await self._exports.answer(call)
+        self._must_be_allowed(call, call.method, path)
         kind, *rest = path
-        if asked.method in READS and (
+        if call.method in READS and (
             path == (HISTORY,) or (kind in resource_types() and rest == [HISTORY])
         ):
-            _must_know(asked, "_since", "_count", BEFORE, *PARTS)
-            return json_answer(await feed(self._store, asked))
+            _must_know(call, "_since", "_count", BEFORE, *PARTS)
+            return json_answer(await feed(self._store, call))
         if kind == SUBSCRIPTION:  # it is neither searched nor has it versions
-            if asked.method in READS and len(rest) < 2:
-                _must_know(asked, "_count", *PARTS)
-            elif asked.method not in READS:
-                _must_heed_conditions(asked, "If-Match", "If-None-Exist")
-            return await self.subscriptions.answer(asked)
+            if call.method in READS and len(rest) < 2:
+                _must_know(call, "_count", *PARTS)
+            elif call.method not in READS:
+                _must_heed_conditions(call, "If-Match", "If-None-Exist")
+            return await self.subscriptions.answer(call)
         if not is_resource_type(kind):
             raise RestError(404, "the address begins with no resource type")
         is_called = bool(rest) and rest[-1].startswith("$") and len(rest) < 3
-        if is_called and asked.method in ("GET", "POST"):
-            return await self._operation(asked)
+        if is_called and call.method in ("GET", "POST"):
+            return await self._operation(call)
         if kind in DEFINITIONS:
-            return await self._definitions.answer(asked)
+            return await self._definitions.answer(call)
         if kind not in resource_types():
             raise RestError(404, f"{kind}: this type is not kept here", code="not-supported")
-        handler = self._route(asked.method, kind, rest)
+        handler = self._route(call.method, kind, rest)
         if handler is None:
             raise RestError(405, f"{kind}: nothing is done at this address in this way")
-        if asked.method not in READS and not only_reads(path):
-            _must_heed_conditions(asked)
+        if call.method not in READS and not only_reads(path):
+            _must_heed_conditions(call)
             async with counting_as(self._node, WRITES_AS):
-                return await handler(asked)
-        is_bare = asked.method == "HEAD" and asked.request is not None  # a Bundle has the body
+                return await handler(call)
+        is_bare = call.method == "HEAD" and call.request is not None  # a Bundle has the body
         with reads_to("select") if is_bare else nullcontext():
-            return await handler(asked)
+            return await handler(call)
 
-    def _must_be_allowed(self, asked: Asked, method: str, path: tuple[str, ...]) -> None:
-        require_role(self._node.sessions, _readers(asked, method, path))
+    def _must_be_allowed(self, call: FhirRequest, method: str, path: tuple[str, ...]) -> None:
+        require_role(self._node.sessions, _readers(call, method, path))
         if method in READS or only_reads(path):
             return
-        if not asked.may_write:
+        if not call.may_write:
             raise RestError(403, f"this token does not allow {FHIR_WRITE}")
         if path[0] != SUBSCRIPTION:
             require(self._node.sessions, WRITE_OPERATIONS.get(path[0], "visits.record"))
 
     def _route(
         self, method: str, kind: str, rest: list[str]
-    ) -> Callable[[Asked], Awaitable[Answer]] | None:
+    ) -> Callable[[FhirRequest], Awaitable[Answer]] | None:
         method = "GET" if method == "HEAD" else method
         match method, rest:
             case ("GET", []) | ("POST", ["_search"]):
@@ -317,54 +317,54 @@ class Server:
 
     # --- reading ------------------------------------------------------------------------------
 
-    async def _search(self, asked: Asked) -> Answer:
-        kind, pairs = asked.path[0], asked.pairs
-        if len(asked.path) == 3:  # Patient/ID/Observation
-            pairs = (("patient", f"{kind}/{asked.path[1]}"), *pairs)
-            kind = asked.path[2]
+    async def _search(self, call: FhirRequest) -> Answer:
+        kind, pairs = call.path[0], call.pairs
+        if len(call.path) == 3:  # Patient/ID/Observation
+            pairs = (("patient", f"{kind}/{call.path[1]}"), *pairs)
+            kind = call.path[2]
         found = await self._searching.answer(
-            kind, pairs, asked.base, reader=asked.reader, lenient=asked.lenient
+            kind, pairs, call.base, reader=call.reader, lenient=call.lenient
         )
         return json_answer(found)
 
-    async def _read(self, asked: Asked) -> Answer:
-        _must_know(asked, *PARTS, *PAGING)
-        known = asked.headers.get("If-None-Match")
+    async def _read(self, call: FhirRequest) -> Answer:
+        _must_know(call, *PARTS, *PAGING)
+        known = call.headers.get("If-None-Match")
         try:
-            row = await self._store.row(*asked.path) if known else None
+            row = await self._store.row(*call.path) if known else None
             # A status that can end changes without a new version.
             if known and row and row.status is None and version_of(known) == row.version:
                 with reads_to("select"):
-                    found = await self._store.read(*asked.path)
+                    found = await self._store.read(*call.path)
                 if version_of(known) == found.version:
-                    return web.Response(status=304, headers=headers_of(found, asked.base))
-            return one(await self._store.read(*asked.path), asked.base)
+                    return web.Response(status=304, headers=headers_of(found, call.base))
+            return one(await self._store.read(*call.path), call.base)
         except RestError as error:
-            return one(self._writing.withheld(error, *asked.path), asked.base)
+            return one(self._writing.withheld(error, *call.path), call.base)
 
-    async def _vread(self, asked: Asked) -> Answer:
-        _must_know(asked, *PARTS, *PAGING)
-        kind, name, _, version = asked.path
+    async def _vread(self, call: FhirRequest) -> Answer:
+        _must_know(call, *PARTS, *PAGING)
+        kind, name, _, version = call.path
         try:
             with reads_to("select"):
                 versions = await self._store.history(kind, name)
         except RestError as error:
             if (found := self._writing.withheld(error, kind, name)).version != version:
                 raise
-            return one(found, asked.base)
+            return one(found, call.base)
         for each in versions:
             if each.version == version:
                 if not each.raw:
                     raise RestError(410, f"{kind}: this version says that it was deleted")
                 await self._store.audit_history(kind, name)  # now it is a reading
-                return one(each, asked.base)
+                return one(each, call.base)
         raise RestError(404, f"{kind}: no such version of it")
 
-    async def _history(self, asked: Asked) -> Answer:
-        sorts = {value for name, value in asked.pairs if name == "_sort"}
+    async def _history(self, call: FhirRequest) -> Answer:
+        sorts = {value for name, value in call.pairs if name == "_sort"}
         as_given = ("_sort",) if sorts <= {"-_lastUpdated", "none"} else ()
-        _must_know(asked, "_since", "_count", OFFSET, *PARTS, *as_given)
-        (kind, name), values = asked.path[:2], {key: value for key, value in asked.pairs if value}
+        _must_know(call, "_since", "_count", OFFSET, *PARTS, *as_given)
+        (kind, name), values = call.path[:2], {key: value for key, value in call.pairs if value}
         with reads_to("select"):
             versions = await self._store.history(kind, name)
         since = since_ms(self._store, values)
@@ -373,114 +373,112 @@ class Server:
         end = start + number_in(values, "_count") if "_count" in values else len(found)
         if any(each.raw for each in found[start:end]):
             await self._store.audit_history(kind, name)  # now it is a reading
-        entries = [version_entry(e, asked.base, e is versions[-1]) for e in found[start:end]]
-        address = f"{asked.base}{kind}/{name}/_history"
+        entries = [version_entry(e, call.base, e is versions[-1]) for e in found[start:end]]
+        address = f"{call.base}{kind}/{name}/_history"
         links = [("self", f"{address}?{urlencode(values)}".rstrip("?"))]
         if start < end < len(found):
             links.append(("next", f"{address}?{urlencode(values | {OFFSET: end})}"))
         return json_answer(sets.written("history", entries, total=len(found), links=links))
 
-    async def _operation(self, asked: Asked) -> Answer:
-        kind, *name, called = asked.path
+    async def _operation(self, call: FhirRequest) -> Answer:
+        kind, *name, called = call.path
         found = operation(kind, called[1:], of_one=bool(name))
         if found is None:
             there = [f"${each.name}" for each in OPERATIONS if kind in each.types]
             raise RestError(404, f"{kind}: no such operation", hint=" ".join(there))
-        values, resource = await in_thread_if_large(len(asked.body), read_parameters, asked.body)
-        pairs = [*(each for each in asked.pairs if each[0] not in LOOKS), *values.items()]
+        values, resource = await in_thread_if_large(len(call.body), read_parameters, call.body)
+        pairs = [*(each for each in call.pairs if each[0] not in LOOKS), *values.items()]
         result = Called(
             type=kind,
             id=name[0] if name else "",
             values=dict(pairs),
             pairs=pairs,
-            lenient=asked.lenient,
+            lenient=call.lenient,
             resource=resource,
-            base=asked.base,
-            reader=asked.reader,
+            base=call.base,
+            reader=call.reader,
             now=instant(self._node.inner.world.clock.wall_ms()),
         )
         return json_answer(await self._operations.by_name[found.name](result))
 
     # --- writing ------------------------------------------------------------------------------
 
-    async def _create(self, asked: Asked) -> Answer:
+    async def _create(self, call: FhirRequest) -> Answer:
         # One client puts the condition into the address.
-        unless = asked.headers.get("If-None-Exist", "") or asked.condition
-        change = self._writing.create(asked.path[0], asked.body, asked.base, unless)
-        return await self._written(asked, change)
+        unless = call.headers.get("If-None-Exist", "") or call.condition
+        change = self._writing.create(call.path[0], call.body, call.base, unless)
+        return await self._written(call, change)
 
-    async def _update(self, asked: Asked) -> Answer:
-        kind, name = asked.path
+    async def _update(self, call: FhirRequest) -> Answer:
+        kind, name = call.path
         change = self._writing.update(
-            kind, name, asked.body, asked.base, asked.match, patch=asked.method == "PATCH"
+            kind, name, call.body, call.base, call.match, patch=call.method == "PATCH"
         )
-        return await self._written(asked, change)
+        return await self._written(call, change)
 
-    async def _update_found(self, asked: Asked) -> Answer:
+    async def _update_found(self, call: FhirRequest) -> Answer:
         change = self._writing.update_found(
-            asked.path[0],
-            asked.body,
-            asked.base,
-            asked.query,
-            asked.match,
-            patch=asked.method == "PATCH",
+            call.path[0],
+            call.body,
+            call.base,
+            call.query,
+            call.match,
+            patch=call.method == "PATCH",
         )
-        return await self._written(asked, change)
+        return await self._written(call, change)
 
-    async def _written(self, asked: Asked, change: Awaitable[tuple[Given, bool]]) -> Answer:
+    async def _written(self, call: FhirRequest, change: Awaitable[tuple[Given, bool]]) -> Answer:
         """The answer to a change. It is a reading only if it shows what was stored before."""
         try:
             with reads_to("select"), self._node.closing.collecting() as stay:
                 found, new = await change
         except Question as question:  # the client needs an id, so it must ask again
             return await waits(self._node, question.person, question, status=409)
-        if not new and wants_resource(asked) and not found.is_echo:
+        if not new and wants_resource(call) and not found.is_echo:
             # For the audit only: another request may have written a newer version by now.
             await self._store.read(found.type, found.id)
-        answer = one(found, asked.base, status=201 if new else 200, asked=asked)
+        answer = one(found, call.base, status=201 if new else 200, asked=call)
         text, warning = STILL_PREGNANT, still_pregnant_outcome() if stay else None
-        if found.type == PATIENT and asked.method != "PATCH":
-            text, warning = MOVED, await moved_outcome(asked.body)
+        if found.type == PATIENT and call.method != "PATCH":
+            text, warning = MOVED, await moved_outcome(call.body)
         if warning:
             answer.headers["Warning"] = f'299 - "{text}"'
-            if isinstance(answer, web.Response) and answer.body and not wants_resource(asked):
+            if isinstance(answer, web.Response) and answer.body and not wants_resource(call):
                 answer.body = msgspec.json.encode(warning)
         return answer
 
-    async def _delete(self, asked: Asked) -> Answer:
-        kind, name = asked.path[0], "".join(asked.path[1:])
+    async def _delete(self, call: FhirRequest) -> Answer:
+        kind, name = call.path[0], "".join(call.path[1:])
         with reads_to("select"):
-            await self._writing.delete(kind, name, asked.match, asked.query, asked.base)
+            await self._writing.delete(kind, name, call.match, call.query, call.base)
         return web.Response(status=204)
 
     # --- several at once ----------------------------------------------------------------------
 
-    async def _bundle(self, asked: Asked) -> Answer:
-        kind, changes = await in_thread_if_large(
-            len(asked.body), read_changes, asked.body, asked.base
-        )
+    async def _bundle(self, call: FhirRequest) -> Answer:
+        kind, changes = await in_thread_if_large(len(call.body), read_changes, call.body, call.base)
         responses: dict[int, dict[str, Any]] = {}
         if kind == "transaction":
             for method, name in dict.fromkeys((each.method, each.type) for each in changes):
-                self._must_be_allowed(asked, method, (name,))
+                self._must_be_allowed(call, method, (name,))
             writes = any(each.method not in READS for each in changes)
             try:
                 async with counting_as(self._node, WRITES_AS) if writes else nullcontext():
                     with reads_to("select"):  # its answer shows no resource
-                        written = await self._transactions.carry_out(changes, asked.base)
+                        written = await self._transactions.carry_out(changes, call.base)
             except Question as question:
-                return await waits(self._node, asked.body, question)
+                return await waits(self._node, call.body, question)
             responses = {number: {"response": result} for number, result in written.items()}
         room = ANSWER_MIB_MAX * 2**20
         for change in changes:
             if change.number not in responses:
                 await yield_to_loop()  # a long batch must not hold the loop
-                responses[change.number] = await self._entry(asked, change, is_full=room <= 0)
+                responses[change.number] = await self._entry(call, change, is_full=room <= 0)
                 room -= len(responses[change.number].get("resource", b""))
         result = [responses[change.number] for change in changes]
         return json_answer(sets.written(f"{kind}-response", result))
 
-    async def _entry(self, asked: Asked, change: Change, *, is_full: bool) -> dict[str, Any]:
+    async def _entry(self, call: FhirRequest, change: Change, *, is_full: bool) -> dict[str, Any]:
         """An entry carried out by itself, as a request of its own would be.
 
         If the answer ``is_full``, a reading is refused, and a change answers without its resource.
@@ -488,7 +486,7 @@ class Server:
         address, _, query = change.url.partition("?")
         headers = {"If-None-Exist": change.unless, "If-Match": change.match}
         alone = replace(
-            asked,
+            call,
             method=change.method,
             path=tuple(filter(None, address.split("/"))),
             query=query,

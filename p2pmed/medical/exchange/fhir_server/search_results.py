@@ -35,8 +35,8 @@ from p2pmed.medical.fhir.rest.search_parser import (
     Condition,
     Include,
     Search,
+    parse_search_pairs,
     read_condition,
-    read_search_asked,
 )
 from p2pmed.medical.fhir.rest.served_resources import shortened
 from p2pmed.medical.fhir.rest.terms import values_at
@@ -95,13 +95,15 @@ class Searching:
         node.sessions._at_lock.append(self._open.clear)  # what was asked for may be a name
 
     async def find(
-        self, kind: str, asked: str, base: str = "", *, withdrawn: bool = False
+        self, kind: str, requested: str, base: str = "", *, withdrawn: bool = False
     ) -> list[Row]:
         """What a change's condition finds; with ``withdrawn``, also what was entered in error."""
-        search = read_condition(kind, asked, withdrawn=withdrawn)
+        search = read_condition(kind, requested, withdrawn=withdrawn)
         if not search.conditions:
             raise RestError(412, f"{kind}: the condition names nothing to search by")
-        await self._ready(search, restated="status" in asked)  # else each write would read a chart
+        await self._ready(
+            search, restated="status" in requested
+        )  # else each write would read a chart
         table = self._store.index.table
         found = table.find(self._question(search, base))
         if found is None:
@@ -121,11 +123,11 @@ class Searching:
 
         Raises ``InvalidTransaction`` that names a parameter, or ``RestError``.
         """
-        asked = dict(pairs)
-        if PAGE in asked:
-            return await self._page(asked[PAGE], number_in(asked, AT), base, reader)
-        search = read_search_asked(kind, [e for e in pairs if e[0] != OFFSET], lenient=lenient)
-        skipped = number_in(asked, OFFSET)
+        requested = dict(pairs)
+        if PAGE in requested:
+            return await self._page(requested[PAGE], number_in(requested, AT), base, reader)
+        search = parse_search_pairs(kind, [e for e in pairs if e[0] != OFFSET], lenient=lenient)
+        skipped = number_in(requested, OFFSET)
         warning = ""
         try:
             await self._ready(search)
@@ -186,8 +188,8 @@ class Searching:
         """A Bundle with the ``max`` latest of each code among the Observations that are found."""
         if not (most := number_in({"max": "1"} | dict(pairs), "max")):
             raise RestError(400, "max: at least 1")
-        asked = [each for each in pairs if each[0] not in ("max", "_sort")]
-        search = read_search_asked(OBSERVATION, [*asked, ("_sort", "-date")], lenient=lenient)
+        requested = [each for each in pairs if each[0] not in ("max", "_sort")]
+        search = parse_search_pairs(OBSERVATION, [*requested, ("_sort", "-date")], lenient=lenient)
         if not any(map(_leads_to_patients, search.conditions)):
             raise RestError(400, "patient: it is needed", hint="$lastn?patient=ID")
         await self._ready(search)
@@ -365,19 +367,19 @@ class Searching:
         every: list[Given] = []
         latest: Sequence[Given] = matches
         for round_number in range(ROUNDS_MAX):
-            asked = [each for each in search.include if not round_number or each.again]
+            requested = [each for each in search.include if not round_number or each.again]
             back = [each for each in search.revinclude if not round_number or each.again]
-            if not latest or not (asked or back):
+            if not latest or not (requested or back):
                 break
             paced = self._node.desk.paced(latest)
             patients = {row.patient async for each in paced if (row := self._row(each))} - {b""}
             await self._store.index.whole(sorted(patients))
             rows: list[Row] = []
-            for given in latest if asked else ():
+            for given in latest if requested else ():
                 members = await self._node.desk.by_size(
                     len(given.raw), msgspec.json.decode, given.raw
                 )
-                for include in (each for each in asked if each.source in ("*", given.type)):
+                for include in (each for each in requested if each.source in ("*", given.type)):
                     rows += self._referred(include, given.type, members)
                     await yield_to_loop()  # matches times includes: the loop goes on voting
             for given, include in product(latest, back):
@@ -407,10 +409,10 @@ class Searching:
                     if row and include.target in ("", kind):
                         yield row
 
-    def _referring(self, asked: Sequence[Include], targets: Iterable[Given]) -> Iterable[Row]:
+    def _referring(self, requested: Sequence[Include], targets: Iterable[Given]) -> Iterable[Row]:
         for target in targets:
             name = f"{target.type}/{target.id}"
-            for include in asked:
+            for include in requested:
                 for source in resource_types() if include.source == "*" else (include.source,):
                     for parameter in _references(source, include.parameter):
                         yield from self._store.index.table.referring(source, parameter.number, name)
@@ -457,14 +459,14 @@ def _patients(search: Search) -> list[bytes] | None:
     return None
 
 
-def _looks_back(asked: Condition) -> bool:
+def _looks_back(query: Condition) -> bool:
     """Whether a condition has ``_has``: what refers to a match may stand in anybody's record."""
-    return bool(asked.of) or (asked.then is not None and _looks_back(asked.then))
+    return bool(query.of) or (query.then is not None and _looks_back(query.then))
 
 
-def _leads_to_patients(asked: Condition) -> bool:
+def _leads_to_patients(query: Condition) -> bool:
     """Whether a resource with this reference stands in the record of the patient it names."""
-    return asked.parameter.name in ("patient", "subject")
+    return query.parameter.name in ("patient", "subject")
 
 
 def _entry(given: Given, base: str, mode: str, search: Search) -> dict[str, object]:
@@ -475,13 +477,13 @@ def _entry(given: Given, base: str, mode: str, search: Search) -> dict[str, obje
 
 
 def _link(address: str, pairs: Iterable[tuple[str, str]]) -> str:
-    asked = urlencode(list(pairs))
-    return f"{address}?{asked}" if asked else address
+    requested = urlencode(list(pairs))
+    return f"{address}?{requested}" if requested else address
 
 
-def number_in(asked: Mapping[str, str], name: str) -> int:
+def number_in(requested: Mapping[str, str], name: str) -> int:
     """A parameter that counts; 0 if it is not there. Raises ``RestError``."""
-    text = asked.get(name, "0")
+    text = requested.get(name, "0")
     if not text.isdecimal() or not text.isascii() or len(text) > 9:
         raise RestError(400, f"{name}: not a whole number")
     return int(text)

@@ -42,7 +42,7 @@ from p2pmed.request import changed_request, current_request
 from p2pmed.values import Redacted, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.exchange.fhir_server.requests import Asked
+    from p2pmed.medical.exchange.fhir_server.requests import FhirRequest
     from p2pmed.medical.node_types import Node
 
 
@@ -393,10 +393,10 @@ def reading_only(patient: bytes, directory: bytes | None) -> Iterator[None]:
         yield
 
 
-def confined(asked: Asked, patient: bytes) -> Asked:
+def confined(call: FhirRequest, patient: bytes) -> FhirRequest:
     """The request as it may be answered about ``patient``. Raises ``RestError``."""
-    name, path = patient.hex(), asked.path
-    searches = asked.method in ("GET", "HEAD") or path[-1:] == ("_search",)
+    name, path = patient.hex(), call.path
+    searches = call.method in ("GET", "HEAD") or path[-1:] == ("_search",)
     called = next((step for step in path if step.startswith("$")), "")
     other = path[:1] == ("Patient",) and len(path) > 1 and path[1] not in (name, "_search")
     if not searches or path[:1] not in KINDS or (called and called not in OPERATIONS) or other:
@@ -404,5 +404,5 @@ def confined(asked: Asked, patient: bytes) -> Asked:
     if len(path) == 1 or path[-1] in ("_search", "$lastn"):
         for own in ("_id",) if path[0] == "Patient" else ("patient", "subject"):
             if own in parameters(path[0]):
-                return replace(asked, pairs=(*asked.pairs, (own, name)))
-    return asked
+                return replace(call, pairs=(*call.pairs, (own, name)))
+    return call

@@ -24,7 +24,7 @@ from p2pmed.app.web.stored_subscriptions import Kept, Lasting
 from p2pmed.errors import InvalidTransaction, P2pmedError, counted_noun
 from p2pmed.functions.roles import CARE
 from p2pmed.medical.exchange.fhir_server import KIND
-from p2pmed.medical.exchange.fhir_server.requests import Answer, Asked, json_answer
+from p2pmed.medical.exchange.fhir_server.requests import Answer, FhirRequest, json_answer
 from p2pmed.medical.exchange.fhir_server.search_results import singles_out
 from p2pmed.medical.exchange.resources.index_table import IndexTable, Row
 from p2pmed.medical.fhir.rest import sets
@@ -171,34 +171,34 @@ class Subscriptions:
     def _hosts(self) -> frozenset[str]:
         return frozenset(self._node.desk.settings.hooks.split())
 
-    async def answer(self, asked: Asked) -> Answer:
+    async def answer(self, call: FhirRequest) -> Answer:
         """Make a subscription, tell of it, stream what it is told, or end it."""
         await self._drop_ended()
-        match asked.method, asked.path[1:]:
+        match call.method, call.path[1:]:
             case "POST", ():
-                return await self._create(asked)
+                return await self._create(call)
             case "GET", ():
-                own = [name for name, each in self._known.items() if each.reader == asked.reader]
+                own = [name for name, each in self._known.items() if each.reader == call.reader]
                 entries = [sets.entry(self._public_form(name), mode="match") for name in own]
                 return json_answer(sets.written("searchset", entries, total=len(own)))
             case "GET", (name,):
-                self._of(asked, name)
+                self._of(call, name)
                 return json_answer(self._public_form(name))
             case "GET", (name, "$events"):
-                subscription = self._of(asked, name)
-                if "text/event-stream" in asked.headers.get("Accept", ""):
-                    return await self._stream(asked, subscription)
-                return await self._waiting(asked, subscription)
+                subscription = self._of(call, name)
+                if "text/event-stream" in call.headers.get("Accept", ""):
+                    return await self._stream(call, subscription)
+                return await self._waiting(call, subscription)
             case "DELETE", (name,):
-                self._of(asked, name)
+                self._of(call, name)
                 del self._known[name]
                 await self._kept.drop([name])
                 return web.Response(status=204)
         raise RestError(405, f"{SUBSCRIPTION}: nothing is done at this address in this way")
 
-    def _of(self, asked: Asked, name: str) -> Subscription:
+    def _of(self, call: FhirRequest, name: str) -> Subscription:
         found = self._known.get(name)
-        if found is None or found.reader != asked.reader:
+        if found is None or found.reader != call.reader:
             raise RestError(404, f"{SUBSCRIPTION}: there is none of this id")
         return found
 
@@ -207,12 +207,12 @@ class Subscriptions:
         status = "error" if known.error else "active"
         return as_resource(name, known.wanted, status, known.error)
 
-    async def _create(self, asked: Asked) -> Answer:
-        wanted = read_subscription(asked.body, self._hosts)
+    async def _create(self, call: FhirRequest) -> Answer:
+        wanted = read_subscription(call.body, self._hosts)
         if len(self._known) >= SUBSCRIPTIONS_MAX:
             raise RestError(429, f"{SUBSCRIPTION}: there are {SUBSCRIPTIONS_MAX}", code="throttled")
         name = self._node.inner.world.entropy.token(16).hex()
-        where = {"Location": f"{asked.base}{SUBSCRIPTION}/{name}"}
+        where = {"Location": f"{call.base}{SUBSCRIPTION}/{name}"}
         if wanted.is_over(self._node.desk.clock.wall_ms()):
             return json_answer(as_resource(name, wanted, "off"), status=201, headers=where)
         await self._store.index.filled()  # what is readable by now is no news
@@ -220,10 +220,10 @@ class Subscriptions:
         known = self._store.index.table.changed([wanted.search.type], now)
         made = self._known[name] = Subscription(
             id=name,
-            resource=asked.body,
+            resource=call.body,
             wanted=wanted,
-            reader=asked.reader,
-            person=asked.person,
+            reader=call.reader,
+            person=call.person,
             since_ms=now,
             recent=frozenset(map(_mark, known)),
         )
@@ -346,16 +346,16 @@ class Subscriptions:
             require_role(self._node.sessions, CARE)
             return bool(await self._store.rows([name.partition("/")[::2]]))
 
-    def _client_position(self, asked: Asked, subscription: Subscription) -> int:
+    def _client_position(self, call: FhirRequest, subscription: Subscription) -> int:
         """Up to where the program has the names: by its header, or by what it asked for before."""
-        said = asked.headers.get(LAST_EVENT_HEADER, "")
+        said = call.headers.get(LAST_EVENT_HEADER, "")
         if said.isdecimal() and said.isascii() and len(said) < 16:
             subscription.heard = min(int(said), subscription.count)
         return subscription.heard
 
-    async def _waiting(self, asked: Asked, subscription: Subscription) -> Answer:
+    async def _waiting(self, call: FhirRequest, subscription: Subscription) -> Answer:
         """What was written since this was last asked."""
-        received, last = self._client_position(asked, subscription), subscription.count
+        received, last = self._client_position(call, subscription), subscription.count
         names = dict.fromkeys(name for _, name in subscription.after(received))
         lost = subscription.lost(received)
         given = await self._store.open(
@@ -364,26 +364,26 @@ class Subscriptions:
         subscription.heard = max(subscription.heard, last)
         if names:
             await self._keep(subscription)
-        entries = [sets.entry(each.raw, f"{asked.base}{each.type}/{each.id}") for each in given]
+        entries = [sets.entry(each.raw, f"{call.base}{each.type}/{each.id}") for each in given]
         if lost:
             entries.append(sets.entry(msgspec.json.encode(_lost(lost))))
         return json_answer(
             sets.written("collection", entries), headers={LAST_EVENT_HEADER: str(last)}
         )
 
-    async def _stream(self, asked: Asked, subscription: Subscription) -> Answer:
+    async def _stream(self, call: FhirRequest, subscription: Subscription) -> Answer:
         """Names of what was written, as server-sent events; a program whose connection broke says
         which it had last, and one that says nothing gets again what it never said it has.
         """
-        if asked.request is None:
+        if call.request is None:
             raise RestError(400, f"{SUBSCRIPTION}: a stream is not within a Bundle")
-        received = self._client_position(asked, subscription)
+        received = self._client_position(call, subscription)
         response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
         ended = asyncio.ensure_future(self._node.tokens.ended(subscription.reader))
         ended.add_done_callback(lambda _: subscription.news.set())
         with contextlib.suppress(ConnectionResetError), contextlib.ExitStack() as stack:
             stack.callback(ended.cancel)
-            await response.prepare(asked.request)
+            await response.prepare(call.request)
             await response.write(_event(received))
             while self._goes_on(subscription):
                 subscription.news.clear()

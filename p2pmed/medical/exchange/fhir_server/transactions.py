@@ -142,7 +142,7 @@ class Transactions:
         for change in written:
             await yield_to_loop()  # a long life must not hold the loop
             steps[change.number] = await self._step(change, base)
-        asked, sent = steps, await self._linked(steps, base, is_final=False)
+        requested, sent = steps, await self._linked(steps, base, is_final=False)
         steps = await self._recognised(sent)
         _refuse_twice(steps)
         steps = await self._named(await self._linked(steps, base))
@@ -152,7 +152,7 @@ class Transactions:
         await self._lead_back(plan)
         await self._let_go(plan)
         await self._draft(plan)
-        await self._note_numbers(plan, asked)
+        await self._note_numbers(plan, requested)
         return plan, sent
 
     def _gone(self, plan: Plan) -> dict[bytes, list[bytes]]:
@@ -323,11 +323,11 @@ class Transactions:
                 )
                 plan.steps[number] = replace(plan.steps[number], resource=alone)
 
-    async def _note_numbers(self, plan: Plan, asked: Mapping[int, Step]) -> None:
+    async def _note_numbers(self, plan: Plan, requested: Mapping[int, Step]) -> None:
         """Note the new resources that name their patient by a number, or by a Patient with one."""
-        links, listed = _links(asked), list(asked.values())
+        links, listed = _links(requested), list(requested.values())
         people: dict[int, bytes] = {}
-        async for index, (number, step) in self._node.desk.paced(enumerate(asked.items()), 16):
+        async for index, (number, step) in self._node.desk.paced(enumerate(requested.items()), 16):
             now, resource = plan.steps[number], step.resource
             if not (resource and now.resource) or now.row or resource.type == PATIENT:
                 continue
@@ -395,9 +395,9 @@ class Transactions:
             )
             led = {name: known[name] for name in written if name in known}
             for name in written:
-                if asked := read_search(name):
+                if requested := read_search(name):
                     if name not in known:
-                        row = await self._writing.only(asked[0], name, base, withdrawn=False)
+                        row = await self._writing.only(requested[0], name, base, withdrawn=False)
                         if row is None and not is_final:
                             continue
                         if row is None:

@@ -331,8 +331,8 @@ def acknowledgements(
     unwanted = ("NE", "ER" if code == "A" else "SU")
     accept, application = header.get(15).upper(), header.get(16).upper()
     if accept in _CONDITIONS:
-        asked = (("C", accept), ("A", application))
-        modes = [mode for mode, when in asked if when in _CONDITIONS and when not in unwanted]
+        requested = (("C", accept), ("A", application))
+        modes = [mode for mode, when in requested if when in _CONDITIONS and when not in unwanted]
     else:  # it has not declined an answer, and may wait for one
         modes = ["C" if application in unwanted else "A"]
     count = 2 if both and code == "A" else 1

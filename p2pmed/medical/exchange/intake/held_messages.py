@@ -57,21 +57,21 @@ class MessageHolder:
             return
         sealed = self._store.held(self._store.id_of(message))
         before = self._store.opened(sealed) if sealed else None
-        asked = error if isinstance(error, Question) else Question(str(error))
-        why, person = str(error), asked.person or message.person
-        if any(each.hex()[:8] in why for each in asked.candidates):  # the page names them
+        requested = error if isinstance(error, Question) else Question(str(error))
+        why, person = str(error), requested.person or message.person
+        if any(each.hex()[:8] in why for each in requested.candidates):  # the page names them
             why = str(say("a known patient has this number or address, and other details"))
-        gravity, lines = await self._contents(message, asked.filed)
+        gravity, lines = await self._contents(message, requested.filed)
         came_ms = (before or message).came_ms
         message = replace(message, raw=b"") if message.filed_for else message
         header = Header(
             came_ms=came_ms,
             size=len(message.raw),
-            candidates=asked.candidates[:CANDIDATES_MAX],
+            candidates=requested.candidates[:CANDIDATES_MAX],
             about=self._store.about(person),
             gravity=gravity,
-            unlike=asked.unlike,
-            is_open=asked.is_open,
+            unlike=requested.unlike,
+            is_open=requested.is_open,
             filed_for=message.filed_for,
             is_split=True,
         )
@@ -164,10 +164,10 @@ class MessageHolder:
             people = [person_in(each, self._source(message)) for each in raws]
             first = people.index(message.person) if message.person in people else 0
             for raw, person in zip(raws[first:], people[first:], strict=True):  # the rest is filed
-                asked = Question(message.why).about(person, header.candidates)
+                question = Question(message.why).about(person, header.candidates)
                 other = InvalidTransaction(say("it came with another patient's: try it again"))
                 own = replace(message, raw=raw, person=person)
-                await self.hold(own, asked if person == message.person else other)
+                await self.hold(own, question if person == message.person else other)
             store.release(name)
 
     def _source(self, message: Message) -> Source:

@@ -78,7 +78,7 @@ class Router:
         person = part.person()
         raw, numbers = encode_json(person), numbers_of(person)
         if not (numbers or fitting):
-            raise _ask(raw, say("PID-3: it has no patient's number"), named)
+            raise _match_question(raw, say("PID-3: it has no patient's number"), named)
         await self._merges.must_be_none(part, fitting)
         referred = [each for each in fitting if self._way_back(each)]
         if len(referred) > 1 and not {*referred} <= {
@@ -98,9 +98,9 @@ class Router:
         if fitting and not any(self._way_back(e) and e not in ruled_out for e in unlike):
             return fitting[0]
         if owners:
-            raise _ask(raw, await self._why_unfitting(person, owners), owners)
+            raise _match_question(raw, await self._why_unfitting(person, owners), owners)
         if not self._may_register or "name" not in person:
-            raise _ask(raw, say("PID-3: nobody here has this number"), [])
+            raise _match_question(raw, say("PID-3: nobody here has this number"), [])
         return await self._own.register(person, part.stamp)
 
     async def _why_unfitting(self, person: Members, owners: Sequence[bytes]) -> str:
@@ -214,7 +214,7 @@ class Router:
         await self._ties.change(patient, numbers, [each for each in fitting if each not in linked])
 
 
-def _ask(raw: bytes, why: str, known: Sequence[bytes]) -> Question:
+def _match_question(raw: bytes, why: str, known: Sequence[bytes]) -> Question:
     """Build the question about a FHIR Patient who may be one of the ``known``, or anybody."""
     question = Question(why).about(raw, known)
     question.is_open = True

@@ -182,7 +182,7 @@ class Mover:
         if unnoted := await self._fhir.unnoted(move.source):
             self._fhir.keep_notes(move.source, (each for each in unnoted if each.filed.person))
             await self._forget_former_names(move)
-            await self._ask(move)
+            await self._hold_for_decision(move)
         if not (notes := [e for e in filed_records(self._node, move.source) if e.person]):
             return 0
         is_referred = self._node.opener.lent_records.way_back(move.source)
@@ -231,7 +231,7 @@ class Mover:
         await self._fhir.move(move.source, moves)
         return sum(bool(each.raw) for each in records)
 
-    async def _ask(self, move: Move) -> None:
+    async def _hold_for_decision(self, move: Move) -> None:
         """Let one item wait for a patient's ``unsure`` records, if she has any."""
         if not await self.unsure(move):
             return

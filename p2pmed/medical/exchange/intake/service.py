@@ -621,10 +621,10 @@ class Intake:
         elif found and await self._is_readable(found, header):
             said = ((found.person, patient or b""),) if patient or new else ()
             answers = replace(found.answers, settled=(*found.answers.settled, *said))
-            asked = header.candidates
+            requested = header.candidates
             async with self._importing:
                 taken = await self._file(replace(found, answers=answers), self._filing())
-            taken += await self._retry_about(asked, numbers_of(json_of(found.person or b"{}")))
+            taken += await self._retry_about(requested, numbers_of(json_of(found.person or b"{}")))
             taken += await self._retry_refused(found) if header.is_refused else 0
         await self._node.desk.flush()
         return Answered(taken=taken, waiting=self.count())

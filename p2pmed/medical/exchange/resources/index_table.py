@@ -91,46 +91,48 @@ class IndexTable:
 
     # --- asking -------------------------------------------------------------------------------
 
-    def find(self, asked: Question) -> list[int] | None:
+    def find(self, question: Question) -> list[int] | None:
         """Numbers of all matches, in their order; ``None`` if these are so many that they are to be
         had page by page.
         """
-        sizes = [self._size(seed) for seed in asked.seeds()]
+        sizes = [self._size(seed) for seed in question.seeds()]
         least = min(sizes)
         looked_at = A_PAGE * prod(sizes[0] / max(size, 1) for size in sizes[1:])
-        if asked.has_pages and least > MANY and looked_at < least:
+        if question.has_pages and least > MANY and looked_at < least:
             return None
-        for part in asked.sorting():
+        for part in question.sorting():
             self.sql.execute(*part)
-        return self.numbers(asked.whole(sizes.index(least)))
+        return self.numbers(question.whole(sizes.index(least)))
 
     def _size(self, seed: Part) -> int:
         sql, values = seed
         limited = f"SELECT count(*) FROM (SELECT 1 FROM ({sql}) LIMIT {COUNTED_MAX})"  # noqa: S608 (ours)
         return int(self.sql.execute(limited, values).fetchone()[0])
 
-    def count(self, asked: Question) -> int:
+    def count(self, question: Question) -> int:
         """How many match, however many they are."""
-        sizes = [self._size(seed) for seed in asked.seeds()]
-        (found,) = self.numbers(asked.whole(sizes.index(min(sizes)), count=True))
+        sizes = [self._size(seed) for seed in question.seeds()]
+        (found,) = self.numbers(question.whole(sizes.index(min(sizes)), count=True))
         return found
 
-    def page(self, asked: Question, after: int, count: int) -> list[int] | None:
+    def page(self, question: Question, after: int, count: int) -> list[int] | None:
         """The first ``count`` numbers of a search, or those after a resource, by its number;
         ``None`` if that is no longer known.
         """
-        position, positions = None, self._positions.setdefault(asked, {})
+        position, positions = None, self._positions.setdefault(question, {})
         if after:
-            position = positions.get(after) or self.sql.execute(*asked.position(after)).fetchone()
+            position = (
+                positions.get(after) or self.sql.execute(*question.position(after)).fetchone()
+            )
             if position is None:
                 return None
         found: dict[int, None] = {}
-        for part in asked.pages(position, count):
+        for part in question.pages(position, count):
             found |= dict.fromkeys(self.numbers(part))
             if len(found) >= count:
                 break
         for number in list(found)[:count][-2:]:
-            positions[number] = self.sql.execute(*asked.position(number)).fetchone()
+            positions[number] = self.sql.execute(*question.position(number)).fetchone()
         return list(found)[:count]
 
     def numbers(self, part: Part) -> list[int]:
@@ -208,8 +210,10 @@ class IndexTable:
             "AND (updated, id, type) < (?, ?, ?) ORDER BY updated DESC, id DESC LIMIT ?"
         )
         end = before or (2**62, "", "")
-        asked = ((kind, since_ms, end[0], *end, count) for kind in kinds)
-        found = sorted((e for values in asked for e in self.sql.execute(sql, values)), reverse=True)
+        requested = ((kind, since_ms, end[0], *end, count) for kind in kinds)
+        found = sorted(
+            (e for values in requested for e in self.sql.execute(sql, values)), reverse=True
+        )
         found = found if count < 0 else found[:count]
         return [row for _, name, kind in found if (row := self.row(kind, name))]
 

@@ -96,9 +96,11 @@ class _Work:
                 self.raw, self.text, self.preview, self.given = b"", "", None, {}
             elif self.text:
                 self.preview = await tables.preview(kind, self.text, **how)
-                asked = {each.key for each in self.preview.choices}
-                if self.preview.fault and not asked >= self.chosen.keys():  # answers to nothing now
-                    self.chosen = {key: e for key, e in self.chosen.items() if key in asked}
+                requested = {each.key for each in self.preview.choices}
+                if (
+                    self.preview.fault and not requested >= self.chosen.keys()
+                ):  # answers to nothing now
+                    self.chosen = {key: e for key, e in self.chosen.items() if key in requested}
                     how["choose"] = tuple(map("=".join, self.chosen.items()))
                     self.preview = await tables.preview(kind, self.text, **how)
         except P2pmedError as error:

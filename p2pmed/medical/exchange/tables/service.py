@@ -268,11 +268,11 @@ class Tables:
         values = _values(operation, how)
 
         async def call() -> dict[str, Any]:
-            asked = self._node.service(service), desk, Arguments(values, local=False)
+            requested = self._node.service(service), desk, Arguments(values, local=False)
             with (
                 changed_request(call=None) if run.writes else nullcontext()
             ):  # its own hooks and flush
-                answer: dict[str, Any] = plain(await operation.call(*asked))
+                answer: dict[str, Any] = plain(await operation.call(*requested))
             if not operation.is_good(answer):
                 raise Conflict(operation.lines(answer)[0])
             return answer

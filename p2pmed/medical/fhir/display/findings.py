@@ -340,8 +340,12 @@ def _answers(members: Members) -> Iterator[str]:
             text_or_empty(each.get("valueString")) for each in json_objects(form.get("extension"))
         )
         yield from (say_as("name", each) for each in titles)
-    for asked, reported in answered(members):
-        yield say("{0} {1}" if asked.endswith("?") else "{0}: {1}", say_as("name", asked), reported)
+    for requested, reported in answered(members):
+        yield say(
+            "{0} {1}" if requested.endswith("?") else "{0}: {1}",
+            say_as("name", requested),
+            reported,
+        )
 
 
 def answered(members: Members) -> Iterator[tuple[str, str]]:

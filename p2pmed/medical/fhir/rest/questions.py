@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.rest.ranges import Begins
 from p2pmed.medical.fhir.rest.search_parser import Condition, Search
-from p2pmed.medical.fhir.rest.tables import TABLE_OF, Asked, Limit, Part
+from p2pmed.medical.fhir.rest.tables import TABLE_OF, Limit, Part, QueryPartBuilder
 
 _OWN: Final = {"_id": "id", "_lastUpdated": "updated"}
 """Columns of a resource itself."""
@@ -31,29 +31,29 @@ class Question:
     ) -> None:
         self._search = search
         self._only = only
-        self._asked = Asked(begins, base, only)
+        self._builder = QueryPartBuilder(begins, base, only)
         self._seeds = [each for each in search.conditions if each.is_positive]
 
     def seeds(self) -> list[Part]:
         """What selects a superset of the matches: by the type, and by each condition."""
-        asked, kind = self._asked, self._search.type
+        query, kind = self._builder, self._search.type
         return [
-            asked.take(self._of_type()),
-            *(asked.take(asked.found(kind, each)) for each in self._seeds),
+            query.take(self._of_type()),
+            *(query.take(query.found(kind, each)) for each in self._seeds),
         ]
 
     def _of_type(self) -> str:
-        head = self._asked.bound("SELECT n FROM resource WHERE type = ?", self._search.type)
+        head = self._builder.bound("SELECT n FROM resource WHERE type = ?", self._search.type)
         if self._only is None:
             return head
         whose = (self._only.patient, b"", self._only.directory)
-        return head + self._asked.bound(" AND patient IN (?, ?, ?)", *whose)
+        return head + self._builder.bound(" AND patient IN (?, ?, ?)", *whose)
 
     def _filters(self, without: Condition | None = None) -> str:
-        search, asked = self._search, self._asked
-        held = [asked.standing(search.type, search.conditions, withdrawn=search.withdrawn)]
+        search, query = self._search, self._builder
+        held = [query.standing(search.type, search.conditions, withdrawn=search.withdrawn)]
         held += [
-            asked.held(search.type, each, one=True)
+            query.held(search.type, each, one=True)
             for each in search.conditions
             if each is not without
         ]
@@ -65,7 +65,7 @@ class Question:
         """Selects the numbers of all matches in their order, or how many there are, beginning with
         one of ``seeds``.
         """
-        asked, sort = self._asked, () if count else tuple(enumerate(self._search.sort))
+        query, sort = self._builder, () if count else tuple(enumerate(self._search.sort))
         columns, order = ["count(*)" if count else "r.n"], []
         for at, (parameter, descending) in sort:
             way, number = "DESC" if descending else "ASC", parameter.number
@@ -75,16 +75,16 @@ class Question:
             order.append(f"k{at} {way} NULLS LAST")
             if TABLE_OF[parameter.kind] not in _SORTED_BY:
                 rows = f"SELECT {_end(descending)}(low) FROM span WHERE p = ? AND n = r.n"
-                columns.append(asked.bound(f"({rows}) AS k{at}", number))
+                columns.append(query.bound(f"({rows}) AS k{at}", number))
             else:
                 columns.append(f"(SELECT k FROM sorted WHERE at = {at} AND n = r.n) AS k{at}")
         condition = self._seeds[seed - 1] if seed else None
-        found = asked.found(self._search.type, condition) if condition else self._of_type()
+        found = query.found(self._search.type, condition) if condition else self._of_type()
         sql = (
             f"SELECT {', '.join(columns)} FROM (SELECT DISTINCT n FROM ({found})) AS seed "
             f"CROSS JOIN resource r ON r.n = seed.n WHERE {self._filters(condition)}"
         )
-        return asked.take(sql if count else f"{sql} ORDER BY {', '.join([*order, 'r.id'])}")
+        return query.take(sql if count else f"{sql} ORDER BY {', '.join([*order, 'r.id'])}")
 
     def sorting(self) -> Iterator[Part]:
         """What must be run before ``whole``: it fills the table ``sorted`` with values by which
@@ -124,12 +124,12 @@ class Question:
         column, descending, parameter = self._order
         if column == "low":
             first = f"SELECT {_end(descending)}(low) FROM span WHERE p = ? AND n = r.n"
-            column = self._asked.bound(f"({first})", parameter)
+            column = self._builder.bound(f"({first})", parameter)
         rows = " UNION ALL ".join(
             f"SELECT n, id, updated FROM {table} WHERE n = ?" for table in ("resource", "former")
         )
-        return self._asked.take(
-            self._asked.bound(f"SELECT {column}, id FROM ({rows}) AS r", number, number)
+        return self._builder.take(
+            self._builder.bound(f"SELECT {column}, id FROM ({rows}) AS r", number, number)
         )
 
     def pages(self, after: tuple[Any, str] | None, count: int) -> Iterator[Part]:
@@ -154,39 +154,39 @@ class Question:
         count: int,
         without: int = 0,
     ) -> Part:
-        asked = self._asked
+        query = self._builder
         index = "resource_updated" if column == "updated" else "resource_name"
         held = self._filters()
         if without:
-            held += asked.bound(" AND NOT EXISTS (SELECT 1 FROM span WHERE p = ? AND n = r.n)",
+            held += query.bound(" AND NOT EXISTS (SELECT 1 FROM span WHERE p = ? AND n = r.n)",
                                 without)  # fmt: skip
         if after and column == "id":
-            held += asked.bound(f" AND r.id {'<' if descending else '>'} ?", after[1])
+            held += query.bound(f" AND r.id {'<' if descending else '>'} ?", after[1])
         elif after:
             held += self._beyond("r.updated", after, descending)
         order = f"r.{column} {'DESC' if descending else 'ASC'}{', r.id' * (column != 'id')}"
-        return asked.take(
+        return query.take(
             f"SELECT r.n FROM resource r INDEXED BY {index} WHERE {held} ORDER BY {order}"
-            f"{asked.bound(' LIMIT ?', count)}"
+            f"{query.bound(' LIMIT ?', count)}"
         )
 
     def _spans(
         self, after: tuple[Any, str] | None, descending: bool, parameter: int, count: int
     ) -> Part:
-        asked = self._asked
+        query = self._builder
         first = f"SELECT {_end(descending)}(low) FROM span WHERE p = s.p AND n = s.n"
-        held = asked.bound(f"s.p = ? AND s.low = ({first})", parameter)
+        held = query.bound(f"s.p = ? AND s.low = ({first})", parameter)
         held += self._beyond("s.low", after, descending) if after else ""
         held += f" AND {self._filters()}"
-        return asked.take(
+        return query.take(
             "SELECT r.n FROM span s INDEXED BY span_low CROSS JOIN resource r ON r.n = s.n "
             f"WHERE {held} ORDER BY s.low {'DESC' if descending else 'ASC'}, r.id"
-            f"{asked.bound(' LIMIT ?', count)}"
+            f"{query.bound(' LIMIT ?', count)}"
         )
 
     def _beyond(self, column: str, after: tuple[Any, str], descending: bool) -> str:
         sign = "<" if descending else ">"
-        return self._asked.bound(
+        return self._builder.bound(
             f" AND {column} {sign}= ? AND ({column} {sign} ? OR r.id > ?)",
             after[0], *after,
         )  # fmt: skip

@@ -112,13 +112,13 @@ def pairs_of(query: str) -> list[tuple[str, str]]:
     return parse_qsl(query, keep_blank_values=True)
 
 
-def read_condition(kind: str, asked: str, *, withdrawn: bool) -> Search:
+def read_condition(kind: str, query: str, *, withdrawn: bool) -> Search:
     """The condition of a change: a query, ``Type?query``, or a whole address.
 
     Raises ``InvalidTransaction`` if any part of it would not count, even one without a value.
     """
-    pairs = pairs_of(re.sub(rf"^(?:(?:[^?=]*/)?{re.escape(kind)}/?)?\?", "", asked))
-    search = read_search_asked(kind, pairs)
+    pairs = pairs_of(re.sub(rf"^(?:(?:[^?=]*/)?{re.escape(kind)}/?)?\?", "", query))
+    search = parse_search_pairs(kind, pairs)
     for name, value in pairs:
         if not value and name not in RESULT and name not in HARMLESS:
             if name.partition(":")[0] not in parameters(kind):
@@ -127,7 +127,7 @@ def read_condition(kind: str, asked: str, *, withdrawn: bool) -> Search:
     return replace(search, withdrawn=withdrawn)
 
 
-def read_search_asked(
+def parse_search_pairs(
     kind: str, pairs: Sequence[tuple[str, str]], *, lenient: bool = False
 ) -> Search:
     """What ``pairs`` of names and values ask of resources of the type ``kind``.

@@ -15,7 +15,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import decode_json_as
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.medical.fhir.rest.parameters import resource_types
-from p2pmed.medical.fhir.rest.search_parser import Search, read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import Search, parse_search_pairs
 from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, field
@@ -67,7 +67,7 @@ def read_subscription(raw: bytes, hosts: frozenset[str]) -> Wanted:
     kind, _, query = reported.criteria.partition("?")
     if kind not in resource_types():
         raise InvalidTransaction.of("criteria", "it begins with no type that is kept here")
-    search = read_search_asked(kind, parse_qsl(query))
+    search = parse_search_pairs(kind, parse_qsl(query))
     channel = reported.channel
     if channel.type != HOOK:
         raise InvalidTransaction.of(

@@ -95,7 +95,7 @@ class Limit(Redacted, kw_only=True):
         return patient in (b"", self.patient) or (patient == self.directory and kind in self.types)
 
 
-class Asked:
+class QueryPartBuilder:
     """Builds one part of a question; ``take`` gives it."""
 
     def __init__(self, begins: Begins, base: str = "", only: Limit | None = None) -> None:
@@ -133,24 +133,24 @@ class Asked:
         withdrawn = withdrawn or not names.isdisjoint(WITHDRAWN_IF_ASKED)
         return held + (" AND r.how < 2" if withdrawn else " AND NOT r.how")
 
-    def held(self, kind: str, asked: Condition, *, one: bool = False) -> str:
+    def held(self, kind: str, query: Condition, *, one: bool = False) -> str:
         """What one parameter asks of the row ``r``. With ``one`` it is looked up for that row,
         where its table has rows in that order; else all that fit are gathered first.
         """
-        if asked.then is None and asked.parameter.name in SYSTEMS:
-            return self._own(asked)
-        negated = "" if asked.is_positive else "NOT "
-        table = "" if asked.then else _table(asked)
-        if one and (table == "span" or (table in ("token", "link") and self._has_codes(asked))):
-            return f"{negated}EXISTS ({self._terms(asked, table, ' AND n = r.n')})"
-        return f"r.n {negated}IN ({self.found(kind, asked)})"
+        if query.then is None and query.parameter.name in SYSTEMS:
+            return self._own(query)
+        negated = "" if query.is_positive else "NOT "
+        table = "" if query.then else _table(query)
+        if one and (table == "span" or (table in ("token", "link") and self._has_codes(query))):
+            return f"{negated}EXISTS ({self._terms(query, table, ' AND n = r.n')})"
+        return f"r.n {negated}IN ({self.found(kind, query)})"
 
-    def _own(self, asked: Condition) -> str:
+    def _own(self, query: Condition) -> str:
         """What is asked of a resource's id, or of when it was written."""
-        if asked.parameter.name == "_id":
-            ids = [unescaped(value)[-1] for value in asked.values]
+        if query.parameter.name == "_id":
+            ids = [unescaped(value)[-1] for value in query.values]
             return self.bound(_marks("id", ids), *ids)
-        return _any(self._updated(each) for each in asked.values)
+        return _any(self._updated(each) for each in query.values)
 
     def found(self, kind: str, asked: Condition) -> str:
         """Selects the numbers that a condition finds; with ``:not`` and ``:missing=true``, those
@@ -181,41 +181,41 @@ class Asked:
             return f"{head} AND {self._own(asked)}"
         return self._terms(asked, _table(asked))
 
-    def _has_codes(self, asked: Condition) -> bool:
+    def _has_codes(self, query: Condition) -> bool:
         """Whether each value names a code: rows of one are in the order of resources."""
-        if _missing(asked):
+        if _missing(query):
             return False
-        return _table(asked) == "link" or all(self._code(asked, each)[0] for each in asked.values)
+        return _table(query) == "link" or all(self._code(query, each)[0] for each in query.values)
 
-    def _terms(self, asked: Condition, table: str, also: str = "") -> str:
+    def _terms(self, query: Condition, table: str, also: str = "") -> str:
         """Selects rows of terms that fit; ``also`` narrows them."""
-        head = self.bound(f"SELECT n FROM {table} WHERE p = ?{also}", asked.parameter.number)
-        if _missing(asked):
+        head = self.bound(f"SELECT n FROM {table} WHERE p = ?{also}", query.parameter.number)
+        if _missing(query):
             return head
         if table == "link":
-            targets = [to for value in asked.values for to in self._targets(asked.parameter, value)]
+            targets = [to for value in query.values for to in self._targets(query.parameter, value)]
             return head + self.bound(_marks(" AND target", targets), *targets)
-        if table == "token" and self._has_codes(asked):
-            codes = [self._code(asked, value)[0] for value in asked.values]
+        if table == "token" and self._has_codes(query):
+            codes = [self._code(query, value)[0] for value in query.values]
             head += self.bound(_marks(" AND code", codes), *codes)
-        return f"{head} AND {_any(self._value(asked, table, value) for value in asked.values)}"
+        return f"{head} AND {_any(self._value(query, table, value) for value in query.values)}"
 
-    def _value(self, asked: Condition, table: str, value: str) -> str:
+    def _value(self, query: Condition, table: str, value: str) -> str:
         if table == "token":
-            code, system = self._code(asked, value)
+            code, system = self._code(query, value)
             if system is None:
                 return self.bound("code = ?", code)
             if not code:
                 return self.bound("system = ?", system)
             return self.bound("(code = ? AND system = ?)", code, system)
         if table == "string":
-            return self._string(asked.modifier, "|".join(unescaped(value)))
-        return self._span(asked.parameter, value)
+            return self._string(query.modifier, "|".join(unescaped(value)))
+        return self._span(query.parameter, value)
 
     @staticmethod
-    def _code(asked: Condition, value: str) -> tuple[str, str | None]:
+    def _code(query: Condition, value: str) -> tuple[str, str | None]:
         """Code and system that are asked for: no system if any will do, and no code likewise."""
-        system, *codes = [value] if asked.parameter.kind == "uri" else unescaped(value)
+        system, *codes = [value] if query.parameter.kind == "uri" else unescaped(value)
         return ("|".join(codes), system) if codes else (system, None)
 
     def _string(self, modifier: str, value: str) -> str:
@@ -271,12 +271,12 @@ class Asked:
         return _ENDS.sub("?", ways[prefix])
 
 
-def _missing(asked: Condition) -> bool:
-    return asked.modifier == "missing"
+def _missing(query: Condition) -> bool:
+    return query.modifier == "missing"
 
 
-def _table(asked: Condition) -> str:
-    return "token" if asked.modifier == "identifier" else TABLE_OF[asked.parameter.kind]
+def _table(query: Condition) -> str:
+    return "token" if query.modifier == "identifier" else TABLE_OF[query.parameter.kind]
 
 
 def _any(alternatives: Iterable[str]) -> str:
@@ -294,12 +294,12 @@ def record(search: Search, patient: bytes | None, kinds: Sequence[str], begins: 
     """Selects the numbers of everything in the record of ``patient``, or of anybody, the Patient
     first: of the types ``kinds``, or of all, as far as the conditions of ``search`` allow it.
     """
-    asked = Asked(begins)
+    query = QueryPartBuilder(begins)
     held = ["NOT r.how"]
     if patient is not None:
-        held.append(asked.bound("r.patient = ?", patient))
+        held.append(query.bound("r.patient = ?", patient))
     if kinds:
-        held.append(asked.bound(_marks("r.type", kinds), *kinds))
-    held += [asked.held(search.type, each) for each in search.conditions]
+        held.append(query.bound(_marks("r.type", kinds), *kinds))
+    held += [query.held(search.type, each) for each in search.conditions]
     order = "r.id" if len(kinds) == 1 else "r.type != 'Patient', r.type, r.id"
-    return asked.take(f"SELECT r.n FROM resource r WHERE {' AND '.join(held)} ORDER BY {order}")
+    return query.take(f"SELECT r.n FROM resource r WHERE {' AND '.join(held)} ORDER BY {order}")

@@ -176,9 +176,11 @@ class DisputeFile:
     def opinions(self, panel: StepRow) -> dict[StepRow, Opinion]:
         """A panel's votes, the oldest first. One that grants what nobody asked for is left out."""
         found = {each: self._text(each.id, self.key, Opinion) for each in self.of(Step.VOTE, panel)}
-        asked = self.complaint
+        requested = self.complaint
         return {
-            at: each for at, each in found.items() if each and asked and asked.admits(each.amount)
+            at: each
+            for at, each in found.items()
+            if each and requested and requested.admits(each.amount)
         }
 
     def outcome_of(self, panel: StepRow) -> Outcome | None:
@@ -198,11 +200,11 @@ class DisputeFile:
     @cached_property
     def waiting(self) -> frozenset[Side]:
         """The parties that lost something, and have not accepted the decision."""
-        asked, matter = self.complaint, self.matter
-        if self.outcome is None or asked is None:
+        requested, matter = self.complaint, self.matter
+        if self.outcome is None or requested is None:
             return frozenset()
         amount = self.outcome.opinion.amount
-        lost = {matter.claimant: amount != asked.sought, matter.respondent: amount is not None}
+        lost = {matter.claimant: amount != requested.sought, matter.respondent: amount is not None}
         accepted = {each.side for each in self.of(Step.ACCEPT, self.panels[-1])}
         return frozenset(side for side, has_lost in lost.items() if has_lost) - accepted
 
@@ -243,15 +245,15 @@ class DisputeFile:
         is_late = any(each.votes[-1].hlc < withdrawal.hlc for each in made)
         return not is_late and not self.of(Step.CLOSE)
 
-    def is_about(self, matter: rules.Matter, asked: Complaint) -> bool:
+    def is_about(self, matter: rules.Matter, requested: Complaint) -> bool:
         """Whether a new complaint repeats this one. A claim that has changed is a new matter."""
         own, outcome = self.complaint, self.outcome
-        if own is None or self.stage is Stage.WITHDRAWN or own.operation != asked.operation:
+        if own is None or self.stage is Stage.WITHDRAWN or own.operation != requested.operation:
             return False
         if (matter.claimant, matter.respondent) != (self.matter.claimant, self.matter.respondent):
             return False
         granted = outcome.opinion.amount if outcome and matter.insurer else None
-        return asked.before == (own.before if granted is None else granted)
+        return requested.before == (own.before if granted is None else granted)
 
     @property
     def is_on_appeal(self) -> bool:

@@ -72,13 +72,13 @@ async def _as_the_parties_read(
     node: ArbitrationContext, claim: bytes | None, card: UnlockedKeys | None
 ) -> JudgedClaim | None:
     """``None`` also while its policy and decisions may not be here: it is not calculated then."""
-    asking = node.desk.asking
+    requesting = node.desk.asking
     if not claim:
         return None
-    if asking.holds_all() or (thing := node.scheme.book.claim_thing(claim)) is None:
+    if requesting.holds_all() or (thing := node.scheme.book.claim_thing(claim)) is None:
         return read_claim(node, claim, card)
-    await asking.ask(thing)
-    with asking.reading(thing) as as_of:
+    await requesting.ask(thing)
+    with requesting.reading(thing) as as_of:
         return read_claim(node, claim, card) if as_of.checked else None
 
 
@@ -209,10 +209,10 @@ def at_provider(node: Records, file: DisputeFile, copy: Copy, shown: CopiedRecor
 
 def check_sought(claim: JudgedClaim, sought: int, *, is_less: bool) -> None:
     """Raises ``Invalid`` unless the insurer seeks to pay less, or the others more."""
-    asked = sum(each.total_asked for each in claim.lines)
-    low, high = (0, claim.insurer_pays - 1) if is_less else (claim.insurer_pays + 1, asked)
+    requested = sum(each.total_asked for each in claim.lines)
+    low, high = (0, claim.insurer_pays - 1) if is_less else (claim.insurer_pays + 1, requested)
     if not low <= sought <= high:
-        sums = (money(each, claim.currency) for each in (claim.insurer_pays, asked))
+        sums = (money(each, claim.currency) for each in (claim.insurer_pays, requested))
         raise Invalid.of(
             "amount",
             "the insurer pays {0} of the {1} that were claimed",
@@ -244,10 +244,10 @@ def claim_facts(claim: JudgedClaim | None, opened_day: int) -> Iterator[str]:
 
 
 async def operation_facts(
-    node: ArbitrationContext, file: DisputeFile, asked: Complaint
+    node: ArbitrationContext, file: DisputeFile, requested: Complaint
 ) -> list[str]:
     """The operation's signed steps, with what is missing or late, from this device's own ledger."""
-    operation = asked.operation
+    operation = requested.operation
     row = surgery_row(node.state(), operation)
     if row is None:
         return [say_check("CHECK: the operation is not on this device")]
@@ -258,7 +258,7 @@ async def operation_facts(
     for each in record["entries"]:  # the words stand among the evidence
         each |= {"sealed": False, "words": ""}
     said = [file.statement(each) for each in file.of(Step.EVIDENCE)]
-    given = {copy.record for each in (asked.statement, *said) if each for copy in each.copies}
+    given = {copy.record for each in (requested.statement, *said) if each for copy in each.copies}
     lacking = sum(
         isinstance(body, SurgeryPlan | SurgeryNote) and entry.id not in given
         for entry, body in node.surgery.entries(operation)
@@ -269,10 +269,10 @@ async def operation_facts(
 
 def consequence(file: DisputeFile, claim: JudgedClaim | None) -> Iterator[str]:
     """What follows from a binding decision, and how far that has been done."""
-    asked, outcome = file.complaint, file.outcome
-    if file.stage is not Stage.CLOSED or asked is None or outcome is None:
+    requested, outcome = file.complaint, file.outcome
+    if file.stage is not Stage.CLOSED or requested is None or outcome is None:
         return
-    granted, amount = outcome.opinion.amount, partial(money, currency=asked.currency)
+    granted, amount = outcome.opinion.amount, partial(money, currency=requested.currency)
     if file.owed:
         paid, received = amount(file.paid(Side.PROVIDER)), amount(file.paid(Side.PATIENT))
         yield say("The provider has paid {0}; the patient has confirmed {1}.", paid, received)
@@ -400,9 +400,9 @@ def _panel(node: ArbitrationContext, file: DisputeFile, panel: StepRow) -> Panel
 
 async def whole(node: ArbitrationContext, file: DisputeFile, card: UnlockedKeys | None) -> Dispute:
     """All of it."""
-    desk, asked, outcome = node.desk, file.complaint, file.outcome
+    desk, requested, outcome = node.desk, file.complaint, file.outcome
     head = Dispute(**asdict(line(desk, file)), claim=file.matter.claim or None)
-    if asked is None:
+    if requested is None:
         return head
     claim, facts = await _as_the_parties_read(node, head.claim, card), list[str]()
     if _reads(desk, file) and head.claim:
@@ -410,19 +410,19 @@ async def whole(node: ArbitrationContext, file: DisputeFile, card: UnlockedKeys 
         shown = node.scheme.veiled(claim) if claim and is_staff else claim
         facts += claim_facts(shown, desk.days.begun(file.row.at))
     elif _reads(desk, file):
-        facts += await operation_facts(node, file, asked)
+        facts += await operation_facts(node, file, requested)
     decision = outcome and Decision(
         upheld=outcome.opinion.amount is not None,
-        amount=asked.before if outcome.opinion.amount is None else outcome.opinion.amount,
+        amount=requested.before if outcome.opinion.amount is None else outcome.opinion.amount,
         review=outcome.opinion.review,
         at=Moment(outcome.votes[-1].at),
         appeal_until=None if file.panels[-1].appeal else Moment(outcome.appeal_until),
     )
     return replace(
         head,
-        currency=asked.currency,
-        before=asked.before,
-        sought=asked.sought,
+        currency=requested.currency,
+        before=requested.before,
+        sought=requested.sought,
         facts=tuple(facts),
         evidence=tuple([each async for each in _evidence(node, file)]),
         panels=tuple(_panel(node, file, each) for each in file.panels),

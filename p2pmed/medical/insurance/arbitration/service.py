@@ -204,12 +204,14 @@ class Arbitration:
                 given = {"office": office, "speaker": speaker.person if speaker else b""}
                 statement = self._statement(words, file)
                 if claim:
-                    matter, asked = self._of_claim(claim, card, amount, against, statement, given)
+                    matter, requested = self._of_claim(
+                        claim, card, amount, against, statement, given
+                    )
                 else:
-                    matter, asked = await self._of_operation(
+                    matter, requested = await self._of_operation(
                         about[1], amount, currency, statement, given
                     )
-                self._refuse_second(matter, asked, card)
+                self._refuse_second(matter, requested, card)
                 key = self._desk.entropy.token(32)
                 boxes = [self._box(office), *self._boxes(matter, matter.respondent)]
                 boxes += [speaker.box_public] if speaker else self._boxes(matter, matter.claimant)
@@ -217,7 +219,7 @@ class Arbitration:
                 shared = [matters.shared(node, claim, patient, self._box(office))] if claim else []
                 return await self._write(
                     lambda sealed: rules.DisputeOpen(matter=matter, told=reported, sealed=sealed),
-                    await self._decided(asked, patient), key, name, then=shared,
+                    await self._decided(requested, patient), key, name, then=shared,
                 )  # fmt: skip
 
     def _unopened(self, claim: bytes) -> NotFound | Denied:
@@ -297,7 +299,9 @@ class Arbitration:
             statement=replace(statement, copies=tuple(copies[:COPIES_MAX])),
         )
 
-    def _refuse_second(self, matter: Matter, asked: Complaint, card: UnlockedKeys | None) -> None:
+    def _refuse_second(
+        self, matter: Matter, requested: Complaint, card: UnlockedKeys | None
+    ) -> None:
         """A matter is decided once, and a claim has one dispute with its insurer at a time."""
         for key, row in rules.DISPUTES.scan(self._desk.state()):
             if row.matter.claim != matter.claim:
@@ -305,7 +309,7 @@ class Arbitration:
             other = DisputeFile(self._node, key, card)
             has_ended = bool(other.of(Step.CLOSE) or other.of(Step.WITHDRAW))
             is_rival = bool(row.matter.insurer and matter.insurer) and not has_ended
-            if is_rival or other.is_about(matter, asked):
+            if is_rival or other.is_about(matter, requested):
                 raise Conflict("there is already a dispute about this", hint=SEE)
 
     @act(
@@ -452,13 +456,16 @@ class Arbitration:
         """Sign your vote as an arbiter. It cannot be changed."""
         await self._node.catch_up()
         file = self._open(dispute)
-        key, asked, panel = self._must("vote", file), file.complaint, file.panels[-1].id
-        assert asked is not None  # nothing may be done without it
+        key, requested, panel = self._must("vote", file), file.complaint, file.panels[-1].id
+        assert requested is not None  # nothing may be done without it
         if reject == bool(amount.strip()) or not reasons.strip():
             raise Invalid("either reject the complaint or name an amount, and give reasons")
-        granted = None if reject else minor_units(amount, asked.currency or "XXX")
-        if not asked.admits(granted):
-            sums = (money(each, asked.currency) for each in sorted((asked.before, asked.sought)))
+        granted = None if reject else minor_units(amount, requested.currency or "XXX")
+        if not requested.admits(granted):
+            sums = (
+                money(each, requested.currency)
+                for each in sorted((requested.before, requested.sought))
+            )
             raise Invalid.of("amount", "it must lie between {0} and {1}", *sums)
 
         def make(sealed: SealedContent) -> Wire:

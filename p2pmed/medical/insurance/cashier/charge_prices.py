@@ -122,11 +122,13 @@ class ChargePrices:
         since, prices = (self._of_pack if charge.is_whole_pack else self._of_one)(
             charge, members, at_ms
         )
-        asked = reported.prices.get(found.item)
-        if (prices and since == at_ms) or asked is None or not found.units:
+        requested = reported.prices.get(found.item)
+        if (prices and since == at_ms) or requested is None or not found.units:
             return _Listing(at_ms, since, prices)
         bought = max(1, charge.quantity - donated_in(members))
-        return _Listing(at_ms, at_ms, {reported.currency: Fraction(asked * found.units, bought)})
+        return _Listing(
+            at_ms, at_ms, {reported.currency: Fraction(requested * found.units, bought)}
+        )
 
     def _of_pack(self, charge: Charge, members: Members, at_ms: int) -> tuple[int, UnitPrices]:
         """A pack without a price costs what its contents do; a visit asks for a published one's."""

@@ -128,7 +128,7 @@ class SoldGoods:
         self, node: CashierContext, *, is_answered: bool, buyer: bytes = b"", asks: bool = False
     ) -> None:
         """One that ``asks`` raises ``MoreThanBooked`` before it takes more than the book has."""
-        self._asks, self._is_on_bill = asks, bool(buyer)
+        self._may_question, self._is_on_bill = asks, bool(buyer)
         self._node, self._desk, self._loose = node, node.desk, node.medicines.loose
         self._key, self._is_answered = node.desk.entropy.token(KEY_BYTES), is_answered
         self._buyer = buyer if buyer and node.patients.is_known(buyer) else b""
@@ -282,7 +282,7 @@ class SoldGoods:
             self._ask_if_too_many(code, count, ())
 
     def _ask_if_too_many(self, code: str, count: int, lots: Lots) -> None:
-        if self._asks:
+        if self._may_question:
             there = at_hand(self._loose, code, lots, self._taken)
             hint = say("correct the number, or confirm it (--short)")
             ask_about_amount(item_at(self._desk, code), count, there, hint=hint)

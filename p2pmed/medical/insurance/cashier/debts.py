@@ -253,8 +253,8 @@ class Debts:
     def _noted(self, bills: list[VisitBill | None]) -> list[VisitBill | None]:
         self.closed += sum(each is None for each in bills)
         self._receipts_seen.update(_papers(filter(None, bills)))
-        asked = self._book.take_names()
-        self._names |= {each.visit: asked for each in bills if each}
+        requested = self._book.take_names()
+        self._names |= {each.visit: requested for each in bills if each}
         for bill in filter(_is_debt, filter(None, bills)):
             self.found.setdefault(bill.visit, bill)  # linked registrations share their visits
         return bills

@@ -98,9 +98,9 @@ class KeptLots:
         return found
 
     def _which(self, at: int) -> Invalid:
-        asked = say("which lot is being returned? The buyer has: {0}", ", ".join(self.of(at)))
+        question = say("which lot is being returned? The buyer has: {0}", ", ".join(self.of(at)))
         return Invalid(
-            say("{0}: {1}", say("line {0}", at + 1), asked),
+            say("{0}: {1}", say("line {0}", at + 1), question),
             hint=say("read the lot on the pack, and enter it (--lot)"),
             field="lots",
         )

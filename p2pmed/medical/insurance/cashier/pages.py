@@ -186,29 +186,29 @@ def _day(site: Site, typed: str) -> int | None:
     return calendar_day(site.node.desk.days, typed, "date") if typed else None
 
 
-async def _list(site: Site, asked: Mapping[str, str]) -> dict[str, Any]:
+async def _list(site: Site, requested: Mapping[str, str]) -> dict[str, Any]:
     cashier = site.node.cashier
-    if "unpaid" in asked:
-        return {"unpaid": await cashier.unpaid(since=_day(site, asked["unpaid"]))}
-    if "month" in asked:
-        return {"month": await cashier.month(_day(site, asked["month"]))}
-    if "supply" in asked:
-        return {"bill": await cashier.bill_of_supply(site.handles.patient(asked["supply"]))}
-    if "visit" in asked and "payer" in asked:
-        patient, visit = (site.handles.patient(asked[each]) for each in ("payer", "visit"))
+    if "unpaid" in requested:
+        return {"unpaid": await cashier.unpaid(since=_day(site, requested["unpaid"]))}
+    if "month" in requested:
+        return {"month": await cashier.month(_day(site, requested["month"]))}
+    if "supply" in requested:
+        return {"bill": await cashier.bill_of_supply(site.handles.patient(requested["supply"]))}
+    if "visit" in requested and "payer" in requested:
+        patient, visit = (site.handles.patient(requested[each]) for each in ("payer", "visit"))
         return {"bill": await cashier.bill_of(patient, visit)}
-    if "payer" in asked and "receipt" not in asked:
-        return {"bill": await cashier.bill_of(site.handles.patient(asked["payer"]))}
+    if "payer" in requested and "receipt" not in requested:
+        return {"bill": await cashier.bill_of(site.handles.patient(requested["payer"]))}
     return {}
 
 
 async def _counter(site: Site, request: web.Request) -> dict[str, Any]:
-    cashier, asked = site.node.cashier, request.query
+    cashier, requested = site.node.cashier, request.query
     claim, again = (
-        site.handles.patient(asked[e]) if e in asked else b"" for e in ("claim", "receipt")
+        site.handles.patient(requested[e]) if e in requested else b"" for e in ("claim", "receipt")
     )
-    found = cashier.day(_day(site, asked.get("day", "")))
-    payer = site.handles.patient(asked["payer"]) if again and "payer" in asked else b""
+    found = cashier.day(_day(site, requested.get("day", "")))
+    payer = site.handles.patient(requested["payer"]) if again and "payer" in requested else b""
     with reads_to("list"):
         shares = [] if claim or again else cashier.open_bills()
         waiting = [(day, e, await cashier.bill_of_claim(e.claim or b"")) for day, e in shares]

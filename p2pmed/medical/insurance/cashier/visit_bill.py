@@ -180,8 +180,10 @@ def _split(
         )
         if rest := (found.units or 0) - units if (found.units or 0) > units else 0:
             line = replace(line, quantity=units, amount="")
-            asked = Fraction(judged.asked, judged.per)
-            own.append((replace(each, listed=asked, proposed=line_price(asked, rest)), rest))
+            requested = Fraction(judged.asked, judged.per)
+            own.append(
+                (replace(each, listed=requested, proposed=line_price(requested, rest)), rest)
+            )
         listed = judged.listed_for_one
         claimed.append(
             replace(

@@ -31,13 +31,13 @@ def add_fraud(site: Site) -> None:
     """The page and its buttons."""
 
     async def shows(request: web.Request) -> dict[str, Any]:
-        node, asked = site.node, request.query
+        node, requested = site.node, request.query
         own = member(node.state(), node.key)
         roles = set(own.roles if own else ())
-        rule = next((each for each in Rule if each == asked.get("rule")), None)
+        rule = next((each for each in Rule if each == requested.get("rule")), None)
         return {
             "is_insurer": Role.INSURER in roles,
-            "found": node.fraud.last(rule=rule, place=asked.get("place", ""), most=SHOWN),
+            "found": node.fraud.last(rule=rule, place=requested.get("place", ""), most=SHOWN),
             "reports": (await node.fraud.reports()).reports if OVERSEERS & roles else None,
             "auditors": members_with(node, *OVERSEERS),
             "insurers": members_with(node, Role.INSURER) if CARE_ROLES & roles else {},

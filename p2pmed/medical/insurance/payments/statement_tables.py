@@ -124,9 +124,9 @@ def _doubt_directions(table: MappedSheet) -> tuple[str, ...]:
     worded = (at for at in table.places["text"] if _has_few_words(table, at))
     few = [table.keys[at] for at in worded if not _signs_suffice(table, at)]
     for key in filter(is_open, few) if choices.is_shown and not _only_grows(table) else ():
-        asked = say("does the column {0} say whether money came in or went out?", repr(key))
+        question = say("does the column {0} say whether money came in or went out?", repr(key))
         choices.made[folded_name(key)] = replace(
-            choices.made[folded_name(key)], question=asked, answer=""
+            choices.made[folded_name(key)], question=question, answer=""
         )
     return tuple(filter(is_open, few))
 
@@ -305,8 +305,8 @@ def _mark(table: MappedSheet, currency: str) -> str:
     mark = decimal_mark(cells)
     for cell in () if mark or currency in DECIMALS else cells:
         if sum((each * 100).denominator == 1 for each in number_meanings(cell)) > 1:
-            asked = say("how are numbers such as {0} written?", cell)
-            return MARKS.get(table.choices.ask("/decimals", asked, MARKS), "")
+            question = say("how are numbers such as {0} written?", cell)
+            return MARKS.get(table.choices.ask("/decimals", question, MARKS), "")
     return mark
 
 

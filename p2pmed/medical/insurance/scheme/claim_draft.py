@@ -181,7 +181,7 @@ class Claiming:
             currency=product.currency if product else "",
             prices={
                 each.item: Fraction(
-                    self._asked(product, each.item, here, visit), product.per(each.item)
+                    self._claimed_price(product, each.item, here, visit), product.per(each.item)
                 )
                 for each in found
                 if product and here and each.item
@@ -523,7 +523,8 @@ class Claiming:
         if all(old <= new for old, new in prices) or self._found(then, visit) != found:
             return newest
         lines = [
-            Line(code, 1, self._asked(then, code, then.places[place], visit)) for code in codes
+            Line(code, 1, self._claimed_price(then, code, then.places[place], visit))
+            for code in codes
         ]
         return newest if any(self._above_own_prices(then, visit, found, lines)) else then
 
@@ -598,13 +599,15 @@ class Claiming:
         lines: Sequence[Line],
     ) -> Iterator[str]:
         """Warn of each medicine that costs more once it is claimed, as at the price of its pack."""
-        asked, own, claimed = {e.item: e.asked for e in lines}, Counter[str](), Counter[str]()
-        given = [e for e in found if e.item in asked and e.charge.kind is ChargeKind.MEDICINE]
+        requested, own, claimed = {e.item: e.asked for e in lines}, Counter[str](), Counter[str]()
+        given = [e for e in found if e.item in requested and e.charge.kind is ChargeKind.MEDICINE]
         prices = self._node.hooks.own_prices(visit, given, product.currency) if given else ()
         for each, price in zip(given, prices, strict=True):
             if price and each.units:
                 own[each.item] += price
-                claimed[each.item] += cost_of(each.units, asked[each.item], product.per(each.item))
+                claimed[each.item] += cost_of(
+                    each.units, requested[each.item], product.per(each.item)
+                )
         for code in sorted(claimed - own):
             sums = (money(each[code], product.currency) for each in (claimed, own))
             yield say_check(
@@ -613,7 +616,9 @@ class Claiming:
                 *sums,
             )
 
-    def _asked(self, product: CoverTerms, code: str, place: Place, visit: ChargedVisit) -> int:
+    def _claimed_price(
+        self, product: CoverTerms, code: str, place: Place, visit: ChargedVisit
+    ) -> int:
         at_ms = charged_ms(self._desk, visit.record, visit.first_day)
         listed = self._book.price_at(product, code, place.path, at_ms)
         if listed is None:
@@ -653,7 +658,7 @@ class Claiming:
             Line(
                 code,
                 count,
-                self._asked(product, code, place, visit),
+                self._claimed_price(product, code, place, visit),
                 count <= recorded.get(code, 0),
             )
             for code, count in (units | dict(typed)).items()

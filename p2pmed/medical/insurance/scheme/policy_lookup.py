@@ -218,11 +218,13 @@ class Insuring:
             wanted |= known_as
         return [each for each in members if each.name in wanted]
 
-    async def living(self, family: Family, members: Sequence[Member], asks: bytes) -> list[Member]:
+    async def living(
+        self, family: Family, members: Sequence[Member], requests: bytes
+    ) -> list[Member]:
         """Those ``members`` whose death no record here knows.
 
-        Raises ``Invalid`` or ``NotFound`` if ``asks`` has died, since the premium is taken on that
-        page.
+        Raises ``Invalid`` or ``NotFound`` if ``requests`` has died, since the premium is taken on
+        that page.
         """
         names, gone = {each.name for each in members}, set[bytes]()
         async for patient in self._desk.paced(await views.dead(self._desk), 50):
@@ -234,8 +236,8 @@ class Insuring:
                 has_died = known_as & names and await self._node.people.died(patient, unnamed=True)
             if has_died:
                 gone |= known_as
-                if asks in person:
-                    reported = say("patient {0} has died", asks.hex()[:8])
+                if requests in person:
+                    reported = say("patient {0} has died", requests.hex()[:8])
                     raise Invalid(
                         reported, hint="choose a living member of the family to renew the policy"
                     )

@@ -366,10 +366,10 @@ def _ask_about_areas(table: MappedSheet, facilities: set[str]) -> None:
         path = table.cell(row, "code")
         within = sorted(each for each in facilities if each.startswith(f"{path}/"))
         if within and path not in facilities:
-            asked = say("no facility has the place {0} itself: which one is meant?", path)
+            question = say("no facility has the place {0} itself: which one is meant?", path)
             only = "" if within[1:] else within[0]
             meant = table.choices.ask(
-                f"place:{path}", asked, (*within, path), only, holds_for="file"
+                f"place:{path}", question, (*within, path), only, holds_for="file"
             )
             row.cells[table.places["code"][0]] = meant or path
 

@@ -23,12 +23,12 @@ from p2pmed.medical.record.facilities import HOLDERS, facility_keys, holds_key
 from p2pmed.mesh.colleagues import (
     ADMISSIONS,
     ADMIT,
-    ASK,
+    FACILITY_REQUEST,
     JOIN,
     REQUESTS,
     SINCE,
     Admission,
-    FacilityAsk,
+    FacilityRequest,
     Joined,
     NamedClinic,
     admitted_by,
@@ -116,14 +116,14 @@ def may_move(who: Member, admitter: Member) -> bool:
 
 
 @_transaction(
-    ASK,
-    FacilityAsk,
+    FACILITY_REQUEST,
+    FacilityRequest,
     no_patient,
     urgent=always_urgent,
     concerns=Concerns(to=lambda body: body.place),
     title="request to join a clinic",
 )
-def _ask(act: Act[FacilityAsk], view: View) -> None:
+def _record_request(act: Act[FacilityRequest], view: View) -> None:
     """It names no patient, and gives no key or right. A device's newest request counts."""
     row = NamedClinic(act.entry.envelope.hlc, act.entry.id, act.body.place)
     put_newest(REQUESTS, view, row, act.entry.author)
@@ -341,4 +341,4 @@ def _decide(act: Act[FacilityDecide], view: View) -> None:
     decide_change(view, act.body.change, agrees=act.body.agrees)
 
 
-KINDS: Final[tuple[Kind[Any], ...]] = (_ask, _admit, _join, _expel, _point, _decide)
+KINDS: Final[tuple[Kind[Any], ...]] = (_record_request, _admit, _join, _expel, _point, _decide)

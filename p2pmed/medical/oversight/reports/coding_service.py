@@ -89,8 +89,8 @@ class Coding:
         async def counted() -> tuple[tuple[tuple[str, str], int], ...]:
             return (*period_reader.uncoded(node, every_complaint=every_complaint).items(),)
 
-        asked = every_complaint, node.codes.catalogue(), node.medicines.tables
-        return await node.timelines.kept.across("uncoded words", asked, counted)
+        requested = every_complaint, node.codes.catalogue(), node.medicines.tables
+        return await node.timelines.kept.across("uncoded words", requested, counted)
 
     async def _read_returned(self, *, is_all: bool = True) -> list[tuple[str, str]]:
         """The kind and words of what waits under a referral's key: all, or that of a month."""
@@ -127,8 +127,8 @@ class Coding:
         sql = f"""SELECT DISTINCT record, patient FROM report_uncoded WHERE kind = ? AND words = ?
             AND patient = coalesce(?, patient) ORDER BY {IS_DIAGNOSED}, day DESC"""  # noqa: S608
         returned = (e for e in self._returned.get((kind, text), ()) if patient in (None, e[1]))
-        asked = (self._node.views.query(FACTS, e, (kind, text, patient)) for e in (sql, _NAMED))
-        return [*returned, *chain(*asked)]
+        requested = (self._node.views.query(FACTS, e, (kind, text, patient)) for e in (sql, _NAMED))
+        return [*returned, *chain(*requested)]
 
     async def _codable(self) -> Counter[tuple[str, str]]:
         """All that ``code`` takes: also words that need no code, or count by a known name."""

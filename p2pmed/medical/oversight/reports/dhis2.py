@@ -153,7 +153,7 @@ class Server:
         self._headers = {"Authorization": f"ApiToken {token}", "Accept": "application/json"}
         self._proxy = proxy
 
-    async def _ask(self, path: str, body: Json | None = None, **query: str) -> Json:
+    async def _call_server(self, path: str, body: Json | None = None, **query: str) -> Json:
         from aiohttp import ClientError, ClientHttpProxyError, ClientProxyConnectionError
 
         method, url, raw = "POST" if body else "GET", f"{self._address}/api/{path}", bytearray()
@@ -195,7 +195,7 @@ class Server:
 
     async def must_count_as(self, period: Period) -> None:
         """Raises ``ConfigError`` if the period's name means other days to the server."""
-        theirs = str((await self._ask("system/info")).get("calendar"))
+        theirs = str((await self._call_server("system/info")).get("calendar"))
         ours = Calendar.GREGORIAN if period.is_week else period.calendar
         if CALENDARS.get(theirs) is not ours:
             raise Invalid(
@@ -205,17 +205,19 @@ class Server:
 
     async def _import(self, path: str, body: Json, **query: str) -> list[str]:
         """Its conflicts. *Ignored* counts unchanged values too, so it says nothing."""
-        return await in_thread(conflicts_in, await self._ask(path, body, **_STRICT[path], **query))
+        return await in_thread(
+            conflicts_in, await self._call_server(path, body, **_STRICT[path], **query)
+        )
 
     async def _differing(self, values: Json) -> list[tuple[Json, str]]:
         """The values that the server holds otherwise, and what it holds. It may keep no zeros."""
-        asked = {name: value for name, value in values.items() if name != "dataValues"}
-        return await in_thread(differing_in, await self._ask(_VALUES, **asked), values)
+        requested = {name: value for name, value in values.items() if name != "dataValues"}
+        return await in_thread(differing_in, await self._call_server(_VALUES, **requested), values)
 
     async def _without_refused_zeros(self, values: Json) -> Json:
         """``values`` without the zeros of elements whose type has no zero."""
         query = {"fields": "id", "filter": _WITHOUT_ZERO, "paging": "false"}
-        found = _objects(await self._ask("dataElements", None, **query), "dataElements")
+        found = _objects(await self._call_server("dataElements", None, **query), "dataElements")
         strict = {str(each.get("id")) for each in found}
         kept = (
             e for e in values["dataValues"] if e["value"] != "0" or e["dataElement"] not in strict
@@ -251,12 +253,12 @@ class Server:
 
     async def _is_marked(self, values: Json) -> bool:
         """An empty compulsory field is a conflict, and stops the mark only if the form says so."""
-        asked = {name: values[name] for name in ("dataSet", "period", "orgUnit")}
+        requested = {name: values[name] for name in ("dataSet", "period", "orgUnit")}
         combo = values.get("attributeOptionCombo")
         with suppress(*INPUT_ERRORS, Denied):
             return any(
                 each.get("completed") is True and combo in (None, each.get("attributeOptionCombo"))
-                for each in _objects(await self._ask(_MARKS, **asked), _MARKS)
+                for each in _objects(await self._call_server(_MARKS, **requested), _MARKS)
             )
         return False
 

@@ -124,8 +124,10 @@ async def uncounted(
         WHERE day BETWEEN ?1 AND ?2 UNION
         SELECT person FROM report_fact CROSS JOIN registration USING (patient)
         WHERE here = 1 AND found = ?3 AND day BETWEEN ?1 AND ?2"""
-    asked = period.first.toordinal(), period.last.toordinal(), POSITIVE
-    people: dict[bytes, list[Fact]] = {who: [] for (who,) in node.views.query(FACTS, sql, asked)}
+    requested = period.first.toordinal(), period.last.toordinal(), POSITIVE
+    people: dict[bytes, list[Fact]] = {
+        who: [] for (who,) in node.views.query(FACTS, sql, requested)
+    }
     returned = await _returned(node, period)
     async for history in _histories(node, _joined(people, returned), ()):
         for fact in history.uncounted(period, illness):

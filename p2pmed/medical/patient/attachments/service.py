@@ -440,7 +440,9 @@ class Attachments:
         async def fetch(file: bytes) -> None:
             if file not in self._engine.held:
                 await self._make_room(layout.size)
-                await self._node.ask_files(lambda asked: events.Fetch(asked, file, layout.size))
+                await self._node.ask_files(
+                    lambda requested: events.Fetch(requested, file, layout.size)
+                )
 
         await self._ask_about(layout.files)
         try:

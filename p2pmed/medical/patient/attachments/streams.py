@@ -89,7 +89,7 @@ class AttachmentReader:
             yield (await self._chunk(index))[: self.size - index * PLAIN_BYTES]
 
     async def _chunk(self, index: int) -> bytes:
-        asked = False
+        requested = False
         while True:
             grown, over = self._home.grown, self._fetching.done()
             sealed = await in_thread(self._home.sealed, self._link, index)
@@ -106,9 +106,9 @@ class AttachmentReader:
                     raise
             if self._fetching.done():
                 continue  # it ended meanwhile, and wakes nobody any more
-            if not asked:
+            if not requested:
                 self._home.prefer(self._link, index)
-                asked = True
+                requested = True
             await self._wait(grown)
 
     async def more(self) -> None:

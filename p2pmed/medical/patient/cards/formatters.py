@@ -70,6 +70,6 @@ def _judged(answer: Mapping[str, Any], *, is_unchecked: bool) -> str:
 
 
 @line_for_each("requests", empty=say("no request to replace a lost card"))
-def asked(row: Mapping[str, Any]) -> TableLine:
+def request_lines(row: Mapping[str, Any]) -> TableLine:
     """A line for each request."""
     return (row["request"][:12], row["patient"][:12])

@@ -17,7 +17,7 @@ import contextlib
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
-from p2pmed.aio.write_locks import asking_once
+from p2pmed.aio.write_locks import requesting_once
 from p2pmed.errors import Denied, Invalid, NotFound, Unavailable
 from p2pmed.functions.argument_types import Card as PresentedCard
 from p2pmed.functions.argument_types import Patient, People, ReaderKey
@@ -52,7 +52,7 @@ from p2pmed.medical.patient.cards.answers import (
 from p2pmed.medical.patient.cards.answers import CardRow as ListedCard
 from p2pmed.medical.patient.cards.answers import PrintedCard as Printed
 from p2pmed.medical.patient.cards.custodians import Custodians
-from p2pmed.medical.patient.cards.formatters import asked, listed, scanned
+from p2pmed.medical.patient.cards.formatters import listed, request_lines, scanned
 from p2pmed.medical.patient.chart import ChartItem, FactState
 from p2pmed.medical.patient.importing.subjects import Sure
 from p2pmed.medical.patient.registration import Typed
@@ -255,7 +255,7 @@ class Cards:
         if scanned.revoked or not (desk.asking.has_county or desk.scope.limited):
             return scanned
         thing = patient_thing(desk, scanned.card.patient, scanned.issuer)
-        with asking_once(scanned.card.card) as is_new:
+        with requesting_once(scanned.card.card) as is_new:
             if is_new:
                 await fetch_record(desk, thing, force=True)
         return self.scan(text)

@@ -34,9 +34,11 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("completed weeks since the pregnancy ended: {0}", answer["weeks_after"]))
     if answer["pregnancy"]["state"] != "none":
         week = say("week {0}", answer["weeks"]) if answer["weeks"] is not None else ""
-        ask = say("ask how the pregnancy ended") if answer["ask_outcome"] else ""
+        request = say("ask how the pregnancy ended") if answer["ask_outcome"] else ""
         due = say("due on {0}", answer["due"]) if answer.get("due") else ""
-        result = join_sentences(", ", filter(None, (_state(answer["pregnancy"]), week, due, ask)))
+        result = join_sentences(
+            ", ", filter(None, (_state(answer["pregnancy"]), week, due, request))
+        )
         lines.append(say("pregnancy: {0}", result))
         if answer.get("overdue"):
             lines.append(say("The birth is overdue: 41 weeks or more."))
@@ -124,8 +126,8 @@ def _closed_medicines(answer: Mapping[str, Any]) -> list[str]:
 def _awaited(as_of: Mapping[str, Any]) -> list[str]:
     if not as_of["old"]:
         return [say("This record may not be complete: the county has not sent all of it yet.")]
-    ask = say("Ask about allergies and medicines, record them, and run `p2pmed chart asked`.")
-    return [say("This record may not be complete."), *[ask] * is_set_by_gap(as_of)]
+    request = say("Ask about allergies and medicines, record them, and run `p2pmed chart asked`.")
+    return [say("This record may not be complete."), *[request] * is_set_by_gap(as_of)]
 
 
 def _age(count: int, unit: str) -> str:

@@ -196,10 +196,10 @@ class ChartIndex:
         with reads_to("select"):
             beyond = {each: await _filed(node, each, is_announced=False) for each in sorted(names)}
         await node.views.refresh(CHARTS)
-        index, asking = cls(node, beyond), node.desk.asking
-        as_of = asking.with_absent(asking.as_of_own())
-        if asking.has_lost:
-            as_of = as_of.with_other(asking.losses_under(node.desk.scope.own_place, 0))
+        index, requesting = cls(node, beyond), node.desk.asking
+        as_of = requesting.with_absent(requesting.as_of_own())
+        if requesting.has_lost:
+            as_of = as_of.with_other(requesting.losses_under(node.desk.scope.own_place, 0))
         if call := running_call():
             call.as_of = as_of
             call.notes |= notes_of(as_of)

@@ -71,17 +71,17 @@ class ChartQuestions:
         if bool(diagnosis) == bool(medicine) or not all(map(str.strip, (*diagnosis, *medicine))):
             raise Invalid("either a diagnosis or a medicine is needed", hint="such as A15")
         await node.codes.current()
-        asked = [terms.asked_diagnosis(node.codes.catalogue(), each) for each in diagnosis]
-        asked += (terms.asked_medicine(node.hooks.resolver(), each) for each in medicine)
+        requested = [terms.asked_diagnosis(node.codes.catalogue(), each) for each in diagnosis]
+        requested += (terms.asked_medicine(node.hooks.resolver(), each) for each in medicine)
         topic, index = (
             Topic.DIAGNOSIS if diagnosis else Topic.MEDICINE,
             await ChartIndex.opened(node),
         )
-        wanted = topic.terms(value for each in asked for value in each.values)
+        wanted = topic.terms(value for each in requested for value in each.values)
         page = await index.page(wanted, limit, cursor, by_person=True)
         return ChartMatches(
             patients=await self._named(page.groups),
-            counts_as=tuple(name for each in asked for name in each.counts_as),
+            counts_as=tuple(name for each in requested for name in each.counts_as),
             has_uncoded=index.has(f"{topic} {terms.UNCODED}"),
             more=bool(page.cursor),
             cursor=page.cursor,
@@ -152,16 +152,16 @@ class ChartQuestions:
             raise InvalidArgument("a measurement or a test is needed", field="kind")
         opened = await self._node.charts._open(patient)
         chart = await self._node.charts._build(opened)
-        asked = _Kind(chart.catalogue, kind)
+        requested = _Kind(chart.catalogue, kind)
         found = [
             (shown_day(members), moment_of(members), number, record, members)
             async for number, (record, members) in self._node.desk.paced(
                 enumerate(chart.observations)
             )
-            if asked.has_value_in(members) and shown_day(members) <= str(chart.day)
+            if requested.has_value_in(members) and shown_day(members) <= str(chart.day)
         ]
         state = FactState.CLOSED if opened.has_closed else FactState.UNKNOWN
-        none = LatestValue(state=state, counts_as=asked.name, closed=opened.closed)
+        none = LatestValue(state=state, counts_as=requested.name, closed=opened.closed)
         if not found:
             return none
         day, _, _, record, members = max(found, key=lambda each: each[:3])

@@ -208,9 +208,10 @@ def sent_to(members: Members) -> str | None:
         return "".join(text_or_empty(each.get("display")) for each in actors if each.get("type"))
     if members.get("resourceType") != "MedicationRequest":
         return None
-    asked = json_objects([members.get("dispenseRequest")])
+    requested = json_objects([members.get("dispenseRequest")])
     return "".join(
-        text_or_empty(e.get("display")) for e in json_objects([e.get("performer") for e in asked])
+        text_or_empty(e.get("display"))
+        for e in json_objects([e.get("performer") for e in requested])
     )
 
 

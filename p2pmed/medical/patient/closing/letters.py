@@ -49,8 +49,14 @@ async def _cases(
                 letter = await node.referrals._letter(sent.id)
                 words = f"{letter.reason}; {letter.text}"
                 yield REFERRAL, sent.id, sent.row.to, words, letter.records
-    for asked in node.consultations.all(patient=patient):
-        if not asked.row.closed and (entry := node.find(asked.id)):
+    for requested in node.consultations.all(patient=patient):
+        if not requested.row.closed and (entry := node.find(requested.id)):
             with suppress(Denied, NotFound, DecodeError):
-                question = await node.consultations.question(asked.id)
-                yield CONSULTATION, asked.id, asked.row.place, question.words, entry.envelope.refs
+                question = await node.consultations.question(requested.id)
+                yield (
+                    CONSULTATION,
+                    requested.id,
+                    requested.row.place,
+                    question.words,
+                    entry.envelope.refs,
+                )

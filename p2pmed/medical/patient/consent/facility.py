@@ -35,8 +35,8 @@ from p2pmed.medical.record.facilities import (
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.policy import Audience, Policy
 from p2pmed.mesh.colleagues import (
-    ASK,
-    FacilityAsk,
+    FACILITY_REQUEST,
+    FacilityRequest,
     are_one_facility,
     has_admission,
     is_dropped,
@@ -149,7 +149,7 @@ class Facility:
         device was not given. A laptop that waits for admission asks for that, and makes no key.
         """
         if self._would_admit_itself():
-            return await self._node.submit(FacilityAsk(self.place))
+            return await self._node.submit(FacilityRequest(self.place))
         pharmacies = pharmacies_beside_clinic(self._node.state(), self.place)
         chosen = self.usual_holders() if devices is None else list(devices)
         named = [e for e in chosen if e in pharmacies or is_refused(self._node.state(), e)]
@@ -159,7 +159,7 @@ class Facility:
         desk, state = self._node.desk, self._node.state()
         if facility_keys(state, self.place) or is_refused(state, desk.key):
             return False
-        return desk.knows(ASK, 1) and clinic_of(desk).is_apart
+        return desk.knows(FACILITY_REQUEST, 1) and clinic_of(desk).is_apart
 
     async def republish(self, devices: Sequence[bytes]) -> Receipt:
         """Renew the facility's key for some of its holders, without naming a pharmacy afresh."""

@@ -32,7 +32,7 @@ def readers(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["readers"]
     ]
-    asked = [
+    requested = [
         say(
             "asks: {0}",
             join_sentences(
@@ -41,7 +41,7 @@ def readers(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["requests"]
     ]
-    return [*columns(rows, empty=say("nobody has access")), *asked]
+    return [*columns(rows, empty=say("nobody has access")), *requested]
 
 
 def _request(row: Mapping[str, Any]) -> tuple[str, str, str]:

@@ -13,7 +13,7 @@ from p2pmed.functions.function import Says
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.argument_types import CategoryName
-from p2pmed.medical.patient.consent.requests import Asked
+from p2pmed.medical.patient.consent.requests import AccessRequestView
 from p2pmed.medical.record.consent import active_grants
 from p2pmed.medical.record.erasure_rules import is_erased
 from p2pmed.medical.record.keys.keyring import Category
@@ -62,17 +62,19 @@ def chosen_end(desk: Desk, until_ms: int | None) -> int:
 
 
 def within_request(
-    categories: Iterable[Category] | None, until_ms: int | None, asked: Asked
+    categories: Iterable[Category] | None, until_ms: int | None, requested: AccessRequestView
 ) -> tuple[tuple[Category, ...], int | None]:
     """The categories and end of a request's answer: what it asks for, and no more."""
-    if (named := asked.categories if categories is None else categories) is None:
+    if (named := requested.categories if categories is None else categories) is None:
         raise Denied(
             "only the patient and the clinic that registered her can see which parts "
             "this request is for",
             hint="name the categories, or use the patient's card",
         )
-    wanted = tuple(each for each in named if asked.categories is None or each in asked.categories)
-    return wanted, min(filter(None, (until_ms, asked.until_ms)), default=until_ms)
+    wanted = tuple(
+        each for each in named if requested.categories is None or each in requested.categories
+    )
+    return wanted, min(filter(None, (until_ms, requested.until_ms)), default=until_ms)
 
 
 def note_linked(desk: Desk, patient: bytes, reader: bytes) -> None:

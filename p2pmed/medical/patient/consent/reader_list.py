@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.patient.consent.answers import AccessBasis, ReaderRow, RequestRow
-from p2pmed.medical.patient.consent.requests import Asked
+from p2pmed.medical.patient.consent.requests import AccessRequestView
 from p2pmed.medical.record.access.clinic import clinic_of
 from p2pmed.medical.record.access.ended_access import is_declined_since, is_stopped
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
@@ -210,15 +210,15 @@ class _ReaderList:
         return next(found, (None, None, None))
 
 
-def request_row(node: Records, asked: Asked) -> RequestRow:
+def request_row(node: Records, requested: AccessRequestView) -> RequestRow:
     """Name a device that asks to read."""
-    known = node.desk.describe(asked.author)
+    known = node.desk.describe(requested.author)
     return RequestRow(
-        request=asked.request,
+        request=requested.request,
         device=known.device,
         name=known.name,
         place=known.place,
-        purpose=asked.purpose,
-        categories=asked.categories,
-        words=asked.words,
+        purpose=requested.purpose,
+        categories=requested.categories,
+        words=requested.words,
     )

@@ -107,8 +107,8 @@ async def _end_access(node: Records, row: ReaderRow) -> Receipt:
         return await node.hooks.close_emergency(row.grant)
     if row.basis is AccessBasis.REFERRAL:
         return await _end_referral(node, row)
-    asked = node.find(row.grant)
-    if asked and is_of_this_place(node.desk, asked.author):
+    requested = node.find(row.grant)
+    if requested and is_of_this_place(node.desk, requested.author):
         return await node.hooks.close_consultation(row.grant)
     return await _stop(node, row)
 

@@ -40,7 +40,7 @@ class _Content(Wire):
     words: Annotated[str, msgspec.Meta(max_length=WORDS_CHARS_MAX)]
 
 
-class Asked(Redacted, kw_only=True):
+class AccessRequestView(Redacted, kw_only=True):
     """A request, as those see it who may answer."""
 
     request: bytes
@@ -103,12 +103,12 @@ class Requests:
         draft = Draft(body=body, subject=patient, refs=self._node.consent.refs(patient))
         return (await self._node.submit_drafts([draft]))[-1]
 
-    def of(self, patient: bytes) -> list[Asked]:
+    def of(self, patient: bytes) -> list[AccessRequestView]:
         """Every request about ``patient``, answered ones too."""
         found = []
         for request, row in REQUESTS.scan(self._node.state(), patient):
             content = self._request_content(patient, request)
-            asked = Asked(
+            requested = AccessRequestView(
                 request=request,
                 author=row.author,
                 requester_key=row.requester_key,
@@ -118,7 +118,7 @@ class Requests:
                 words=content.words if content else "",
                 answered=bool(row.answer),
             )
-            found.append(asked)
+            found.append(requested)
         return found
 
     def _request_content(self, patient: bytes, request: bytes) -> _Content | None:
@@ -131,11 +131,11 @@ class Requests:
                 return codec.decode(raw, _Content)
         return None
 
-    def named(self, patient: bytes, request: bytes) -> Asked:
+    def named(self, patient: bytes, request: bytes) -> AccessRequestView:
         """A request that is to be answered. Raises ``NotFound`` or ``Invalid``."""
-        asked = next((each for each in self.of(patient) if each.request == request), None)
-        if asked is None:
+        requested = next((each for each in self.of(patient) if each.request == request), None)
+        if requested is None:
             raise NotFound("no such request is known here")
-        if asked.purpose not in {each.value for each in Purpose}:
+        if requested.purpose not in {each.value for each in Purpose}:
             raise Invalid("the request gives a purpose that is not known here")
-        return asked
+        return requested

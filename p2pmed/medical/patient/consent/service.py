@@ -558,11 +558,11 @@ class Consent:
         is_ordinary_only = card is None and not self._node.desk.reads_records()
         with at_hand(self._node, patient, card) as hand:
             if request:
-                asked = self.requests.named(patient, request)
-                reader, purpose = asked.requester_key, Purpose(asked.purpose)
+                requested = self.requests.named(patient, request)
+                reader, purpose = requested.requester_key, Purpose(requested.purpose)
                 if is_ordinary_only and categories is None:
-                    categories = [e for e in asked.categories or () if e in ORDINARY] or None
-                categories, until_ms = within_request(categories, until_ms, asked)
+                    categories = [e for e in requested.categories or () if e in ORDINARY] or None
+                categories, until_ms = within_request(categories, until_ms, requested)
             if reader is None:
                 raise Invalid(
                     "who should get access?", hint="name a computer, or a facility as place:PLACE"
@@ -752,8 +752,8 @@ class Consent:
         """Show who may read a patient's record and why, and who has asked for access."""
         with at_hand(self._node, patient, card):
             found = who_reads(self._node, patient, category)
-            asked = [each for each in self.requests.of(patient) if not each.answered]
-        requests = tuple(request_row(self._node, each) for each in asked)
+            requested = [each for each in self.requests.of(patient) if not each.answered]
+        requests = tuple(request_row(self._node, each) for each in requested)
         return ReadersOf(patient=patient, readers=found, requests=requests)
 
     def readers_of(self, patient: bytes, category: Category, record: bytes) -> Iterable[ReaderRow]:

@@ -269,8 +269,8 @@ class Disputes:
         if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
             raise Unavailable("that record has not reached this computer yet")
         category = ring.find(body.sealed.key_id).category
-        asked = self._node.patients._category_of(self._node.find(dispute)) if dispute else None
-        for kept in (current_category(self._node, record), asked):
+        requested = self._node.patients._category_of(self._node.find(dispute)) if dispute else None
+        for kept in (current_category(self._node, record), requested):
             category = kept if kept is not None and kept in SENSITIVE else category
         category = amended_category(category, decided.category or Category.GENERAL)
         draft = seal_body(

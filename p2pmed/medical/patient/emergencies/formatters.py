@@ -43,7 +43,7 @@ def seconded(answer: Mapping[str, Any]) -> list[str]:
 
 
 @line_for_each("asked", empty=say("no colleague is asking for approval"))
-def asked(each: Mapping[str, Any]) -> TableLine:
+def request_lines(each: Mapping[str, Any]) -> TableLine:
     """A line for each request."""
     return (
         each["ask"][:12],

@@ -18,7 +18,7 @@ from p2pmed.medical.pages.site_types import Site
 from p2pmed.medical.pages.today import choice
 from p2pmed.medical.patient.emergencies.second_signer import Asked
 from p2pmed.medical.record.emergency import Finding, Reason
-from p2pmed.medical.record.emergency_requests import ASKS
+from p2pmed.medical.record.emergency_requests import EMERGENCY_REQUESTS
 from p2pmed.node.roles import allowed, has_role, require
 
 
@@ -79,7 +79,7 @@ def _own_request(node: Node, patient: bytes) -> Asked | None:
     used = {(each.row.first, each.row.until) for each in node.emergency.known(patient)}
     found = [
         Asked(ask=name, patient=patient, row=row)
-        for name, row in ASKS.scan(node.state(), patient)
+        for name, row in EMERGENCY_REQUESTS.scan(node.state(), patient)
         if (row.author, row.first) == (node.key, node.sessions.person)
         and node.opener.now_ms() < row.until
         and (row.first, row.until) not in used
@@ -89,21 +89,21 @@ def _own_request(node: Node, patient: bytes) -> Asked | None:
 
 async def _go_on(node: Node, patient: bytes, form: Mapping[str, str]) -> bool:
     """Ask, let a colleague agree, and open, as far as the form allows; whether it is open."""
-    asks = node.emergency.asks
+    requests = node.emergency.asks
     if form.get("act") == "close":
         await node.emergency.close(node.opener.glass.opening(patient))
         return False
-    if asked := _own_request(node, patient):
-        ask = asked.ask
+    if requested := _own_request(node, patient):
+        request = requested.ask
     else:
-        ask = (await asks.ask(patient, reason=choice(Reason, form.get("reason", "")))).id
-    if form.get("second") and not await asks.seconded(ask):
+        request = (await requests.ask(patient, reason=choice(Reason, form.get("reason", "")))).id
+    if form.get("second") and not await requests.seconded(request):
         async with node.sessions._device_staff.visiting(form.get("words", ""), form["second"]):
             require(node.sessions, "emergency.second")
-            await asks.second(ask)
-    if not await asks.seconded(ask):
+            await requests.second(request)
+    if not await requests.seconded(request):
         return False
-    await asks.open(ask)
+    await requests.open(request)
     return True
 
 

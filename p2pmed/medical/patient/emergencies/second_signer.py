@@ -21,11 +21,11 @@ from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, grants
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.emergency import OPEN_PURPOSE, EmergencyOpen, Reason, open_digest
 from p2pmed.medical.record.emergency_requests import (
-    ASKS,
+    EMERGENCY_REQUESTS,
     PARTIAL_DOMAIN,
     PARTIALS_MAX,
-    EmergencyAsk,
-    EmergencyAskRow,
+    EmergencyRequest,
+    EmergencyRequestRow,
     EmergencySecond,
     Given,
 )
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.emergencies.event import EmergencyEvent
     from p2pmed.medical.patient.emergencies.service import Emergencies
 
-    class _AsksContext(Records, Protocol):
+    class _RequestsContext(Records, Protocol):
         emergency: Emergencies
 
 
@@ -61,13 +61,13 @@ class Asked(Redacted, kw_only=True):
 
     ask: bytes
     patient: bytes
-    row: EmergencyAskRow
+    row: EmergencyRequestRow
 
 
-class EmergencyAsks:
+class EmergencyRequests:
     """``node.emergency.asks``. Without key files it is whoever is unlocked who speaks."""
 
-    def __init__(self, node: _AsksContext) -> None:
+    def __init__(self, node: _RequestsContext) -> None:
         self._node = node
 
     async def ask(
@@ -86,7 +86,7 @@ class EmergencyAsks:
         await self._node.catch_up()
         wanted, until = self._node.emergency.terms(categories, for_ms)
         message = open_digest(patient, self._node.key, reason, wanted, until)
-        body = EmergencyAsk(
+        body = EmergencyRequest(
             reason=reason,
             categories=wanted,
             until=until,
@@ -108,54 +108,54 @@ class EmergencyAsks:
         now, place = self._node.opener.now_ms(), self._node.consent.facility.place
         found = [
             Asked(ask=name[16:], patient=name[:16], row=row)
-            for name, row in ASKS.scan(self._node.state())
+            for name, row in EMERGENCY_REQUESTS.scan(self._node.state())
             if not row.second
             and now < row.until
             and (row.place == place or self._manages(name[:16]))
         ]
         return sorted(found, key=lambda each: (-each.row.asked, each.ask))
 
-    async def seconded(self, ask: bytes, *, wait_s: float = 0) -> bool:
+    async def seconded(self, request: bytes, *, wait_s: float = 0) -> bool:
         """Whether a colleague has agreed, within ``wait_s`` seconds. May be cancelled."""
         try:
             async with asyncio.timeout(wait_s):
                 while True:
                     change_event = self._node.heard
                     await self._node.catch_up()
-                    if self._find(ask).row.second:
+                    if self._find(request).row.second:
                         return True
                     if not await self._node.news(change_event):
                         return False
         except TimeoutError:
-            return bool(self._find(ask).row.second)
+            return bool(self._find(request).row.second)
 
-    async def second(self, ask: bytes, *, by: PersonKeys | None = None) -> Receipt:
+    async def second(self, request: bytes, *, by: PersonKeys | None = None) -> Receipt:
         """Agree to a request: with this person's word, and what their share gives for it.
 
         Raises ``NotFound`` or ``Conflict`` if there is no such request, ``Denied`` if this person
         holds no share of the emergency key or a rule says no, ``Locked``.
         """
         await self._node.catch_up()
-        asked, node = self._find(ask), self._node
-        row, patient = asked.row, asked.patient
-        asker = member(node.state(), row.author)
-        if asker is None or node.opener.now_ms() >= row.until:
+        requested, node = self._find(request), self._node
+        row, patient = requested.row, requested.patient
+        requester = member(node.state(), row.author)
+        if requester is None or node.opener.now_ms() >= row.until:
             raise Conflict("that request has expired", hint="ask them to send a new request")
         with node.emergency.lending([by] if by else []) as lent:
             given = list(self._given(patient, lent))
         if by is not None:
             node.sessions._vault.take_back(lent)
-        lending = self._lending(asked) if asker.place != node.consent.facility.place else []
+        lending = self._lending(requested) if requester.place != node.consent.facility.place else []
         if not given and not lending:
             raise Denied("this person cannot approve emergency access to this patient's record")
         message = open_digest(patient, row.author, row.reason, row.categories, row.until)
-        envelope = Envelope(PARTIAL_DOMAIN, (node.network, patient, ask), PAD_BYTES)
+        envelope = Envelope(PARTIAL_DOMAIN, (node.network, patient, request), PAD_BYTES)
         body = EmergencySecond(
-            ask=ask,
+            ask=request,
             second=self._word(by, message),
-            given=envelope.wrap(asker.box_key, codec.encode(given[-PARTIALS_MAX:])),
+            given=envelope.wrap(requester.box_key, codec.encode(given[-PARTIALS_MAX:])),
         )
-        refs = node.consent.refs(patient, ask)
+        refs = node.consent.refs(patient, request)
         draft = Draft(body=body, subject=patient, refs=refs, actor=body.second.signer)
         return await self._written(*lending, draft)
 
@@ -163,34 +163,34 @@ class EmergencyAsks:
         grants = self._node.opener.grants(patient)
         return any(grant.row.purpose in MANAGING for grant in grants)
 
-    def _lending(self, asked: Asked) -> list[Draft]:
+    def _lending(self, requested: Asked) -> list[Draft]:
         """The patient's keys for the device of another place that asked, until it is over."""
-        asker = member(self._node.state(), asked.row.author)
-        if asker is None or not self._manages(asked.patient):
+        requester = member(self._node.state(), requested.row.author)
+        if requester is None or not self._manages(requested.patient):
             return []
         return [
             self._node.consent.grant_draft(
-                asked.patient,
-                asker.box_key,
-                categories=asked.row.categories,
+                requested.patient,
+                requester.box_key,
+                categories=requested.row.categories,
                 purpose=Purpose.EMERGENCY,
-                period=(0, asked.row.until),
-                answers=asked.ask,
+                period=(0, requested.row.until),
+                answers=requested.ask,
             )
         ]
 
-    async def open(self, ask: bytes, *, by: PersonKeys | None = None) -> EmergencyEvent:
+    async def open(self, request: bytes, *, by: PersonKeys | None = None) -> EmergencyEvent:
         """Open what was asked for here and seconded elsewhere; ``by`` is the requester.
 
         Raises ``NotFound`` or ``Conflict`` if nobody has seconded it yet, else as
         ``emergency.open``.
         """
         await self._node.catch_up()
-        asked, node = self._find(ask), self._node
-        entries = [node.find(name) for name in (ask, asked.row.second) if name]
+        requested, node = self._find(request), self._node
+        entries = [node.find(name) for name in (request, requested.row.second) if name]
         bodies = [node.body(entry) for entry in entries if entry is not None]
         match bodies:
-            case [EmergencyAsk(first=first), EmergencySecond(second=second, given=wrapped)]:
+            case [EmergencyRequest(first=first), EmergencySecond(second=second, given=wrapped)]:
                 pass
             case _:
                 raise Conflict(
@@ -198,9 +198,9 @@ class EmergencyAsks:
                     hint="a colleague can agree with `p2pmed emergency second`",
                 )
         own = node.sessions._boxes()[sealing.box_id(node.keys.box_public)]
-        envelope = Envelope(PARTIAL_DOMAIN, (node.network, asked.patient, ask), PAD_BYTES)
+        envelope = Envelope(PARTIAL_DOMAIN, (node.network, requested.patient, request), PAD_BYTES)
         given = codec.decode(envelope.must_unwrap(wrapped, own), list[Given])
-        row = asked.row
+        row = requested.row
         body = EmergencyOpen(
             reason=row.reason,
             categories=row.categories,
@@ -213,17 +213,17 @@ class EmergencyAsks:
             given = []  # parts of another place's emergency key open nothing here
         with node.emergency.lending([by] if by else []) as lent:
             if given and not lent:
-                given += self._given(asked.patient, ())
+                given += self._given(requested.patient, ())
             # Where the patient is at home, the keys themselves were lent instead.
             keys = node.emergency.shares(lent, given) if given else {}
-            return await node.emergency.begin(asked.patient, body, keys, lent)
+            return await node.emergency.begin(requested.patient, body, keys, lent)
 
     # --- parts ------------------------------------------------------------------------------
 
-    def _find(self, ask: bytes) -> Asked:
-        for name, row in ASKS.scan(self._node.state()):
-            if name[16:] == ask:
-                return Asked(ask=ask, patient=name[:16], row=row)
+    def _find(self, request: bytes) -> Asked:
+        for name, row in EMERGENCY_REQUESTS.scan(self._node.state()):
+            if name[16:] == request:
+                return Asked(ask=request, patient=name[:16], row=row)
         raise NotFound("no such request is known here", hint="see `emergency asked`")
 
     def _word(self, by: PersonKeys | None, message: bytes) -> Countersignature:

@@ -51,14 +51,14 @@ from p2pmed.medical.patient.emergencies.answers import (
 from p2pmed.medical.patient.emergencies.answers import Emergencies as Found
 from p2pmed.medical.patient.emergencies.event import EmergencyEvent
 from p2pmed.medical.patient.emergencies.formatters import (
-    asked,
     holder,
     key,
     listed,
     opened,
+    request_lines,
     seconded,
 )
-from p2pmed.medical.patient.emergencies.second_signer import Asked, EmergencyAsks
+from p2pmed.medical.patient.emergencies.second_signer import Asked, EmergencyRequests
 from p2pmed.medical.record.access.lookups import ending_refs
 from p2pmed.medical.record.access.open_emergencies import loans
 from p2pmed.medical.record.access.parties import emergency_key, refuse_leaver
@@ -81,7 +81,7 @@ from p2pmed.medical.record.emergency import (
     open_digest,
     review_digest,
 )
-from p2pmed.medical.record.emergency_requests import ASKS, Given
+from p2pmed.medical.record.emergency_requests import EMERGENCY_REQUESTS, Given
 from p2pmed.medical.record.envelope import Envelope
 from p2pmed.medical.record.key_authority import MANAGING
 from p2pmed.medical.record.keys.keyring import EVERY_CATEGORY, Category
@@ -107,7 +107,9 @@ HOLDER_BYTES = 64
 
 
 _opening = find_by_digits(EMERGENCIES, "emergency", "see `p2pmed emergency list`", after=16)
-_ask = find_by_digits(ASKS, "request", "see `p2pmed emergency asked`", after=16)
+_send_request = find_by_digits(
+    EMERGENCY_REQUESTS, "request", "see `p2pmed emergency asked`", after=16
+)
 
 
 def _holder(desk: Desk, text: str) -> bytes:
@@ -125,7 +127,9 @@ def _holder(desk: Desk, text: str) -> bytes:
 Opening: TypeAlias = Annotated[
     IdOrHex, Says(help="the reference number of the emergency access", find=_opening)
 ]
-AskId: TypeAlias = Annotated[IdOrHex, Says(help="the request's reference number", find=_ask)]
+EmergencyRequestId: TypeAlias = Annotated[
+    IdOrHex, Says(help="the request's reference number", find=_send_request)
+]
 OpeningReason: TypeAlias = Annotated[Reason, Says(help="why the record must be opened")]
 Minutes: TypeAlias = Annotated[int, Says(help="how many minutes, at most 240", limit=240)]
 Signer: TypeAlias = Annotated[
@@ -142,7 +146,7 @@ class Emergencies:
 
     def __init__(self, node: _EmergenciesContext) -> None:
         self._node = node
-        self.asks = EmergencyAsks(node)
+        self.asks = EmergencyRequests(node)
         """Where the second person is at another device."""
         self.upkeep = Upkeep(node, "emergency.")
 
@@ -480,7 +484,7 @@ class Emergencies:
         for event in self.known():
             if not self._rotated_since(event.patient, event.row.opened):
                 yield event.patient, event.row.until if event.row.is_open(now) else 0
-        for name, row in ASKS.scan(state):
+        for name, row in EMERGENCY_REQUESTS.scan(state):
             is_lent = row.second and loans(state, name[:16], row.author, row.until)
             if is_lent and not self._rotated_since(name[:16], row.until):
                 yield name[:16], row.until
@@ -671,12 +675,12 @@ class Emergencies:
             ask=receipt.id, **self._event_json(await self.asks.open(receipt.id, by=signer))
         )
 
-    @act(ANYBODY, name="asked", words=asked, reads_to="list")
+    @act(ANYBODY, name="asked", words=request_lines, reads_to="list")
     async def requests(self) -> Asks:
         """List colleagues' requests for a second approval of an emergency access."""
-        return Asks(tuple([await self._asking(each) for each in self.asks.waiting()]))
+        return Asks(tuple([await self._request_row(each) for each in self.asks.waiting()]))
 
-    async def _asking(self, each: Asked) -> AskRow:
+    async def _request_row(self, each: Asked) -> AskRow:
         from p2pmed.medical.fhir.display.stored_summary import describe_person
 
         known = await self._node.people.details(each.patient)
@@ -694,12 +698,12 @@ class Emergencies:
         )
 
     @act(CARE, name="second", example="81b2", reads_to="decide")
-    async def agree(self, ask: AskId, *, people: Signer = ()) -> Receipt:
+    async def agree(self, ask: EmergencyRequestId, *, people: Signer = ()) -> Receipt:
         """Give the second approval for a colleague's emergency access to a record."""
         return await self.asks.second(ask, by=next(iter(people), None))
 
     @act(CARE, name="take", example="81b2", words=opened, does="Open")
-    async def take(self, ask: AskId, *, people: Signer = ()) -> EmergencyRow:
+    async def take(self, ask: EmergencyRequestId, *, people: Signer = ()) -> EmergencyRow:
         """Open a record in an emergency, once a colleague has approved.
 
         The request is made with ``ask_colleague``.

@@ -140,11 +140,11 @@ class ImportJournal:
 
     def _digest(self, kind: bytes, *parts: bytes) -> bytes:
         """The keyed hash of a question; parts are length-prefixed: none runs into another."""
-        asked = blake2b(key=self._key, digest_size=ID_BYTES, person=kind)
+        requested = blake2b(key=self._key, digest_size=ID_BYTES, person=kind)
         for part in parts:
-            asked.update(len(part).to_bytes(8, "big"))
-            asked.update(part)
-        return asked.digest()
+            requested.update(len(part).to_bytes(8, "big"))
+            requested.update(part)
+        return requested.digest()
 
     def _get(self, row: bytes) -> bytes | None:
         return JOURNAL.get(self._disk, row[len(PREFIX) :])

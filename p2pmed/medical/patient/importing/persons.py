@@ -111,7 +111,7 @@ class Persons:
         """By folder: the servers that its files name."""
         self.whole = False
         """All files were read once: it is known which servers each folder names."""
-        self._asked: tuple[str, str] | None = None
+        self._open_question: tuple[str, str] | None = None
         """Whom ``Answers.patient`` speaks of: the first who was not clear."""
         self._seen = False
 
@@ -238,7 +238,11 @@ class Persons:
                 return one
             if agrees == "unclear":
                 unclear.append(one)
-        return self._ask(document, person, unclear, "has a number of") if unclear else None
+        return (
+            self._question_identity(document, person, unclear, "has a number of")
+            if unclear
+            else None
+        )
 
     async def _checked(
         self, found: bytes, patient: Any, document: Document, person: Person
@@ -252,7 +256,7 @@ class Persons:
         ):
             return found
         if is_another(patient, known):
-            return self._ask(document, person, [found], "has the address of")
+            return self._question_identity(document, person, [found], "has the address of")
         return found
 
     async def may_replace(self, patient: bytes, raw: bytes) -> bool:
@@ -278,7 +282,7 @@ class Persons:
             ),
         )
 
-    def _ask(
+    def _question_identity(
         self, document: Document, person: Person, maybe: list[bytes], why: str
     ) -> bytes | None:
         if self._answers.new:
@@ -365,8 +369,8 @@ class Persons:
     def _is_answered(self, outside: Outside, folder: str) -> bool:
         """Whether the person who imports said who that is: one word cannot speak of two people."""
         said = (outside.name or "|".join(outside.numbers), folder)
-        self._asked = self._asked or said
-        return bool(self._answers.patient) and said == self._asked
+        self._open_question = self._open_question or said
+        return bool(self._answers.patient) and said == self._open_question
 
     async def _meant(self, outside: Outside, folder: str) -> tuple[bytes, ...]:
         own = own_name(outside.name)

@@ -248,9 +248,11 @@ def _cells_of_dead(table: MappedSheet, at: int) -> set[str]:
 
 def _means_death(table: MappedSheet, key: str, cell: str) -> bool:
     name, options = " ".join(cell[:REMARK_CHARS_MAX].split()), ("died", "living")
-    asked = say("what does {0} mean in the column {1}?", repr(name), repr(key))
+    question = say("what does {0} mean in the column {1}?", repr(name), repr(key))
     proposed = "died" * (REGISTER.fields["died"].meaning(cell) == "yes")
-    return table.choices.ask(f"{key}:{name}", asked, options, proposed, holds_for="file") == "died"
+    return (
+        table.choices.ask(f"{key}:{name}", question, options, proposed, holds_for="file") == "died"
+    )
 
 
 def _remarks_of_dead(table: MappedSheet, at: int) -> set[str]:
@@ -260,13 +262,13 @@ def _remarks_of_dead(table: MappedSheet, at: int) -> set[str]:
     for count, start in enumerate(range(0, len(remarks), REMARKS_AT_ONCE), 1):
         some = remarks[start : start + REMARKS_AT_ONCE]
         listed = " | ".join(" ".join(each[:REMARK_CHARS_MAX].split()) for each in some)
-        asked = say(
+        question = say(
             "do any of these values in the column {0} mean that the patient has died? {1}",
             repr(key),
             listed,
         )
         name = f"{key}/deaths" + f" {count}" * (count > 1)
-        if choices.ask(name, asked, ("yes", "no"), holds_for="file") == "yes":
+        if choices.ask(name, question, ("yes", "no"), holds_for="file") == "yes":
             found.update(each for each in some if _means_death(table, key, each))
     return found
 
@@ -306,11 +308,11 @@ def _read_identity_numbers(
 
 def _ask_for_sex_and_age(table: MappedSheet) -> None:
     """While columns are not read, nobody is registered without sex or age unasked."""
-    asked = say("which column has the sex?")
-    if (at := table.ask_for_column(("sex", "male", "female"), asked)) is not None:
+    question = say("which column has the sex?")
+    if (at := table.ask_for_column(("sex", "male", "female"), question)) is not None:
         table.place(at, "sex")
-    asked = say("which column has the age or the date of birth?")
-    if (at := table.ask_for_column(("age", "birth_date"), asked)) is not None:
+    question = say("which column has the age or the date of birth?")
+    if (at := table.ask_for_column(("age", "birth_date"), question)) is not None:
         is_date = table.shapes[at] == "date" or any(
             re.search(r"\d{4}", e) for e in table.distinct(at)
         )

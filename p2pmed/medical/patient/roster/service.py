@@ -253,11 +253,14 @@ class Roster:
                 known = _Known.of(line, raw)
                 line = await self._judged(known, raw, earlier, is_different=where in different)
                 if line.state == "alike":
-                    asked = (
+                    requested = (
                         say("line {0}: {1}: {2}", where, line.name, line.why),
                         (SKIP, "different"),
                     )
-                    if run.choices.ask(f"/line {where}", *asked, SKIP, holds_for="file") != SKIP:
+                    if (
+                        run.choices.ask(f"/line {where}", *requested, SKIP, holds_for="file")
+                        != SKIP
+                    ):
                         line = replace(line, state="new", why="")
                 if line.state == "new":
                     new[len(found)] = raw
@@ -284,8 +287,8 @@ class Roster:
         rows = ((each.table.cell, row) for each in sheets.tables for row in each.table.rows)
         if not any(cell(row, "age") and not cell(row, "birth_date") for cell, row in rows):
             return None
-        asked = say("on which date were the ages in the table correct? Write it as 2027-01-31")
-        typed = run.choices.ask("age/on", asked, (), holds_for="file")
+        question = say("on which date were the ages in the table correct? Write it as 2027-01-31")
+        typed = run.choices.ask("age/on", question, (), holds_for="file")
         run.choices.settle()
         return typed_lookups.calendar_day(self._node.desk.days, typed, "age/on")
 

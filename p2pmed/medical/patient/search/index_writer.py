@@ -106,9 +106,9 @@ class Indexing:
         """The next ``count`` people, by place and patient."""
         groups: Groups = {}
         while len(groups) < count and (each := next(found, None)):
-            entry, asked = each
+            entry, requested = each
             if (place := self._place_of(entry)) is not None:
-                groups.setdefault((place, entry.envelope.subject), []).append(asked)
+                groups.setdefault((place, entry.envelope.subject), []).append(requested)
         return groups
 
     async def _index(self, groups: Groups) -> None:

@@ -118,11 +118,11 @@ NAMES: Final = View(
 )
 
 
-def beginning_so(views: Views, asked: tuple[str, ...]) -> Iterator[bytes]:
+def beginning_so(views: Views, requested: tuple[str, ...]) -> Iterator[bytes]:
     """Patients of whom a name has all the beginnings of ``asked_beginnings``, each once."""
     count = f"""SELECT count(*) FROM (SELECT 1 FROM {_KEYS} key BETWEEN ? AND ?
         LIMIT {COUNTED_MAX})"""
-    starts = [f"^{each.strip()}" for each in asked]
+    starts = [f"^{each.strip()}" for each in requested]
     if starts[1:]:
         starts.sort(key=lambda key: views.query(NAMES, count, (key, key + LAST)))
     rarest = starts[0] if starts else ""
@@ -132,7 +132,7 @@ def beginning_so(views: Views, asked: tuple[str, ...]) -> Iterator[bytes]:
     after, seen = (rarest, b""), set[bytes]()
     while rarest and (rows := views.query(NAMES, page, (*after, rarest + LAST))):
         for _, patient, written in rows:
-            if patient not in seen and begins(asked, written):
+            if patient not in seen and begins(requested, written):
                 seen.add(patient)
                 yield patient
         after = rows[-1][:2]

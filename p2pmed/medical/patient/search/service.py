@@ -77,7 +77,7 @@ WEAK_OPENED_MAX: Final = 48
 FOUND_MAX: Final = 100
 ENOUGH: Final = 5
 """Candidates by what says much, beyond which single words of a name are not asked for."""
-EPOCHS_ASKED: Final = 4
+EPOCHS_QUERIED: Final = 4
 """Newest epochs that a search asks for; what is older has been indexed again, or will be."""
 PATIENCE_S: Final = 2.0
 """For names that were not read yet; after that the reading goes on beside other work."""
@@ -153,13 +153,13 @@ class Search:
         Raises ``Invalid`` if nothing is asked for or a text is too long, ``Denied`` if a
         colleague has begun the index, and not shared it. Cancelling changes nothing.
         """
-        asked = PersonQuery.of(name=name, birth=birth, number=identifier, phone=phone)
+        query = PersonQuery.of(name=name, birth=birth, number=identifier, phone=phone)
         if not 1 <= limit <= FOUND_MAX:
             raise Invalid(say("the limit is {0}, but must be from 1 to {1}", limit, FOUND_MAX))
         await self._prepare(indexing=indexing)
-        views, by_view = self._node.views, beginnings and asked.is_name and self._is_admitted()
+        views, by_view = self._node.views, beginnings and query.is_name and self._is_admitted()
         unread = await views.refresh(NAMES, patience_s=0) if by_view else 0
-        votes = await self._votes(asked, by_view=by_view and not unread)
+        votes = await self._votes(query, by_view=by_view and not unread)
         ranked = sorted(sorted(votes), key=votes.__getitem__, reverse=True)
         strong = sum(vote > WEIGHT[Field.WORD] for vote in votes.values())
         room, opener = min(OPENED_MAX, strong + WEAK_OPENED_MAX), self._node.opener
@@ -167,15 +167,15 @@ class Search:
         if unread:
             unread = await views.refresh(NAMES, patience_s=MOMENT_S if ranked else PATIENCE_S)
         if by_view:
-            begun += islice(beginning_so(views, asked.begun), room + limit + 1)
+            begun += islice(beginning_so(views, query.begun), room + limit + 1)
             if len(begun) > room + limit:  # a common name: the page is full anyway
                 room = min(room, strong + limit)
         opened = ranked[:room]
         begun = [patient for patient in begun if patient not in opened]
         candidates = opened + begun[:limit]
-        fits = await self._fits_in_view(asked, candidates)
+        fits = await self._fits_in_view(query, candidates)
         with reads_to("select"):
-            found, closed = await self._fitting(asked, [e for e in candidates if e not in fits])
+            found, closed = await self._fitting(query, [e for e in candidates if e not in fits])
         found += [
             FoundPatient(patient=patient, score=score, demographics=b"", reasons=reasons)
             for patient, (score, reasons) in fits.items()
@@ -204,21 +204,21 @@ class Search:
         return any(self._keys.current(IndexUse.SEARCH, place) for place, _ in held)
 
     async def _fits_in_view(
-        self, asked: PersonQuery, patients: Sequence[bytes]
+        self, query: PersonQuery, patients: Sequence[bytes]
     ) -> dict[bytes, Fit]:
         """Score those of ``patients`` who need not be opened: the view has them, and no card,
         emergency or passphrase changes what this task may read of them.
         """
         node, paced = self._node, partial(self._node.desk.paced, at_once=SLICE)
         same = await as_in_view(node, patients)
-        if asked.is_name:
+        if query.is_name:
             names = paced(names_of(node.views, same).items())
-            return {patient: asked.score_names(each) async for patient, each in names}
-        return {e.patient: asked.score(e.raw) async for e in paced(copies_of(node, same).values())}
+            return {patient: query.score_names(each) async for patient, each in names}
+        return {e.patient: query.score(e.raw) async for e in paced(copies_of(node, same).values())}
 
     @reads_to("list")
     async def _fitting(
-        self, asked: PersonQuery, patients: Sequence[bytes]
+        self, query: PersonQuery, patients: Sequence[bytes]
     ) -> tuple[list[FoundPatient], set[bytes]]:
         """Open ``patients``; returns those who fit, and those who are closed here."""
         found, closed = list[FoundPatient](), set[bytes]()
@@ -231,7 +231,7 @@ class Search:
                 if raw is None:
                     closed.add(patient)
                     continue
-                score, reasons = await self._node.desk.by_size(len(raw), asked.score, raw)
+                score, reasons = await self._node.desk.by_size(len(raw), query.score, raw)
                 if score:
                     found.append(
                         FoundPatient(
@@ -267,17 +267,17 @@ class Search:
         if indexing:
             await self._index(INDEX_BY_THE_WAY)
 
-    async def _votes(self, asked: PersonQuery, *, by_view: bool) -> dict[bytes, int]:
+    async def _votes(self, query: PersonQuery, *, by_view: bool) -> dict[bytes, int]:
         """Candidates by how much their terms say; the words of a name only if it needs them.
 
         A word has a thousand tokens. ``by_view``: the view of names is complete, and so tells the
         same as these, unless some patients are closed here.
         """
         views, votes = self._node.views, dict[bytes, int]()
-        if asked.phone_end and self._is_admitted():
+        if query.phone_end and self._is_admitted():
             await views.refresh(NAMES, patience_s=PATIENCE_S)
-            votes = dict.fromkeys(ending_so(views, asked.phone_end), WEIGHT[Field.PHONE])
-        for terms in (asked.whole, asked.words):
+            votes = dict.fromkeys(ending_so(views, query.phone_end), WEIGHT[Field.PHONE])
+        for terms in (query.whole, query.words):
             if len(votes) >= ENOUGH:
                 break
             for field, term in terms:
@@ -295,7 +295,10 @@ class Search:
         """What the tokens of a term name, under every index key for people that is held here."""
         for _, ring in self._keys.held(IndexUse.SEARCH):
             for key in ring:
-                if key.category is Category.DEMOGRAPHICS and key.epoch > ring.epoch - EPOCHS_ASKED:
+                if (
+                    key.category is Category.DEMOGRAPHICS
+                    and key.epoch > ring.epoch - EPOCHS_QUERIED
+                ):
                     yield from self._table.named_by_any(query_tokens(key, field, term))
 
     # --- indexing -----------------------------------------------------------------------------

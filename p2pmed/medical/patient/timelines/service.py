@@ -53,7 +53,7 @@ from p2pmed.medical.patient.timelines.timeline_cache import (
     ordered_branches,
 )
 from p2pmed.medical.record.access import visitor_records
-from p2pmed.medical.record.access.medicine_list import ask_for_list, is_list_awaited
+from p2pmed.medical.record.access.medicine_list import is_list_awaited, request_medicine_list
 from p2pmed.medical.record.access.pieces import is_erased, is_keyless
 from p2pmed.medical.record.access.rewritten import first_writings
 from p2pmed.medical.record.consent import Purpose
@@ -238,7 +238,7 @@ class Timelines:
         await self._node.catch_up()
         if purpose not in (None, Purpose.UPKEEP):
             await visitor_records.refresh(self._node, patient)
-            await ask_for_list(self._node, patient)
+            await request_medicine_list(self._node, patient)
         names = linked_pseudonyms(self._node.state(), patient) if person else (patient,)
         if known_ms is not None:
             self._node.arrivals.must_know(known_ms)

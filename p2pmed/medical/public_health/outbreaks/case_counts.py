@@ -83,8 +83,8 @@ async def cases_in(
         found = [case for run in runs(weeks) async for case in _cases(node, rows, span(*run))]
         return (*sorted(found, key=lambda each: (each.onset, each.fact.at, each.fact.record)),)
 
-    asked = (*rows,), {*weeks}, node.codes.catalogue(), node.medicines.tables
-    return [*await node.timelines.kept.across("outbreak cases", asked, counted)]
+    requested = (*rows,), {*weeks}, node.codes.catalogue(), node.medicines.tables
+    return [*await node.timelines.kept.across("outbreak cases", requested, counted)]
 
 
 async def _cases(

@@ -98,8 +98,8 @@ class Course(Redacted, kw_only=True):
         if not fitting:
             return None
         fitting.sort(key=lambda each: (each.day, each.written_ms), reverse=True)
-        asked = zip(*((each.pain, each.work, each.regret) for each in fitting), strict=True)
-        pain, work, regret = (next((e for e in some if e is not None), None) for some in asked)
+        requested = zip(*((each.pain, each.work, each.regret) for each in fitting), strict=True)
+        pain, work, regret = (next((e for e in some if e is not None), None) for some in requested)
         return Said(fitting[0].day, pain, work, regret, fitting[0].written_ms)
 
     def state(self, time: str, today: int) -> str:

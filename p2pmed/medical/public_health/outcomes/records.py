@@ -20,7 +20,7 @@ from p2pmed.sentences import say
 
 SYSTEM: Final = "urn:p2pmed:outcome"
 PAIN_MAX: Final = 10
-_ASKED: Final = {
+_QUESTION_TEXTS: Final = {
     "pain": say("Pain, 0 to 10"),
     "work": say("Could do usual work"),
     "regret": say("Regrets the treatment"),
@@ -49,7 +49,7 @@ def answered(patient: bytes, course: bytes, day: int, **said: int | bool | None)
     """An Observation with a component for each question that was answered."""
     components = [
         {
-            "code": {"coding": [{"system": SYSTEM, "code": name}], "text": _ASKED[name]},
+            "code": {"coding": [{"system": SYSTEM, "code": name}], "text": _QUESTION_TEXTS[name]},
             "valueInteger" if name == "pain" else "valueBoolean": value,
         }
         for name, value in said.items()
@@ -89,7 +89,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         for each in members["component"]
     }
     day = day_of(time_of(members))
-    yield "outcome_answer", name, day, *map(said.get, _ASKED), record.written_ms
+    yield "outcome_answer", name, day, *map(said.get, _QUESTION_TEXTS), record.written_ms
 
 
 OUTCOMES: Final = View(

@@ -141,20 +141,20 @@ class Outcomes:
         course: Annotated[str, Says(help="its first digits, if the patient has several")] = "",
     ) -> OutcomeKept:
         """Write down how a patient is, before or after an operation or rehabilitation."""
-        asked = await self._node.charts._lived_day(patient, day)
+        requested = await self._node.charts._lived_day(patient, day)
         if pain is None and work is None and regret is None:
             raise Invalid("nothing was answered")
         if pain is not None and (type(pain) is not int or not 0 <= pain <= records.PAIN_MAX):
             raise Invalid.of("pain", "a whole number from 0 to 10")
         if not self._node.patients.is_known(patient):
             raise NotFound("no such patient is registered here", code="unknown-patient")
-        one = _chosen(await self._courses(patient), course, asked)
+        one = _chosen(await self._courses(patient), course, requested)
         can, regrets = (None if each is None else _is_yes(each) for each in (work, regret))
-        raw = records.answered(patient, one.id, asked, pain=pain, work=can, regret=regrets)
+        raw = records.answered(patient, one.id, requested, pain=pain, work=can, regret=regrets)
         together = RecordBatch(self._node, patient)
         together.add(raw, about=one.record)
         [receipt] = await together.write()
-        said = Said(asked, pain, can, regrets, self._node.desk.now_ms())
+        said = Said(requested, pain, can, regrets, self._node.desk.now_ms())
         return OutcomeKept(receipt=receipt, counts=one.time_of(said))
 
     def _due(self, course: Course) -> str:

@@ -115,12 +115,12 @@ def deadlines(
         for review in (desk.find(row.review) if row.review else None,)
     )
     yield REVIEWED, tallied(places, reviews)
-    asked = (
+    requested = (
         (each.by.place, not (each.replies or each.closed))
         for each in node.consultations.overview().consultations
         if each.deadline and since <= occurred_ms(each.deadline, "deadline") < min(until, now)
     )
-    yield ANSWERED, tallied(places, asked)
+    yield ANSWERED, tallied(places, requested)
 
 
 def _weeks(

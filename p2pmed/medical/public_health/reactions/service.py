@@ -115,7 +115,7 @@ class Reactions:
         is_given = records.lot_key(lot) in {records.lot_key(of) for _, of in given}
         is_known = dose or medicine in dict(given) or node.medicines.ingredients(medicine)
         again = self._reported_on(known, medicine, began)
-        asked = (
+        requested = (
             (medicine, say("Find out which medicine it was.")),
             (lot, say("Find out its lot.")),
             (len(self._several(medicine)) == 1, formatters.SEVERAL),
@@ -132,7 +132,7 @@ class Reactions:
             receipt=await node.patients.add(raw, patient=patient),
             medicine=medicine,
             lot=lot,
-            lacks=tuple(question for is_clear, question in asked if not is_clear),
+            lacks=tuple(question for is_clear, question in requested if not is_clear),
         )
 
     async def _follow_up(self, dose: Dose, what: str, serious: str, began: int) -> ReactionKept:

@@ -47,7 +47,7 @@ def shown(answer: ResultJson) -> list[str]:
     return [head, answer["note"], *columns(rows, empty=say("Nothing.")), *remarks(answer)]
 
 
-def asked(answer: ResultJson) -> list[str]:
+def question_receipt(answer: ResultJson) -> list[str]:
     """The receipt, and how many are asked."""
     clinics = say("Clinics that take part: {0}", answer["clinics"])
     return [*left_out_lines(answer), *verdict_lines(answer), clinics]

@@ -21,32 +21,37 @@ from p2pmed.mesh.successors import acts_as
 from p2pmed.sentences import say
 
 
-def board_of(desk: Desk, asked: QuestionRow) -> steps.Board:
+def board_of(desk: Desk, question: QuestionRow) -> steps.Board:
     """All that has come here about a question. Raises ``ConfigError`` as ``Board`` does."""
     state, said = desk.state(), []
-    QUESTIONS.must_be_open(state, asked.id)
-    for _, row in STEPS.scan(state, asked.id):
+    QUESTIONS.must_be_open(state, question.id)
+    for _, row in STEPS.scan(state, question.id):
         if (entry := desk.find(row.id)) and (body := desk.body(entry)):
-            device = asked.device if acts_as(state, row.device, asked.device) else row.device
+            device = question.device if acts_as(state, row.device, question.device) else row.device
             said.append(steps.Said(row.id, device, cast("Step", body)))
-    offers = {at: one for at in asked.question.roll if (one := OFFERS.get(state, at))}
-    return steps.Board(asked, offers, said)
+    offers = {at: one for at in question.question.roll if (one := OFFERS.get(state, at))}
+    return steps.Board(question, offers, said)
 
 
-def is_open(asked: QuestionRow, today: int) -> bool:
+def is_open(question: QuestionRow, today: int) -> bool:
     """Whether clinics still work on it. The county's day may be ahead by one."""
-    return -1 <= today - asked.question.day <= steps.OPEN_DAYS
+    return -1 <= today - question.question.day <= steps.OPEN_DAYS
 
 
-def refused(asked: QuestionRow, note: str) -> Sum:
+def refused(question: QuestionRow, note: str) -> Sum:
     """A question of which nothing but the reason can be shown."""
-    purpose, period = asked.question.purpose, asked.question.period
+    purpose, period = question.question.purpose, question.question.period
     return Sum(
-        id=asked.id, office=asked.place, purpose=purpose, period=period, state="refused", note=note
+        id=question.id,
+        office=question.place,
+        purpose=purpose,
+        period=period,
+        state="refused",
+        note=note,
     )
 
 
-def standing(asked: QuestionRow, board: steps.Board, today: int) -> Sum:
+def standing(question: QuestionRow, board: steps.Board, today: int) -> Sum:
     """How far a question has come; its totals are checked against the commitments."""
     totals, agreed = steps.totals(board), board.agreed()
     closed = agreed or next(iter(board.lists().items()), None)
@@ -55,7 +60,7 @@ def standing(asked: QuestionRow, board: steps.Board, today: int) -> Sum:
     parts = len({number for _, number, _ in board.of(SumPart, COUNTERS)})
     if totals is not None:
         state, note = "done", say("Checked on this device. Small numbers are hidden.")
-    elif not is_open(asked, today):
+    elif not is_open(question, today):
         state, note = "expired", say("It was not finished in {0} days.", steps.OPEN_DAYS)
     elif closed is None:
         state, note = "open", say("Given: {0}; needed: {1}", len(gives), steps.GIVERS_MIN)
@@ -65,10 +70,10 @@ def standing(asked: QuestionRow, board: steps.Board, today: int) -> Sum:
         note = say("Counters that have answered: {0}; needed: {1}", parts, THRESHOLD)
     places = dict(enumerate((each.place for each in board.roll), 1))
     return Sum(
-        id=asked.id,
-        office=asked.place,
-        purpose=asked.question.purpose,
-        period=asked.question.period,
+        id=question.id,
+        office=question.place,
+        purpose=question.question.purpose,
+        period=question.question.period,
         state=state,
         note=note,
         cells=tuple(_cells(board, totals or {})),

@@ -112,21 +112,21 @@ class Sums:
     @act(ANYBODY, example="3f2a", words=formatters.shown)
     async def show(self, question: Question) -> Sum:
         """A question's totals, checked on this device, and who took part."""
-        desk, asked = self._node.desk, self._asked(question)
+        desk, requested = self._node.desk, self._question_row(question)
         try:
-            board = question_answers.board_of(desk, asked)
+            board = question_answers.board_of(desk, requested)
         except INPUT_ERRORS as error:
-            return question_answers.refused(asked, error.sentence)
+            return question_answers.refused(requested, error.sentence)
         found = await asyncio.to_thread(
-            question_answers.standing, asked, board, desk.days.this_day()
+            question_answers.standing, requested, board, desk.days.this_day()
         )
         if found.state != "open":
             return found
         if desk.key not in board.numbers or self._has("sum.give", question):
             is_enough = len(found.gave) >= steps.GIVERS_MIN
-            return replace(found, may_close=stands_for(desk, asked.device) and is_enough)
+            return replace(found, may_close=stands_for(desk, requested.device) and is_enough)
         try:
-            self._spend(asked, board)
+            self._spend(requested, board)
         except INPUT_ERRORS as error:
             return replace(found, state="refused", note=error.sentence)
         return replace(found, may_give=True)
@@ -134,7 +134,9 @@ class Sums:
     # --- at the county ------------------------------------------------------------------------
 
     @act(
-        CARE | ADMINISTRATOR, example='hiv.csv 2027-03 "planning of tests"', words=formatters.asked
+        CARE | ADMINISTRATOR,
+        example='hiv.csv 2027-03 "planning of tests"',
+        words=formatters.question_receipt,
     )
     async def ask(
         self,
@@ -190,14 +192,14 @@ class Sums:
     async def close(self, question: Question) -> Receipt:
         """Fix the list of contributions; clinics that give later are left out."""
         async with self._writing:
-            desk, asked = self._node.desk, self._asked(question)
-            if not stands_for(desk, asked.device):
+            desk, requested = self._node.desk, self._question_row(question)
+            if not stands_for(desk, requested.device):
                 raise Denied(say("only the device that asked can close a sum"))
             if self._has("sum.close", question) or not question_answers.is_open(
-                asked, desk.days.this_day()
+                requested, desk.days.this_day()
             ):
                 raise Conflict(say("this sum is closed"))
-            body = await asyncio.to_thread(steps.close, question_answers.board_of(desk, asked))
+            body = await asyncio.to_thread(steps.close, question_answers.board_of(desk, requested))
             return await self._write_once(body)
 
     # --- at a clinic --------------------------------------------------------------------------
@@ -229,12 +231,12 @@ class Sums:
     async def give(self, question: Question) -> SumGiven:
         """Count this clinic's figures, and contribute them as shares that nobody can read."""
         async with self._writing:
-            desk, asked = self._node.desk, self._asked(question)
-            board = question_answers.board_of(desk, asked)
-            spent = self._spend(asked, board)
-            figures, pair = Counter[str](), asked.question.regression
+            desk, requested = self._node.desk, self._question_row(question)
+            board = question_answers.board_of(desk, requested)
+            spent = self._spend(requested, board)
+            figures, pair = Counter[str](), requested.question.regression
             gaps, people = await self._node.reports.by_person(
-                board.period, asked.question.definition
+                board.period, requested.question.definition
             )
             for counts, years in people:
                 figures.update(counts)
@@ -268,8 +270,10 @@ class Sums:
                 with suppress(*INPUT_ERRORS, Denied):  # it can take part no longer
                     await self.join()
                     written.append("sum.offer")
-            for asked in [row for _, row in QUESTIONS.scan(desk.state())]:
-                while question_answers.is_open(asked, today) and (body := await self._next(asked)):
+            for requested in [row for _, row in QUESTIONS.scan(desk.state())]:
+                while question_answers.is_open(requested, today) and (
+                    body := await self._next(requested)
+                ):
                     await self._write_once(body)
                     written.append(desk.kind_of(body).name)
         return SumWork(written=tuple(written))
@@ -281,21 +285,21 @@ class Sums:
 
     # --- how ----------------------------------------------------------------------------------
 
-    async def _next(self, asked: QuestionRow) -> Step | None:
+    async def _next(self, question: QuestionRow) -> Step | None:
         desk = self._node.desk
         try:
-            board = question_answers.board_of(desk, asked)
+            board = question_answers.board_of(desk, question)
         except INPUT_ERRORS:  # ``show`` tells why
             return None
         if not (me := board.numbers.get(desk.key)):
             return None
-        body: Step | None = None if self._has("sum.agree", asked.id) else steps.agree(board)
+        body: Step | None = None if self._has("sum.agree", question.id) else steps.agree(board)
         if body or me > COUNTERS or not (secret := self._secret(board.roll[me - 1].id)):
             return body
-        if not self._has("sum.part", asked.id):
+        if not self._has("sum.part", question.id):
             body = await asyncio.to_thread(steps.complain, board, me, secret, self._checked)
             body = body or await asyncio.to_thread(steps.part, board, me, secret)
-        if not body and me <= DESKS and not self._has("sum.table", asked.id):
+        if not body and me <= DESKS and not self._has("sum.table", question.id):
             body = await asyncio.to_thread(steps.table, board, me, secret)
         return body
 
@@ -313,21 +317,21 @@ class Sums:
         filed = STEPS.scan(desk.state(), question, f"{kind}\0".encode())
         return any(row.device == desk.key for _, row in filed)
 
-    def _asked(self, question: bytes) -> QuestionRow:
+    def _question_row(self, question: bytes) -> QuestionRow:
         if (row := QUESTIONS.get(self._node.state(), question)) is None:
             raise NotFound(say("not all that the other clinics wrote has come here yet"))
         return row
 
-    def _spend(self, asked: QuestionRow, board: steps.Board) -> steps.Spent:
+    def _spend(self, query: QuestionRow, board: steps.Board) -> steps.Spent:
         """Raises ``Invalid`` or ``Conflict`` with the reason why this clinic does not give."""
         desk, today = self._node.desk, self._node.desk.days.this_day()
         if desk.key not in board.numbers:
             raise Invalid(say("this device is not asked"), hint="`p2pmed sums join`")
-        if board.lists() or not question_answers.is_open(asked, today):
+        if board.lists() or not question_answers.is_open(query, today):
             raise Conflict(say("this sum is closed"))
         marks = _WRITTEN.rows(desk.disk, _mark("sum.give"))
         own = {question: codec.decode(raw, steps.Spent) for question, raw in marks}
-        return steps.spend(asked.question, (self._spent_by(own_place(desk)) | own).values(), today)
+        return steps.spend(query.question, (self._spent_by(own_place(desk)) | own).values(), today)
 
     def _must_be_first(self, question: SumOpen, places: set[str]) -> None:
         """A clinic answers once for a month: two open questions would split them, and both fail."""

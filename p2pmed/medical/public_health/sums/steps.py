@@ -111,14 +111,14 @@ class Board:
     """
 
     def __init__(
-        self, asked: QuestionRow, offers: Mapping[bytes, OfferRow], said: Iterable[Said]
+        self, question: QuestionRow, offers: Mapping[bytes, OfferRow], said: Iterable[Said]
     ) -> None:
-        self.id, self.asker, self.question = asked.id, asked.device, asked.question
+        self.id, self.asker, self.question = question.id, question.device, question.question
         self.period, self.names = period_of(self.question), cells.names_of(self.question)
         if not all(each in offers for each in self.question.roll):
             raise Conflict(say("not all that the other clinics wrote has come here yet"))
         self.roll = [offers[each] for each in self.question.roll]
-        fit = [e for e in self.roll if e.offer.key and place_covers(asked.place, e.place)]
+        fit = [e for e in self.roll if e.offer.key and place_covers(question.place, e.place)]
         different = min(len({e.place for e in fit}), len({e.device for e in fit}))
         must_be_enough(different, max(COUNTERS, len(self.roll)))
         self.numbers = {each.device: number for number, each in enumerate(self.roll, 1)}

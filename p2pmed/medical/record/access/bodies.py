@@ -68,7 +68,7 @@ def keys_of(opener: Opener, entries: Iterable[Entry], ring: KeyRing) -> dict[byt
     There is none of what does not open now; ``Opener.read`` says why.
     """
     keys: dict[tuple[bytes, bytes], CategoryKey] = {}
-    asked: dict[tuple[bytes, bytes], dict[bytes, SealedContent]] = {}
+    requested: dict[tuple[bytes, bytes], dict[bytes, SealedContent]] = {}
     for entry in entries if len(ring) else ():
         body = opener.bodies.of(entry)
         if not isinstance(body, RECORDS) or entry.is_blank:
@@ -80,9 +80,9 @@ def keys_of(opener: Opener, entries: Iterable[Entry], ring: KeyRing) -> dict[byt
                 keys[name] = opener.admit(entry, patient, ring).find(key_id)
             except Denied, NotFound:
                 continue
-        asked.setdefault(name, {})[entry.id] = body.sealed
+        requested.setdefault(name, {})[entry.id] = body.sealed
     found: dict[bytes, bytes] = {}
-    for name, bodies in asked.items():
+    for name, bodies in requested.items():
         found.update(zip(bodies, body_keys([*bodies.values()], keys[name]), strict=True))
     return found
 

@@ -275,13 +275,14 @@ class Islands:
         kept = (lookups.category_of(self._node, self._node.find(each)) for each in records)
         return next((each for each in kept if each in SENSITIVE), None)
 
-    def withholds(self, answer: Entry, asker: bytes, secret: Category | None) -> bool:
-        """Whether an answer names a ``secret`` that this colleague of the ``asker`` may not read.
+    def withholds(self, answer: Entry, requester: bytes, secret: Category | None) -> bool:
+        """Whether an answer names a ``secret`` that this colleague of the ``requester`` may not
+        read.
 
         The key of an open case went to all the facility's devices before the answer was known.
         """
         patient = answer.envelope.subject
-        return self.is_for_colleague(answer, asker) and self.lacks_key(patient, secret)
+        return self.is_for_colleague(answer, requester) and self.lacks_key(patient, secret)
 
     def is_colleagues(self, case: Entry) -> bool:
         """Whether another device of this facility wrote the letter or question ``case``."""
@@ -291,10 +292,10 @@ class Islands:
         """Whether there is a ``secret``, and this device has no key of its category."""
         return secret is not None and not any(open_category_keys(self._node, patient, secret))
 
-    def is_for_colleague(self, answer: Entry, asker: bytes) -> bool:
+    def is_for_colleague(self, answer: Entry, requester: bytes) -> bool:
         """Whether another facility wrote ``answer`` for another device of this one."""
         desk = self._node.desk
-        is_colleague = asker != self._node.key and is_of_this_place(desk, asker)
+        is_colleague = requester != self._node.key and is_of_this_place(desk, requester)
         return is_colleague and not is_of_this_place(desk, answer.author)
 
     def seal_text(

@@ -115,8 +115,8 @@ class ExposedKeys:
         That is so if its only custodian's is. Each generation comes with the earlier ones.
         """
         ids = None if among is None else {*among}
-        asked = (row for row in rows if ids is None or box_id(row.patient_key) in ids)
-        custodians = filter(None, (sole_custodian(self._desk, row) for row in asked))
+        requested = (row for row in rows if ids is None or box_id(row.patient_key) in ids)
+        custodians = filter(None, (sole_custodian(self._desk, row) for row in requested))
         return any(box_id(each) in self for each in custodians)
 
     def patient_key(self, patient: bytes) -> bytes:

@@ -18,14 +18,14 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.access import lookups, visitor_records
 from p2pmed.medical.record.access.gap_marks import marks_of, must_be_asked
 from p2pmed.medical.record.gap_interview import (
-    ASKED,
     GAPS_MAX,
+    INTERVIEW,
     GapQuestion,
-    PatientAsked,
+    PatientInterviewed,
     gaps_asked_about,
 )
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.mesh.gap_answers import GAP_ANSWER, GapAsked
+from p2pmed.mesh.gap_answers import GAP_ANSWER, GapRequested
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import RecordAccess
@@ -44,12 +44,12 @@ def unasked_gaps(node: RecordAccess, patient: bytes, *questions: GapQuestion) ->
     It is empty if the rules cannot note an answer.
     """
     gaps = visitor_records.as_of(node, patient).gaps
-    if not gaps or not node.desk.knows(ASKED, 1):
+    if not gaps or not node.desk.knows(INTERVIEW, 1):
         return []
-    asked = gaps_asked_about(node.state(), linked_pseudonyms(node.state(), patient), questions)
+    requested = gaps_asked_about(node.state(), linked_pseudonyms(node.state(), patient), questions)
     named = _named_gaps(node, patient).items()
-    asked += (end for end, gap in named if not must_be_asked(node, patient, gap, questions))
-    return [each for each in gaps if (each.place, each.until) not in asked]
+    requested += (end for end, gap in named if not must_be_asked(node, patient, gap, questions))
+    return [each for each in gaps if (each.place, each.until) not in requested]
 
 
 def _named_gaps(node: RecordAccess, patient: bytes) -> dict[tuple[str, int], NamedGap]:
@@ -75,7 +75,7 @@ def _in_the_clear(
 ) -> list[Draft]:
     if not gaps:
         return []
-    body = PatientAsked(tuple(gaps[:GAPS_MAX]), about, answer)
+    body = PatientInterviewed(tuple(gaps[:GAPS_MAX]), about, answer)
     return [Draft(body=body, subject=patient, refs=lookups.refs(node, patient))]
 
 
@@ -109,16 +109,16 @@ async def note_beside_record(
 
 def _asked_marks(
     node: RecordAccess, patient: bytes, questions: Sequence[GapQuestion]
-) -> dict[tuple[str, int], GapAsked]:
+) -> dict[tuple[str, int], GapRequested]:
     """For each gap that names patients, by place and end: the marks that say she was asked."""
     found = {}
     for end, gap in _named_gaps(node, patient).items() if node.desk.knows(GAP_ANSWER, 1) else ():
         if marks := [e for q in questions for e in marks_of(node, patient, gap.id, q).values()]:
-            found[end] = GapAsked(gap.id, tuple(marks))
+            found[end] = GapRequested(gap.id, tuple(marks))
     return found
 
 
-def _disguised(marks: Mapping[tuple[str, int], GapAsked]) -> list[tuple[str, int]]:
+def _disguised(marks: Mapping[tuple[str, int], GapRequested]) -> list[tuple[str, int]]:
     """The marks in the place of gaps, for a ``patient.asked``."""
     return [(mark.hex(), 0) for each in marks.values() for mark in each.marks]
 
@@ -131,9 +131,11 @@ def _awaiting_record(
     That note is in the clear, so it is written whether or not a gap's answer names her.
     """
     ends = _ends(unasked_gaps(node, patient, question))
-    if (named := _named_gaps(node, patient)) and node.desk.knows(ASKED, 1):
-        asked = gaps_asked_about(node.state(), linked_pseudonyms(node.state(), patient), [question])
-        ends += (end for end in named if end not in asked)
+    if (named := _named_gaps(node, patient)) and node.desk.knows(INTERVIEW, 1):
+        requested = gaps_asked_about(
+            node.state(), linked_pseudonyms(node.state(), patient), [question]
+        )
+        ends += (end for end in named if end not in requested)
     return sorted({*ends})
 
 

@@ -32,10 +32,13 @@ def _secret(node: RecordAccess, patient: bytes) -> bytes:
     return b""
 
 
-def marks_of(node: RecordAccess, patient: bytes, gap: bytes, asked: str = "") -> dict[bytes, bytes]:
-    """Map a person's open registrations to the marks that say she is named, or was ``asked``."""
+def marks_of(
+    node: RecordAccess, patient: bytes, gap: bytes, requested: str = ""
+) -> dict[bytes, bytes]:
+    """Map a person's open registrations to the marks that say she is named, or was
+    ``requested``."""
     return {
-        each: mark_of(secret, gap, asked)
+        each: mark_of(secret, gap, requested)
         for each in linked_pseudonyms(node.state(), patient)
         if (secret := _secret(node, each))
     }

@@ -31,11 +31,11 @@ def is_late_answer(node: RecordAccess, entry: Entry) -> bool:
     if field is None or (no := last_no(node.desk, entry.envelope.subject)) is None:
         return False
     case, clinic = node.find(getattr(node.body(entry), field, b"")), clinic_of(node.desk)
-    asker, answerer = (
+    requester, answerer = (
         each is not None and (each.author == node.key or clinic.shares_place(each.author))
         for each in (case, entry)
     )
-    if answerer or not asker:
+    if answerer or not requester:
         return False
     if entry.envelope.hlc > no.hlc:
         return True

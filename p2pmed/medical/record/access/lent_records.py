@@ -214,12 +214,12 @@ class LentRecords:
 
     def _case_keys(self, patient: bytes) -> list[CategoryKey]:
         """Of the open referrals to this place, and after her no of the cases that it began."""
-        node, referrals, asked = self._node, self.of_person(patient), list[CategoryKey]()
+        node, referrals, requested = self._node, self.of_person(patient), list[CategoryKey]()
         for name in linked_pseudonyms(node.state(), patient) if last_no(node.desk, patient) else ():
             rows, here = REFERRALS.scan(node.state(), name), own_place(node.desk)
             referrals += ((name, e) for e, row in rows if is_at(node.state(), here, row.place))
-            asked += node.hooks.own_consultation_keys(name)
-        return [*(key for each in referrals if (key := self.case_key(*each))), *asked]
+            requested += node.hooks.own_consultation_keys(name)
+        return [*(key for each in referrals if (key := self.case_key(*each))), *requested]
 
     def awaits_key(self, entry: Entry) -> bool:
         """Whether it is a new version of a record that came along, and its key has not come."""

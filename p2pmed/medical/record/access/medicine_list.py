@@ -55,7 +55,7 @@ def is_list_awaited(node: RecordAccess, patient: bytes) -> bool:
     )
 
 
-async def ask_for_list(node: RecordAccess, patient: bytes) -> None:
+async def request_medicine_list(node: RecordAccess, patient: bytes) -> None:
     """Ask for the awaited names, if the county is on the line. Offline, nobody waits."""
     if node.desk.syncs_by_need and node.desk.scope.counties():
         for record in list(_unanswered(node, patient)):

@@ -18,7 +18,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.access.request import request
 from p2pmed.medical.record.consent import Grant, Purpose, active_grants
 from p2pmed.medical.record.emergency import EMERGENCIES, EmergencyRow, emergency_row
-from p2pmed.medical.record.emergency_requests import ASKS
+from p2pmed.medical.record.emergency_requests import EMERGENCY_REQUESTS
 from p2pmed.medical.record.keys.category_keys import Category
 from p2pmed.medical.record.vault.face import KeptTogether, Vault
 from p2pmed.mesh.expulsions import is_put_out
@@ -31,17 +31,17 @@ def is_loan(state: Readable, patient: bytes, grant: Grant, device: bytes) -> boo
     """Whether a grant to ``device`` answers its emergency request: both end at the same moment."""
     if grant.row.purpose != Purpose.EMERGENCY or not grant.row.until:
         return False
-    asks = (row for _, row in ASKS.scan(state, patient))
-    return any((row.author, row.until) == (device, grant.row.until) for row in asks)
+    requests = (row for _, row in EMERGENCY_REQUESTS.scan(state, patient))
+    return any((row.author, row.until) == (device, grant.row.until) for row in requests)
 
 
 def loans(state: Readable, patient: bytes, device: bytes, until: int) -> list[Grant]:
     """The unrevoked grants that were lent to ``device`` for its request that ends at ``until``."""
-    asker = member(state, device)
+    requester = member(state, device)
     return [
         grant
         for grant in active_grants(state, patient)
-        if asker and (grant.row.grantee, grant.row.until) == (box_id(asker.box_key), until)
+        if requester and (grant.row.grantee, grant.row.until) == (box_id(requester.box_key), until)
         if is_loan(state, patient, grant, device)
     ]
 

@@ -382,8 +382,8 @@ class Reader:
         done, new = request().audited, list[Audited]()
         if done is not None:
             person, why = actor or self._node.sessions._actor, self._purpose_now(purpose)
-            asked, reported = reported, {}
-            for who, every in asked.items():
+            requested, reported = reported, {}
+            for who, every in requested.items():
                 is_emergency = self._node.opener.glass.row(who) is not None
                 is_named = who in apart
                 audits = [(record, person, why, is_named) for _, record in every]

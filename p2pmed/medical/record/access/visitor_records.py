@@ -13,7 +13,7 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
-from p2pmed.aio.write_locks import asking_once
+from p2pmed.aio.write_locks import requesting_once
 from p2pmed.errors import REQUEST_ERRORS, NotFound
 from p2pmed.functions.argument_types import UncheckedCard
 from p2pmed.functions.as_of import NOT_CHECKED, OLD_MS, OWN, AsOf
@@ -175,12 +175,12 @@ def _from_elsewhere(node: RecordAccess, patient: bytes) -> list[Thing]:
 
 async def fetch_record(desk: NodeDesk, thing: Thing, *, force: bool = False) -> None:
     """Ask for the record under one pseudonym, and wait some seconds for it."""
-    asking = desk.asking
-    await asking.ask(thing, force=force)
+    requesting = desk.asking
+    await requesting.ask(thing, force=force)
     is_unknown = patient_row(desk.written_state(), thing.subject) is None
-    is_old = not asking.is_answered_here or (is_unknown and not desk.knows(VISITOR, 1))
-    if force and is_old and (is_unknown or asking.is_foreign(thing.kept_at)):
-        await asking.fetch_logs(thing)
+    is_old = not requesting.is_answered_here or (is_unknown and not desk.knows(VISITOR, 1))
+    if force and is_old and (is_unknown or requesting.is_foreign(thing.kept_at)):
+        await requesting.fetch_logs(thing)
 
 
 async def fetch_ward(desk: NodeDesk, card: UnlockedKeys | UncheckedCard, text: str) -> None:
@@ -203,11 +203,11 @@ async def refresh(node: RecordAccess, patient: bytes) -> None:
         is_awaited = has_waited and any(map(node.desk.asking.is_awaited, both))
         # Keys that a card or a grant opens during a call make it a new question.
         keys = frozenset(key.key_id for _, key in naming_keys(node, thing.subject))
-        with asking_once((thing.subject, keys)) as is_new:
+        with requesting_once((thing.subject, keys)) as is_new:
             if is_new and not is_awaited:
                 await _fetch_with_names(node, thing)
     if not has_waited:
-        await node.desk.asking.ask_for_news(_other_readers(node, patient))
+        await node.desk.asking.request_news(_other_readers(node, patient))
 
 
 def _other_readers(node: RecordAccess, patient: bytes) -> list[str]:
@@ -251,12 +251,12 @@ async def fetch_names(node: RecordAccess, thing: Thing) -> None:
 
 def as_of(node: RecordAccess, patient: bytes) -> AsOf:
     """Whose word a person's record is here, and of which date."""
-    asking, dated = node.desk.asking, _as_of_others(node, patient)
+    requesting, dated = node.desk.asking, _as_of_others(node, patient)
     if dated.source == "own" and not dated.place:
-        dated = asking.with_silent(dated, _other_readers(node, patient))
-    if asking.has_lost:
-        dated = asking.with_own_gaps(dated, patient_thing(node.desk, patient))
-    return asking.with_absent(dated)
+        dated = requesting.with_silent(dated, _other_readers(node, patient))
+    if requesting.has_lost:
+        dated = requesting.with_own_gaps(dated, patient_thing(node.desk, patient))
+    return requesting.with_absent(dated)
 
 
 def awaits_news(node: RecordAccess, patient: bytes) -> bool:
@@ -272,13 +272,13 @@ def awaits_news(node: RecordAccess, patient: bytes) -> bool:
 
 
 def _as_of_others(node: RecordAccess, patient: bytes) -> AsOf:
-    asking = node.desk.asking
-    if not asking.has_county:
+    requesting = node.desk.asking
+    if not requesting.has_county:
         is_county = node.ledger in node.desk.counties
-        return asking.as_of(patient_thing(node.desk, patient)) if is_county else OWN
+        return requesting.as_of(patient_thing(node.desk, patient)) if is_county else OWN
     if AWAITED.get(node.desk.disk, patient):
         return NOT_CHECKED
-    found = asking.as_of_own()
+    found = requesting.as_of_own()
     # A linked registration that was never open here shows as closed, and waiting would not help.
     dated = (
         each
@@ -288,7 +288,7 @@ def _as_of_others(node: RecordAccess, patient: bytes) -> AsOf:
         or node.desk.scope.was_ever_open(each.subject)
     )
     for number, thing in enumerate(dated):
-        found = found.with_other(asking.as_of(thing)) if number else asking.as_of(thing)
-        if (names := names_thing(node, thing)) and not (more := asking.as_of(names)).is_current:
+        found = found.with_other(requesting.as_of(thing)) if number else requesting.as_of(thing)
+        if (names := names_thing(node, thing)) and not (more := requesting.as_of(names)).is_current:
             found = replace(found, old=True) if more.checked else found.with_other(more)
     return found

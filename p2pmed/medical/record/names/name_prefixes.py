@@ -64,11 +64,11 @@ def written_names(names: Iterable[tuple[str, ...]]) -> str:
     return "\n".join(filter(None, lines))
 
 
-def begins(asked: tuple[str, ...], written: str) -> bool:
+def begins(requested: tuple[str, ...], written: str) -> bool:
     """Whether a name of ``written_names`` has all the beginnings that are asked for."""
-    if not asked or not all(each in written for each in asked):
+    if not requested or not all(each in written for each in requested):
         return False
-    words = [each[1:] for each in asked if each[0] == " "]
+    words = [each[1:] for each in requested if each[0] == " "]
     return any(_has_each(words, line.split()) for line in written.split("\n"))
 
 
@@ -76,9 +76,9 @@ def _line(words: Iterable[str]) -> str:
     return "".join(f" {word}" for word in words if word)
 
 
-def _has_each(asked: list[str], words: list[str]) -> bool:
+def _has_each(requested: list[str], words: list[str]) -> bool:
     """Whether each begins a word of its own; the longest come first, and have the least choice."""
-    for each in asked:
+    for each in requested:
         found = next((word for word in words if word.startswith(each)), None)
         if found is None:
             return False

@@ -123,7 +123,7 @@ class PersonQuery(Redacted, kw_only=True):
         if phone.strip() and not _phones(phone):
             raise Invalid.of("phone", "a telephone number has digits")
         words, otherwise = name_words(name), divided_words(name) or undivided_words(name)
-        asked = cls(
+        query = cls(
             name=words,
             otherwise=otherwise,
             spelling=Spelling.of(words),
@@ -133,11 +133,11 @@ class PersonQuery(Redacted, kw_only=True):
             number=_number(number),
             phones=_phones(phone),
         )
-        if not (asked.name or births or asked.number or asked.phones):
+        if not (query.name or births or query.number or query.phones):
             raise Invalid(
                 "nothing to search for", hint="enter a name, a date or a number to search for"
             )
-        return asked
+        return query
 
     @property
     def is_name(self) -> bool:
@@ -161,11 +161,15 @@ class PersonQuery(Redacted, kw_only=True):
         """As a person who was born then may be registered."""
         if not self.births:
             return ()
-        asked = self.births[0]
-        if len(asked) == 10:
-            return tuple(dict.fromkeys((*self.births, asked[:7], asked[:4], f"{asked[:4]}-01-01")))
+        requested = self.births[0]
+        if len(requested) == 10:
+            return tuple(
+                dict.fromkeys(
+                    (*self.births, requested[:7], requested[:4], f"{requested[:4]}-01-01")
+                )
+            )
         alone = not (self.name or self.number or self.phones)
-        return days_of(asked) if alone else self.births
+        return days_of(requested) if alone else self.births
 
     @property
     def words(self) -> list[Term]:
@@ -191,13 +195,15 @@ class PersonQuery(Redacted, kw_only=True):
             elif may_be_one_birth(self.births[0], person.birth):
                 points += BIRTH_POINTS[1]
                 reasons.append("birth-year-fits")
-        for asked, known, code in (
+        for requested, known, code in (
             (self.number, person.identifiers, "identifier"),
             (self.phones and self.phones[0], person.phones, "phone"),
         ):
-            if asked:
+            if requested:
                 possible += NUMBER_POINTS
-                if asked in known or (code == "phone" and self.phone_end in {*map(end_of, known)}):
+                if requested in known or (
+                    code == "phone" and self.phone_end in {*map(end_of, known)}
+                ):
                     points += NUMBER_POINTS
                     reasons.append(code)
         return _fit(points, possible, reasons)

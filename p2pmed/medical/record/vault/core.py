@@ -124,14 +124,14 @@ class VaultCore:
     def __repr__(self) -> str:
         return f"<VaultCore of {len(self._keys)} keys>"
 
-    def answer(self, ask: m.Ask) -> m.Answer:
+    def answer(self, request: m.VaultRequest) -> m.Answer:
         """What is asked for, or ``Failed``; nothing is raised but faults of our own."""
         try:
-            if isinstance(ask, m.Begin):
-                return self._begin(ask)
+            if isinstance(request, m.Begin):
+                return self._begin(request)
             if not self._device:
                 raise Locked("nobody has unlocked this vault")
-            return self._does[type(ask)](ask)
+            return self._does[type(request)](request)
         except tuple(ERRORS.values()) as error:
             name = next(kind.__name__ for kind in type(error).__mro__ if kind.__name__ in ERRORS)
             parts = packed(error.sentence)
@@ -139,21 +139,25 @@ class VaultCore:
 
     # --- the session ------------------------------------------------------------------------
 
-    def _begin(self, ask: m.Begin) -> m.Answer:
+    def _begin(self, request: m.Begin) -> m.Answer:
         if self._device:
             raise LocalProtocolError("this vault is somebody's already")
         opened = staff.open_staff(
-            ask.file, ask.words, device=ask.device, pepper=ask.pepper, by_pin=ask.by_pin
+            request.file,
+            request.words,
+            device=request.device,
+            pepper=request.pepper,
+            by_pin=request.by_pin,
         )
-        file = staff.read_staff(ask.file)
-        self._opened, self._file, self._device = opened, ask.file, ask.device
+        file = staff.read_staff(request.file)
+        self._opened, self._file, self._device = opened, request.file, request.device
         publics = tuple(self._hold(box) for box in opened.boxes)
         return m.Begun(
             person=file.person,
             name=file.name,
             anonymous=file.anonymous,
             boxes=publics,
-            pin_pepper=b"" if ask.by_pin else opened.pin_pepper,
+            pin_pepper=b"" if request.by_pin else opened.pin_pepper,
             person_box=self._hold(opened.keys.box_secret),
             memory_locked=self._memory_locked,
         )
@@ -163,7 +167,7 @@ class VaultCore:
             raise Locked("nobody has unlocked this vault")
         return self._opened
 
-    def _forget_person(self, ask: m.ForgetPerson) -> m.Answer:
+    def _forget_person(self, request: m.ForgetPerson) -> m.Answer:
         self._boxes.pop(sealing.box_id(self._session().keys.box_public), None)
         self._opened, self._file = None, b""
         return m.Data(b"")
@@ -215,39 +219,45 @@ class VaultCore:
         self._fellows.update(dict.fromkeys(handles, handles))
         return m.Rows(rows)
 
-    def _open_keys(self, ask: m.OpenKeys) -> m.Answer:
+    def _open_keys(self, request: m.OpenKeys) -> m.Answer:
         ring = KeyRing.open(
-            ask.wrapped,
-            self._box(ask.box),
-            patient=ask.patient,
-            network=ask.network,
-            purpose=ask.purpose,
+            request.wrapped,
+            self._box(request.box),
+            patient=request.patient,
+            network=request.network,
+            purpose=request.purpose,
         )
-        if ask.purpose.startswith(OWN_PURPOSES) and len(self._own) < OWN_MAX:
+        if request.purpose.startswith(OWN_PURPOSES) and len(self._own) < OWN_MAX:
             self._own |= {self._keep(each.key): each.key for each in ring if each.key}
         return self._rows(ring)
 
-    def _make_keys(self, ask: m.MakeKeys) -> m.Answer:
+    def _make_keys(self, request: m.MakeKeys) -> m.Answer:
         locks: dict[Any, Lock] = {
             category: part_lock(head)
-            for category, head in zip(ask.categories, ask.locks, strict=False)
+            for category, head in zip(request.categories, request.locks, strict=False)
             if len(head) == HEAD_BYTES
         }
         ring = KeyRing.generate(
-            ask.patient, self._entropy, categories=ask.categories, epoch=ask.epoch, locks=locks
+            request.patient,
+            self._entropy,
+            categories=request.categories,
+            epoch=request.epoch,
+            locks=locks,
         )
         return self._rows(ring)
 
-    def _take_key(self, ask: m.TakeKey) -> m.Answer:
-        return m.Data(self._keep(ask.key))
+    def _take_key(self, request: m.TakeKey) -> m.Answer:
+        return m.Data(self._keep(request.key))
 
-    def _open_locked(self, ask: m.OpenLocked) -> m.Answer:
-        lock, sealed = part_locked(ask.locked)
-        return m.Data(self._keep(lock.open(sealed, ask.secret, ask.patient, ask.key_id)))
+    def _open_locked(self, request: m.OpenLocked) -> m.Answer:
+        lock, sealed = part_locked(request.locked)
+        return m.Data(
+            self._keep(lock.open(sealed, request.secret, request.patient, request.key_id))
+        )
 
-    def _wrap_keys(self, ask: m.WrapKeys) -> m.Answer:
-        ring = KeyRing(ask.patient, [self._held(row) for row in ask.rows])
-        wrapped = ring.wrap(ask.key, network=ask.network, purpose=ask.purpose)
+    def _wrap_keys(self, request: m.WrapKeys) -> m.Answer:
+        ring = KeyRing(request.patient, [self._held(row) for row in request.rows])
+        wrapped = ring.wrap(request.key, network=request.network, purpose=request.purpose)
         return m.Data(wrapped.wrapped)
 
     def _held(self, row: KeptRow) -> CategoryKey:
@@ -261,23 +271,23 @@ class VaultCore:
             sealed=sealed,
         )
 
-    def _derive(self, ask: m.Derive) -> m.Answer:
-        key = self._key(ask.handle)
-        return m.Many(tuple(sealing.derive_all(key, ask.uses)))
+    def _derive(self, request: m.Derive) -> m.Answer:
+        key = self._key(request.handle)
+        return m.Many(tuple(sealing.derive_all(key, request.uses)))
 
-    def _mac(self, ask: m.Mac) -> m.Answer:
-        return m.Many(tuple(sealing.macs(self._key(ask.handle), ask.messages)))
+    def _mac(self, request: m.Mac) -> m.Answer:
+        return m.Many(tuple(sealing.macs(self._key(request.handle), request.messages)))
 
-    def _seal_key(self, ask: m.SealKey) -> m.Answer:
+    def _seal_key(self, request: m.SealKey) -> m.Answer:
         """The nonce is derived from both keys, so that a view is the same when it is rebuilt."""
-        under, key = self._sealing_key(ask.box), self._key(ask.handle)
+        under, key = self._sealing_key(request.box), self._key(request.handle)
         nonce = digest("sealed key nonce", under + key)[: sealing.NONCE_BYTES]
         return m.Data(nonce + sealing.seal(under, nonce, key, b""))
 
-    def _mac_sealed(self, ask: m.MacSealed) -> m.Answer:
-        nonce, sealed = ask.sealed[: sealing.NONCE_BYTES], ask.sealed[sealing.NONCE_BYTES :]
-        key = sealing.open_sealed(self._sealing_key(ask.box), nonce, sealed, b"")
-        return m.Data(sealing.macs(key, [ask.message])[0])
+    def _mac_sealed(self, request: m.MacSealed) -> m.Answer:
+        nonce, sealed = request.sealed[: sealing.NONCE_BYTES], request.sealed[sealing.NONCE_BYTES :]
+        key = sealing.open_sealed(self._sealing_key(request.box), nonce, sealed, b"")
+        return m.Data(sealing.macs(key, [request.message])[0])
 
     def _sealing_key(self, box: bytes) -> bytes:
         return digest("sealed key", self._box(box))
@@ -289,30 +299,30 @@ class VaultCore:
         box = self._box(share.box)
         return sealing.unwrap(box, share.wrapped, domain=SHARE_DOMAIN, context=context)
 
-    def _open_together(self, ask: m.OpenTogether) -> m.Answer:
+    def _open_together(self, request: m.OpenTogether) -> m.Answer:
         """The wrap is opened in here: outside, what others gave is not enough."""
         holders: dict[int, Callable[[bytes], bytes]] = {
-            point: partial(_already, given) for point, given in ask.given
+            point: partial(_already, given) for point, given in request.given
         }
-        for share in ask.shares:
+        for share in request.shares:
             holders[share.point] = partial(
-                joint.partial, self._share(share, ask.public, ask.network)
+                joint.partial, self._share(share, request.public, request.network)
             )
         ring = KeyRing.open(
-            ask.wrapped,
-            joint.JointSecret(ask.public, holders),
-            patient=ask.patient,
-            network=ask.network,
-            purpose=ask.purpose,
+            request.wrapped,
+            joint.JointSecret(request.public, holders),
+            patient=request.patient,
+            network=request.network,
+            purpose=request.purpose,
         )
         return self._rows(ring)
 
-    def _give_partials(self, ask: m.GivePartials) -> m.Answer:
-        share = self._share(ask.share, ask.public, ask.network)
-        return m.Many(tuple(joint.partial(share, each) for each in ask.ephemerals))
+    def _give_partials(self, request: m.GivePartials) -> m.Answer:
+        share = self._share(request.share, request.public, request.network)
+        return m.Many(tuple(joint.partial(share, each) for each in request.ephemerals))
 
-    def _drop_keys(self, ask: m.DropKeys) -> m.Answer:
-        for handle in ask.handles:
+    def _drop_keys(self, request: m.DropKeys) -> m.Answer:
+        for handle in request.handles:
             self._keys.pop(handle, None)
             self._own.pop(handle, None)
             self._fellows.pop(handle, None)
@@ -320,54 +330,56 @@ class VaultCore:
 
     # --- boxes --------------------------------------------------------------------------------
 
-    def _unwrap(self, ask: m.Unwrap) -> m.Answer:
-        if ask.domain in KEPT:
+    def _unwrap(self, request: m.Unwrap) -> m.Answer:
+        if request.domain in KEPT:
             raise Denied("keys of that kind do not leave the vault")
-        context = cbor.decode(ask.context)
+        context = cbor.decode(request.context)
         if not isinstance(context, list) or len(context) > CONTEXT_MAX:
             raise DecodeError("a wrap's context that is no short list")
-        box = self._box(ask.box)
-        return m.Data(sealing.unwrap(box, ask.wrapped, domain=ask.domain, context=context))
+        box = self._box(request.box)
+        return m.Data(sealing.unwrap(box, request.wrapped, domain=request.domain, context=context))
 
-    def _agree(self, ask: m.Agree) -> m.Answer:
-        return m.Data(sealing.agree(self._box(ask.box), ask.other, ask.purpose))
+    def _agree(self, request: m.Agree) -> m.Answer:
+        return m.Data(sealing.agree(self._box(request.box), request.other, request.purpose))
 
-    def _shared_secrets(self, ask: m.SharedSecrets) -> m.Answer:
-        return m.Many(tuple(joint.shared_secret(self._box(ask.box), e) for e in ask.ephemerals))
+    def _shared_secrets(self, request: m.SharedSecrets) -> m.Answer:
+        return m.Many(
+            tuple(joint.shared_secret(self._box(request.box), e) for e in request.ephemerals)
+        )
 
-    def _open_facility(self, ask: m.OpenFacility) -> m.Answer:
-        context = (ask.network, ask.place, str(ask.epoch))
+    def _open_facility(self, request: m.OpenFacility) -> m.Answer:
+        context = (request.network, request.place, str(request.epoch))
         joined = sealing.unwrap(
-            self._box(ask.box), ask.wrapped, domain=FACILITY_DOMAIN, context=context
+            self._box(request.box), request.wrapped, domain=FACILITY_DOMAIN, context=context
         )
         found = [joined[at : at + 32] for at in range(0, len(joined), 32)]
         if not found or any(len(each) != 32 for each in found):
             raise DecodeError("a facility's keys that are none")
         return m.Many(tuple(self._hold(each) for each in found))
 
-    def _make_facility(self, ask: m.MakeFacility) -> m.Answer:
+    def _make_facility(self, request: m.MakeFacility) -> m.Answer:
         secret = self._entropy.token(32)
-        secrets = [secret, *(self._box(name) for name in ask.older)]
+        secrets = [secret, *(self._box(name) for name in request.older)]
         public = self._hold(secret)
         wraps = [
             wrap_facility_secrets(
-                secrets, device, network=ask.network, place=ask.place, epoch=ask.epoch
+                secrets, device, network=request.network, place=request.place, epoch=request.epoch
             ).wrapped
-            for device in ask.devices
+            for device in request.devices
         ]
         return m.Many((public, *wraps))
 
-    def _lend(self, ask: m.Lend) -> m.Answer:
+    def _lend(self, request: m.Lend) -> m.Answer:
         publics = []
-        for secret in ask.secrets:
+        for secret in request.secrets:
             name = sealing.box_id(sealing.box_public(secret))
             if name not in self._boxes or name in self._lent:
                 self._lent[name] += 1
             publics.append(self._hold(secret))
         return m.Many(tuple(publics))
 
-    def _take_back(self, ask: m.TakeBack) -> m.Answer:
-        for name in ask.boxes:
+    def _take_back(self, request: m.TakeBack) -> m.Answer:
+        for name in request.boxes:
             self._lent[name] -= 1
             if self._lent[name] == 0:  # below it: the session's own
                 self._boxes.pop(name, None)
@@ -377,39 +389,39 @@ class VaultCore:
 
     # --- the person, and other people ---------------------------------------------------------
 
-    def _sign(self, ask: m.Sign) -> m.Answer:
-        word = self._session().keys.countersign(ask.network, ask.purpose, ask.digest)
+    def _sign(self, request: m.Sign) -> m.Answer:
+        word = self._session().keys.countersign(request.network, request.purpose, request.digest)
         return m.Data(codec.encode(word))
 
-    def _add_staff(self, ask: m.AddStaff) -> m.Answer:
+    def _add_staff(self, request: m.AddStaff) -> m.Answer:
         return m.Data(
             staff.make_staff(
-                ask.name,
-                ask.words,
+                request.name,
+                request.words,
                 boxes=self._session().boxes,
                 device=self._device,
-                pepper=ask.pepper,
-                created_ms=ask.created_ms,
+                pepper=request.pepper,
+                created_ms=request.created_ms,
                 entropy=self._entropy,
-                cost=ask.cost,
+                cost=request.cost,
             )
         )
 
-    def _new_words(self, ask: m.NewWords) -> m.Answer:
+    def _new_words(self, request: m.NewWords) -> m.Answer:
         self._file = staff.with_words(
             self._file,
-            ask.words,
+            request.words,
             self._session(),
-            pepper=ask.pepper,
+            pepper=request.pepper,
             entropy=self._entropy,
-            cost=ask.cost,
+            cost=request.cost,
         )
         return m.Data(self._file)
 
-    def _new_pin(self, ask: m.NewPin) -> m.Answer:
-        if ask.pin:
+    def _new_pin(self, request: m.NewPin) -> m.Answer:
+        if request.pin:
             self._file = staff.with_pin(
-                self._file, ask.pin, self._session(), entropy=self._entropy, cost=ask.cost
+                self._file, request.pin, self._session(), entropy=self._entropy, cost=request.cost
             )
         else:
             self._file = staff.without_pin(self._file)

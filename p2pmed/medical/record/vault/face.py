@@ -67,12 +67,12 @@ class Vault:
 
     def __init__(
         self,
-        ask: Callable[[m.Ask], m.Answer],
+        query: Callable[[m.VaultRequest], m.Answer],
         *,
         end: Callable[[], None] = lambda: None,
         has_died: Callable[[], bool] = lambda: False,
     ) -> None:
-        self._ask = ask
+        self._call_vault = query
         self._end = end
         self._has_died = has_died
         self._over = False
@@ -84,7 +84,7 @@ class Vault:
         """Let nothing of it be left; safe to call again."""
         self._over = True
         self._end()
-        self._ask = _ended
+        self._call_vault = _ended
 
     @property
     def ended(self) -> bool:
@@ -96,8 +96,8 @@ class Vault:
         """Whether the vault's process has ended, and the keys with it."""
         return self._has_died()
 
-    def _put(self, ask: m.Ask, kind: type[A]) -> A:
-        answer = self._ask(ask)
+    def _put(self, request: m.VaultRequest, kind: type[A]) -> A:
+        answer = self._call_vault(request)
         if isinstance(answer, m.Failed):
             said = unpacked(answer.parts, answer.text)
             raise ERRORS.get(answer.error, Locked)(said, hint=answer.hint)
@@ -109,8 +109,8 @@ class Vault:
         self, file: bytes, words: str, *, device: bytes, pepper: bytes, by_pin: bool = False
     ) -> m.Begun:
         """Open a staff member's file; takes 0.1 s. Raises ``Locked`` or ``ConfigError``."""
-        ask = m.Begin(file=file, words=words, device=device, pepper=pepper, by_pin=by_pin)
-        return self._put(ask, m.Begun)
+        request = m.Begin(file=file, words=words, device=device, pepper=pepper, by_pin=by_pin)
+        return self._put(request, m.Begun)
 
     # --- medical.category_keys.Keeper -------------------------------------------------------
 
@@ -118,15 +118,15 @@ class Vault:
         self, box: bytes, wrapped: bytes, network: bytes, patient: bytes, purpose: str
     ) -> list[KeptRow]:
         """See ``Keeper.open_keys``."""
-        ask = m.OpenKeys(box, wrapped, network, patient, purpose)
-        return list(self._put(ask, m.Rows).rows)
+        request = m.OpenKeys(box, wrapped, network, patient, purpose)
+        return list(self._put(request, m.Rows).rows)
 
     def make_keys(
         self, patient: bytes, categories: Sequence[Category], epoch: int, locks: Sequence[bytes]
     ) -> list[KeptRow]:
         """See ``Keeper.make_keys``."""
-        ask = m.MakeKeys(patient, tuple(categories), epoch, tuple(locks))
-        return list(self._put(ask, m.Rows).rows)
+        request = m.MakeKeys(patient, tuple(categories), epoch, tuple(locks))
+        return list(self._put(request, m.Rows).rows)
 
     def take_key(self, key: bytes) -> bytes:
         """See ``Keeper.take_key``."""
@@ -190,17 +190,17 @@ class Vault:
         purpose: str,
     ) -> list[KeptRow]:
         """The keys wrapped to an emergency key. Raises ``Denied`` if the shares are too few."""
-        ask = m.OpenTogether(
+        request = m.OpenTogether(
             key.public, key.shares, tuple(given), wrapped, network, patient, purpose
         )
-        return list(self._put(ask, m.Rows).rows)
+        return list(self._put(request, m.Rows).rows)
 
     def give_partials(
         self, public: bytes, share: m.OwnShare, network: bytes, ephemerals: Sequence[bytes]
     ) -> list[bytes]:
         """What a share here gives for each wrap, at most ``MANY_MAX``; it opens these only."""
-        ask = m.GivePartials(public, share, network, tuple(ephemerals))
-        return list(self._put(ask, m.Many).items)
+        request = m.GivePartials(public, share, network, tuple(ephemerals))
+        return list(self._put(request, m.Many).items)
 
     # --- boxes ------------------------------------------------------------------------------
 
@@ -229,8 +229,8 @@ class Vault:
         self, box: bytes, wrapped: bytes, *, network: bytes, place: str, epoch: int
     ) -> list[bytes]:
         """Take in a facility's secrets; their public halves, the newest first."""
-        ask = m.OpenFacility(box, wrapped, network, place, epoch)
-        return list(self._put(ask, m.Many).items)
+        request = m.OpenFacility(box, wrapped, network, place, epoch)
+        return list(self._put(request, m.Many).items)
 
     def make_facility(
         self,
@@ -245,8 +245,8 @@ class Vault:
 
         ``older`` are ``box_id`` of secrets that are handed on, the newest first.
         """
-        ask = m.MakeFacility(tuple(older), tuple(devices), network, place, epoch)
-        public, *wraps = self._put(ask, m.Many).items
+        request = m.MakeFacility(tuple(older), tuple(devices), network, place, epoch)
+        public, *wraps = self._put(request, m.Many).items
         pairs = zip(devices, wraps, strict=True)
         return public, tuple(WrappedKeys(grantee=box_id(key), wrapped=wrap) for key, wrap in pairs)
 
@@ -290,5 +290,5 @@ def inside(entropy: Entropy) -> Vault:
     return Vault(VaultCore(entropy).answer)
 
 
-def _ended(ask: m.Ask) -> m.Answer:
+def _ended(request: m.VaultRequest) -> m.Answer:
     return m.Failed("Locked", "the session is over", "unlock again: `p2pmed unlock`")

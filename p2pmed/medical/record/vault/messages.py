@@ -290,7 +290,7 @@ class Failed(Wire, tag=36):
     """The sentence's template and values, by which it is translated."""
 
 
-Ask: TypeAlias = (
+VaultRequest: TypeAlias = (
     Begin
     | OpenKeys
     | MakeKeys

@@ -22,10 +22,10 @@ _ANSWERS: Final[msgspec.msgpack.Decoder[m.Answer]] = msgspec.msgpack.Decoder(m.A
 
 
 class _Process(Child):
-    def answer(self, ask: m.Ask) -> m.Answer:
+    def answer(self, request: m.VaultRequest) -> m.Answer:
         """One question and its answer; ``Failed`` from then on once the child is gone."""
         try:
-            return _ANSWERS.decode(self.ask(msgspec.msgpack.encode(ask)))
+            return _ANSWERS.decode(self.ask(msgspec.msgpack.encode(request)))
         except OSError, ValueError, msgspec.MsgspecError:
             self.close()
         gone = "unlock again: `p2pmed unlock`"

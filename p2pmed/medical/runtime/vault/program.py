@@ -17,7 +17,7 @@ from p2pmed.medical.record.vault.core import VaultCore
 from p2pmed.system.child import serve
 from p2pmed.system.memory import shield
 
-_ASKS: Final = msgspec.msgpack.Decoder(m.Ask)
+_REQUEST_DECODER: Final = msgspec.msgpack.Decoder(m.VaultRequest)
 
 
 def main() -> None:
@@ -31,10 +31,10 @@ def main() -> None:
 def _answer(core: VaultCore, raw: bytes) -> m.Answer:
     """Refuse a request beyond its bounds: one faulty call must not sign everybody out."""
     try:
-        ask = _ASKS.decode(raw)
+        request = _REQUEST_DECODER.decode(raw)
     except msgspec.ValidationError:
         return m.Failed(DecodeError.__name__, "the vault cannot read this request", "")
-    return core.answer(ask)
+    return core.answer(request)
 
 
 if __name__ == "__main__":

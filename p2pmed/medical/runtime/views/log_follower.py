@@ -481,13 +481,13 @@ class Follower:
         if filed is None or filed.envelope.subject != refile.envelope.subject:
             return set()
         shapes = self.store.shapes.values()
-        asked = (
+        requested = (
             f"SELECT patient FROM {table} WHERE record = ?"
             for each in shapes
             if each.filled
             for table in each.tables
         )
-        return {row[0] for each in asked for row in self.store.sql.execute(each, (filed.id,))}
+        return {row[0] for each in requested for row in self.store.sql.execute(each, (filed.id,))}
 
     def _take_version(self, entry: Entry) -> None:
         node, patient, is_new = self._node, entry.envelope.subject, entry.kind == "record.add"

@@ -161,8 +161,8 @@ class Views:
         decrypt them.
         """
         sql = "SELECT count(*) FROM closed WHERE view = ? AND written_ms >= ? AND ours >= ?"
-        asked = view.name, since_ms, ours
-        return 0 if view.is_public else int(self.query(view, sql, asked)[0][0])
+        requested = view.name, since_ms, ours
+        return 0 if view.is_public else int(self.query(view, sql, requested)[0][0])
 
     def declared(self) -> list[View]:
         """The views that the node's functions name."""

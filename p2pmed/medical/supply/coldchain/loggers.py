@@ -197,9 +197,9 @@ def _unit(
     """The first clue decides; if there is none, or it names both, somebody is asked."""
     named = next(filter(None, clues), set[Unit]())
     if len(named) != 1 and given is None:
-        asked = say("are these temperatures in °C or in °F?"), [each.value for each in Unit]
+        requested = say("are these temperatures in °C or in °F?"), [each.value for each in Unit]
         answer = choices.ask(
-            f"{key}/unit", *asked, "celsius" * (is_cold and not named), holds_for="source"
+            f"{key}/unit", *requested, "celsius" * (is_cold and not named), holds_for="source"
         )
         given = Unit(answer or "celsius")
     choices.settle()

@@ -74,11 +74,11 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["packs"]
     ]
     lines = columns(rows, empty=say("no pack was scanned at an unexpected place"))
-    ask = say(
+    request = say(
         "each facility should check its pack, or call the patient; if there are two packs, keep "
         "them and tell the county"
     )
-    return [*lines, *([ask] if rows else [])]
+    return [*lines, *([request] if rows else [])]
 
 
 def _impossible(desk: Desk) -> Iterator[Seen]:

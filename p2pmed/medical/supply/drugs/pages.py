@@ -143,13 +143,13 @@ async def _check(site: Site, request: web.Request, typed: Form) -> PackButtonRes
         return PackButtonResult(checked=found)
     judged = await site.node.medicines.screen(person.patient, named)
     whole, may_answer = judged.whole, site.may("medicines.give")
-    asked = whole.of_patient if may_answer and whole.asks_allergies else ()
+    requested = whole.of_patient if may_answer and whole.asks_allergies else ()
     return PackButtonResult(
         checked=found,
         clash=judged.against,
         grave=judged.grave,
-        unchecked=tuple(each for each in judged.to_check if each not in asked),
-        asks_allergies=bool(asked),
+        unchecked=tuple(each for each in judged.to_check if each not in requested),
+        asks_allergies=bool(requested),
         asks_pregnancy=may_answer and any(each.asks_pregnancy for each in whole.found),
     )
 

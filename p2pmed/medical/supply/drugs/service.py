@@ -141,7 +141,7 @@ DrugName: TypeAlias = Annotated[
 ]
 
 
-class _Asked(Redacted):
+class _DispenseArguments(Redacted):
     """How a pack is to be given, and what somebody says to the gate's findings."""
 
     drug: str
@@ -541,8 +541,12 @@ class Drugs:
         with with_card(self._node, card):
             # An announcement naming the patient beside the pack would tell everybody who got it.
             dead = await self._node.people.died(patient, unnamed=True)
-            asked = _Asked(drug, because, second, happened, part, prescription, bool(lot))
-            handing, named, judged, warning = await self._prepared(records, patient, code, asked)
+            arguments = _DispenseArguments(
+                drug, because, second, happened, part, prescription, bool(lot)
+            )
+            handing, named, judged, warning = await self._prepared(
+                records, patient, code, arguments
+            )
             device = is_device(self._desk.state(), code.gtin)
             unchecked = () if device else self._gaps(patient, drug or self.name_of(gtin), judged)
             if late := handed_by_lost_device(self._desk, code.gtin, code.serial):
@@ -618,8 +622,10 @@ class Drugs:
         await hold_resource(to_the_end=True)  # the shelf
         await self._desk.held_back.make_room()
         code = read_code(self._desk, scan, needed=("serial",))
-        asked = _Asked(drug, because, second, happened, encounter=encounter, ordered=ordered)
-        handing, _, _, warning = await self._prepared(records, patient, code, asked)
+        arguments = _DispenseArguments(
+            drug, because, second, happened, encounter=encounter, ordered=ordered
+        )
+        handing, _, _, warning = await self._prepared(records, patient, code, arguments)
         if not dispensed_packs.hold_back(self._node, records, handing):
             receipt = await self._desk.submit(handing.body, patient=handing.subject)
             if not receipt.verdict.applied:
@@ -628,48 +634,52 @@ class Drugs:
             records.offer(warning)
 
     async def _prepared(
-        self, records: RecordBatch, patient: bytes, code: PackCode, asked: _Asked
+        self, records: RecordBatch, patient: bytes, code: PackCode, arguments: _DispenseArguments
     ) -> tuple[dispensed_packs.Handing, str, CheckedMedicine | None, bytes]:
         """A pack that has passed the gate, what it is called, the gate's findings, and the
         warning for the day's list if they were not answered in full.
         """
-        named = asked.drug or self.name_of(code.gtin)
+        named = arguments.drug or self.name_of(code.gtin)
         is_medicine = not is_device(self._desk.state(), code.gtin)
-        judged, why = await self._judged(patient, named, asked) if is_medicine else (None, "")
+        judged, why = await self._judged(patient, named, arguments) if is_medicine else (None, "")
         named = pack_words(named, because=one_line(why)) if judged and judged.against else named
-        is_unanswered = judged and not judged.passes(asked.because, seconded=bool(asked.second))
+        is_unanswered = judged and not judged.passes(
+            arguments.because, seconded=bool(arguments.second)
+        )
         handing = dispensed_packs.written(
             self._node,
             patient,
             code,
-            compared=asked.compared,
+            compared=arguments.compared,
             drug=named,
-            prescription=asked.prescription or b"",
-            part=asked.part,
-            happened=asked.happened,
-            encounter=asked.encounter,
-            order=pack_members(self._order_of(asked, is_medicine=is_medicine)),
+            prescription=arguments.prescription or b"",
+            part=arguments.part,
+            happened=arguments.happened,
+            encounter=arguments.encounter,
+            order=pack_members(self._order_of(arguments, is_medicine=is_medicine)),
             taken={each.envelope.subject for each in self._desk.held_back.among(records.local)},
-            for_customer=self._is_customer(patient, asked, is_medicine=is_medicine),
+            for_customer=self._is_customer(patient, arguments, is_medicine=is_medicine),
             is_held=any((is_unanswered, not is_medicine, has_named())),
         )
         if not is_medicine:
-            implant = implant_of(self._desk.state(), code, asked.drug)
+            implant = implant_of(self._desk.state(), code, arguments.drug)
             handing = as_device(self._node, patient, handing, implant)
-        if asked.happened:
+        if arguments.happened:
             dispensed_packs.refuse_repeated(self._node, patient, handing)
         else:
             self._must_be_fit(code, handing)
         warning = b""
         if judged and is_unanswered:
-            warning = self._node.medicines.warning(patient, judged, why, asked.encounter)
+            warning = self._node.medicines.warning(patient, judged, why, arguments.encounter)
         return handing, named, judged, warning
 
-    def _is_customer(self, patient: bytes, asked: _Asked, *, is_medicine: bool) -> bool:
+    def _is_customer(
+        self, patient: bytes, arguments: _DispenseArguments, *, is_medicine: bool
+    ) -> bool:
         """Whether neither a filled prescription nor a record that opens here will bill the pack."""
-        is_fill = asked.prescription and not self._node.patients.is_known(patient)
+        is_fill = arguments.prescription and not self._node.patients.is_known(patient)
         goes_back = self._node.opener.lent_records.way_back(patient) and not is_medicine
-        return not (is_fill or goes_back or asked.encounter) and dispensed_packs.is_customer(
+        return not (is_fill or goes_back or arguments.encounter) and dispensed_packs.is_customer(
             self._node, patient
         )
 
@@ -688,11 +698,15 @@ class Drugs:
         if why and self._desk.held_back.verdict(handing.body, handing.subject).applied:
             raise Conflict(why, hint="take another one")
 
-    def _order_of(self, asked: _Asked, *, is_medicine: bool) -> ProductOrder | None:
+    def _order_of(self, arguments: _DispenseArguments, *, is_medicine: bool) -> ProductOrder | None:
         """That of a visit, or of the words that were typed. A prescription has its own."""
-        if asked.ordered or asked.prescription or not (is_medicine and asked.drug.strip()):
-            return asked.ordered
-        return self._node.medicines.read([MedicationOrder(medicine=asked.drug)])[0][0]
+        if (
+            arguments.ordered
+            or arguments.prescription
+            or not (is_medicine and arguments.drug.strip())
+        ):
+            return arguments.ordered
+        return self._node.medicines.read([MedicationOrder(medicine=arguments.drug)])[0][0]
 
     def _part(
         self, code: PackCode, product: Product | None, quantity: int, full: int
@@ -713,7 +727,7 @@ class Drugs:
         return dispensed_packs.Part(size=size, quantity=quantity, unit=unit)
 
     async def _judged(
-        self, patient: bytes, named: str, asked: _Asked
+        self, patient: bytes, named: str, arguments: _DispenseArguments
     ) -> tuple[CheckedMedicine | None, str]:
         """Return the gate's findings, and the reason for overriding them with its countersigner.
 
@@ -721,15 +735,15 @@ class Drugs:
 
         Raises ``Against`` if they are not answered, unless the patient has the pack already.
         """
-        answered = asked.because or ("the patient has it" if asked.happened else "")
-        if asked.prescription and not self._node.patients.is_known(patient):
+        answered = arguments.because or ("the patient has it" if arguments.happened else "")
+        if arguments.prescription and not self._node.patients.is_known(patient):
             return None, answered
-        judged = await self._node.medicines.screen(patient, asked.subject(named))
-        second = asked.second
+        judged = await self._node.medicines.screen(patient, arguments.subject(named))
+        second = arguments.second
         # Where nobody can second it, a reason suffices, and the warning stays on the day's list.
         seconded = bool(second) or not self._can_be_seconded()
-        if not (asked.happened or judged.passes(asked.because, seconded=seconded)):
-            raise judged.refusal(asked.because, seconded=seconded)
+        if not (arguments.happened or judged.passes(arguments.because, seconded=seconded)):
+            raise judged.refusal(arguments.because, seconded=seconded)
         agrees = self._node.medicines.seconded(second, judged) if judged.grave and second else ""
         return judged, answered + agrees
 

@@ -254,16 +254,16 @@ class Shelves:
     ) -> MovedPacks:
         """Take a pack back from a patient, to be destroyed and never given to anyone else."""
         code = read_code(self._desk, gtin, serial=serial or "", needed=("serial",))
-        asking, thing = self._desk.asking, pack_thing(self._desk, code)
-        await asking.ask(thing, force=True)
-        with asking.reading(thing):
+        requesting, thing = self._desk.asking, pack_thing(self._desk, code)
+        await requesting.ask(thing, force=True)
+        with requesting.reading(thing):
             ask_which_pack(self._desk.state(), code)
         body = validated_body(
             lambda: ReturnPack(
                 gtin=code.gtin, serial=code.serial, reason=reason, on_counter=on_counter
             )
         )
-        async with asking.writing(thing) as written:
+        async with requesting.writing(thing) as written:
             written.append(await self._desk.submit(body))
         return MovedPacks(receipt=written[0], packs=1, do=BACK if on_counter else DESTROY)
 

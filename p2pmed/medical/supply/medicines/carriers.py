@@ -72,13 +72,15 @@ def with_tested_substances(
             if is_own and _may_be_premixed(names[at], row_of, codes):
                 results[at] = SkinTest.POSITIVE
                 guessed.add(names[at])
-                asked = say("Which had the skin test: {0}, or what runs in it?", names[at])
+                question = say("Which had the skin test: {0}, or what runs in it?", names[at])
             elif not is_certain:
-                asked = say("{0} is only a carrier. Which medicine had the skin test?", names[at])
+                question = say(
+                    "{0} is only a carrier. Which medicine had the skin test?", names[at]
+                )
             else:
                 continue
             guessed |= {names[e] for e in group if results[e] != parts[e].order.skin_test}
-            questions.append(asked)
+            questions.append(question)
     return AssignedTests(_with_results(orders, results), tuple(questions), frozenset(guessed))
 
 

@@ -597,8 +597,8 @@ class Medicines:
             lots, bad, gaps = (
                 self.lots_for(one, day, source, returned) if is_loose else ((), [], ())
             )
-            asks, unread = self._incomplete(one)
-            more = [*bad, *asks, *self._of_clock(day), *against_dose(ordered)]
+            requests, unread = self._incomplete(one)
+            more = [*bad, *requests, *self._of_clock(day), *against_dose(ordered)]
             beside, of_bag = with_infusion(known, ordered.added_to, products, self._named)
             whole, shared = self._checked(order, beside, more, (*unread, *gaps, *of_bag))
             whole, shared = doubting(whole, one), doubting(shared, one)
@@ -651,8 +651,8 @@ class Medicines:
             one, order = self._planned(next(products_in([given], self.row_of)))
             entered = one if one.is_typed and not is_name else replace(one, unread_line="")
             if not (one.is_typed and is_name):
-                asks, gaps = self._incomplete(entered)
-                found = (*found, *asks)
+                requests, gaps = self._incomplete(entered)
+                found = (*found, *requests)
         row = None if order.is_vaccine else self.row_of(order.medicine)
         order = replace(order, substances=row.ingredients, product=row.code) if row else order
         day = day or today(self._node)

@@ -408,9 +408,9 @@ class Prices:
         """
         state, (key, row) = self._desk.state(), self._product(gtin, per)
         money_of = self._currency(listed := self._listed(key, row), currency)
-        asked = minor_units(amount.strip(), money_of)
+        requested = minor_units(amount.strip(), money_of)
         known = [each.amount for each in paid_for(state, key) if each.currency == money_of]
-        median, times = usual(known), times_usual(asked, known)
+        median, times = usual(known), times_usual(requested, known)
         units = product.units if (product := product_of(state, key)) else per * bool(row)
         if quantity and not units:
             raise Invalid.of("quantity", "the pack size is not known")
@@ -420,14 +420,14 @@ class Prices:
             name=row.name if row else pack_name(state, own_place(self._desk), key),
             unit=row.unit.word(1) if row else "",
             per=per,
-            amount=asked,
+            amount=requested,
             currency=money_of,
             listed=may,
             until=day_text(listed.until - 1) if listed and listed.until else "",
             usual=round(median) if median is not None else None,
             times=f"{float(times):.3g}" if times else "",
-            part=part_of(asked, units, quantity) if quantity else None,
-            good=times is None and (may is None or asked <= may),
+            part=part_of(requested, units, quantity) if quantity else None,
+            good=times is None and (may is None or requested <= may),
         )
 
     @act(STOCK, example=f"{PACK} A0001 250.00")

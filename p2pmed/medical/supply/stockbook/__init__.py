@@ -61,8 +61,8 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.supply.stockbook.lot_names import NO_NUMBER, lot_number
     from p2pmed.medical.supply.stockbook.lot_packs import item_meant
     from p2pmed.medical.supply.stockbook.movement_entry import (
-        Asked,
         MoreThanBooked,
+        MovementArguments,
         UnfitLot,
         ask_about_amount,
         record,
@@ -163,7 +163,6 @@ __all__ = [
     "REFUNDED",
     "SCANNED",
     "SHELVES",
-    "Asked",
     "BookRow",
     "EndKind",
     "Goods",
@@ -171,6 +170,7 @@ __all__ = [
     "LotOnShelf",
     "MoreThanBooked",
     "Moved",
+    "MovementArguments",
     "MovementEnd",
     "MovementReason",
     "Orders",

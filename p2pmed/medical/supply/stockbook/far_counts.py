@@ -51,15 +51,15 @@ def ask_about_far_lots(lots: Sequence[str]) -> None:
     if not lots:
         return
     named = join_parts(" · ", lots[:NAMED_MAX])
-    asked = say("{0}. Are the numbers right? (lots affected: {1})", named, len(lots))
+    question = say("{0}. Are the numbers right? (lots affected: {1})", named, len(lots))
     if (run := running_load()) is None:
-        raise _far(asked)
-    if not run.choices.ask("/far", asked, ("yes",), holds_for="file"):
+        raise _far(question)
+    if not run.choices.ask("/far", question, ("yes",), holds_for="file"):
         hint = how_to_answer("/far", ("yes",))
-        raise Conflict(asked, hint=hint, code="far-from-book", field="choose")
+        raise Conflict(question, hint=hint, code="far-from-book", field="choose")
     run.choices.settle()
 
 
-def _far(asked: str) -> Conflict:
+def _far(requested: str) -> Conflict:
     hint = say("count again, or confirm the count (--sure)")
-    return Conflict(asked, hint=hint, code="far-from-book", field="sure")
+    return Conflict(requested, hint=hint, code="far-from-book", field="sure")

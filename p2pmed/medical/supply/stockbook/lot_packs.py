@@ -210,12 +210,12 @@ def _singles(item: StockItem, size: int) -> str:
 
 def _which_size(item: StockItem, sizes: Iterable[int], lots: Sequence[str]) -> Invalid:
     name, amounts = say_as("medicine", item.name), (_singles(item, each) for each in sizes)
-    asked = say(
+    question = say(
         "{0} has come in packs of several sizes: {1}. Which size do you mean?",
         name,
         join_sentences(" / ", amounts),
     )
     if lots[1:] and all(lots):
         hint = say("type the number of single units, or the lot: {0}", ", ".join(lots))
-        return Invalid(asked, hint=hint)
-    return Invalid(asked, hint=say("type the number of single units"))
+        return Invalid(question, hint=hint)
+    return Invalid(question, hint=say("type the number of single units"))

@@ -348,15 +348,15 @@ def _ask_about_dates(desk: Desk, lots: _Lots, new: Sequence[_Goods]) -> None:
         say("{0}: {1}", lots.named((code, lot_number(lot))), join_parts(" ", doubts))
         for (code, lot), doubts in found[:DOUBTS_MAX]
     )
-    asked = say(
+    question = say(
         "{0} Check the packs, and confirm the dates (lots affected: {1})",
         join_parts(" ", named),
         len(found),
     )
     if (run := running_load()) is None:
         hint = "correct the file, or say that its dates are right (--sure)"
-        raise ExpiryInDoubt(asked, hint=hint)
-    run.choices.ask("/expiry", asked, ("yes",), holds_for="file")
+        raise ExpiryInDoubt(question, hint=hint)
+    run.choices.ask("/expiry", question, ("yes",), holds_for="file")
     run.choices.settle()
 
 

@@ -36,7 +36,7 @@ from p2pmed.sentences import say, say_check
 from p2pmed.values import Redacted, replace
 
 
-class Asked(Redacted, kw_only=True):
+class MovementArguments(Redacted, kw_only=True):
     """What is to be written down."""
 
     goods: Goods
@@ -72,15 +72,17 @@ class ExpiryInDoubt(Conflict):
     code = "expiry-in-doubt"
 
 
-def ask_if_too_many(desk: Desk, asked: Asked) -> None:
+def ask_if_too_many(desk: Desk, arguments: MovementArguments) -> None:
     """Raise ``Conflict`` before more leaves a shelf than it has: it may be a slip."""
-    goods, shelf = asked.goods, asked.source
-    is_fact = asked.happened or asked.day not in (None, desk.days.this_day())
-    if is_fact or asked.patient or shelf.kind not in SHELVES or shelf == asked.target:
+    goods, shelf = arguments.goods, arguments.source
+    is_fact = arguments.happened or arguments.day not in (None, desk.days.this_day())
+    if is_fact or arguments.patient or shelf.kind not in SHELVES or shelf == arguments.target:
         return
     lots = by_expiry(desk, goods, shelf, is_for_use=True)
-    there = sum(lots.values()) if lots else amount_on(desk, shelf, goods.code, fit_lot(desk, asked))
-    ask_about_amount(goods.item, asked.quantity, there, ALREADY_MOVED, "happened")
+    there = (
+        sum(lots.values()) if lots else amount_on(desk, shelf, goods.code, fit_lot(desk, arguments))
+    )
+    ask_about_amount(goods.item, arguments.quantity, there, ALREADY_MOVED, "happened")
 
 
 def ask_about_amount(
@@ -176,22 +178,27 @@ def date_doubts(known: int, typed: int, day: int, *, redates: bool) -> Iterator[
         yield say("This lot expired on {0}: none of it may be given.", day_text(last))
 
 
-def _stated_expiry(desk: Desk, asked: Asked, lot: str) -> int:
+def _stated_expiry(desk: Desk, arguments: MovementArguments, lot: str) -> int:
     """A shipment states its lot's date, since its receiver gets no other movement of this place."""
-    if asked.goods.expiry or asked.target.kind is not EndKind.WAY:
-        return asked.goods.expiry
-    return expiry_of(desk.state(), asked.goods.code, lot)
+    if arguments.goods.expiry or arguments.target.kind is not EndKind.WAY:
+        return arguments.goods.expiry
+    return expiry_of(desk.state(), arguments.goods.code, lot)
 
 
-async def record(desk: Desk, asked: Asked) -> Moved:
+async def record(desk: Desk, arguments: MovementArguments) -> Moved:
     """Write it down. Raises ``Invalid`` or ``Conflict`` where something has to be said first."""
-    is_arrival = (asked.source.kind, asked.target.kind) == (EndKind.WAY, EndKind.STORE)
-    if not (is_arrival and came_by_note(desk, asked.goods.code, _lot(desk, asked), asked.quantity)):
-        return _movement_result(desk, asked, await _write_and_cite(desk, _written(desk, asked)))
+    is_arrival = (arguments.source.kind, arguments.target.kind) == (EndKind.WAY, EndKind.STORE)
+    if not (
+        is_arrival
+        and came_by_note(desk, arguments.goods.code, _lot(desk, arguments), arguments.quantity)
+    ):
+        return _movement_result(
+            desk, arguments, await _write_and_cite(desk, _written(desk, arguments))
+        )
     # Its note has brought it from outside, so the shipment ends there.
-    outside = MovementEnd(place=asked.target.place, kind=EndKind.OUTSIDE)
-    settled = _written(desk, replace(asked, target=outside, reason=MovementReason.RECEIVED))
-    moved = _movement_result(desk, asked, await _write_and_cite(desk, settled))
+    outside = MovementEnd(place=arguments.target.place, kind=EndKind.OUTSIDE)
+    settled = _written(desk, replace(arguments, target=outside, reason=MovementReason.RECEIVED))
+    moved = _movement_result(desk, arguments, await _write_and_cite(desk, settled))
     reported = say(
         "These goods were already received with a delivery note. If more has arrived, receive "
         "that too."
@@ -210,10 +217,12 @@ async def _write_and_cite(desk: Desk, body: StockMove) -> Receipt:
     return receipt
 
 
-def booked_by_note(desk: Desk, asked: Asked) -> Moved | None:
+def booked_by_note(desk: Desk, arguments: MovementArguments) -> Moved | None:
     """Answer with the entry of a delivery note, if that has booked this shipment already."""
-    goods, place = asked.goods, store_place(desk)
-    found = note_with(desk, goods.code, _lot(desk, asked), asked.quantity, asked.evidence)
+    goods, place = arguments.goods, store_place(desk)
+    found = note_with(
+        desk, goods.code, _lot(desk, arguments), arguments.quantity, arguments.evidence
+    )
     if found is None:
         return None
     reported = say(
@@ -223,24 +232,24 @@ def booked_by_note(desk: Desk, asked: Asked) -> Moved | None:
     return Moved(
         receipt=desk.receipt(found[0]),
         item=goods.name,
-        quantity=stock_quantity_text(goods.item, asked.quantity),
+        quantity=stock_quantity_text(goods.item, arguments.quantity),
         lot=found[1],
-        source=end_text(asked.source, place),
-        target=end_text(asked.target, place),
+        source=end_text(arguments.source, place),
+        target=end_text(arguments.target, place),
         left="",
         warnings=(reported,),
     )
 
 
-def _written(desk: Desk, asked: Asked) -> StockMove:
+def _written(desk: Desk, arguments: MovementArguments) -> StockMove:
     """The entry. Raises ``Invalid`` or ``Conflict`` where something has to be said first."""
-    if not asked.quantity:
+    if not arguments.quantity:
         raise Invalid.of(
             "quantity", "it must be more than 0", hint="to correct the stock, count it"
         )
-    if asked.source == asked.target:
+    if arguments.source == arguments.target:
         raise Conflict.of("to", "the goods are already in that place")
-    why = asked.reason or usual_reason(asked.source, asked.target)
+    why = arguments.reason or usual_reason(arguments.source, arguments.target)
     if why is None:
         raise Invalid.of(
             "reason",
@@ -248,26 +257,26 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
             hint="give a reason: expired, broken, spoilt, opened or recalled",
         )
     today = desk.days.this_day()
-    if asked.day is not None and asked.day > today:
+    if arguments.day is not None and arguments.day > today:
         raise Invalid.of("day", "the date is in the future")
-    lot = fit_lot(desk, asked)
+    lot = fit_lot(desk, arguments)
     moves = moves_of(
         desk.state(),
-        item=asked.goods.code,
+        item=arguments.goods.code,
         lot=lot,
-        quantity=asked.quantity,
-        source=asked.source,
-        target=asked.target,
+        quantity=arguments.quantity,
+        source=arguments.source,
+        target=arguments.target,
         reason=why,
-        gift=asked.gift,
-        expiry=_stated_expiry(desk, asked, lot),
-        evidence=asked.evidence,
+        gift=arguments.gift,
+        expiry=_stated_expiry(desk, arguments, lot),
+        evidence=arguments.evidence,
     )
     gifts = [move.gift for move in moves if move.gift]
-    place, patient = store_place(desk), asked.patient
+    place, patient = store_place(desk), arguments.patient
     return validated_body(
         lambda: StockMove(
-            day=today if asked.day is None else asked.day,
+            day=today if arguments.day is None else arguments.day,
             moves=moves,
             told=seal_for_place(desk, patient, place) if patient else (),
             first=bool(patient and gifts) and not had_before(desk, patient or b"", gifts, place),
@@ -275,66 +284,69 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
     )
 
 
-def _movement_result(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
+def _movement_result(desk: Desk, arguments: MovementArguments, receipt: Receipt) -> Moved:
     """What went where, what is left, and what to look at."""
-    goods, place = asked.goods, store_place(desk)
+    goods, place = arguments.goods, store_place(desk)
     body = desk.body(entry) if (entry := desk.find(receipt.id)) else None
     lot = body.moves[0].lot if isinstance(body, StockMove) else goods.lot
-    left = amount_on(desk, asked.source, goods.code, lot)
-    shelf = asked.source.kind in SHELVES
+    left = amount_on(desk, arguments.source, goods.code, lot)
+    shelf = arguments.source.kind in SHELVES
     return Moved(
         receipt=receipt,
         item=goods.name,
-        quantity=stock_quantity_text(goods.item, asked.quantity),
+        quantity=stock_quantity_text(goods.item, arguments.quantity),
         lot=lot,
-        source=end_text(asked.source, place),
-        target="a patient" if asked.patient else end_text(asked.target, place),
+        source=end_text(arguments.source, place),
+        target="a patient" if arguments.patient else end_text(arguments.target, place),
         left=stock_quantity_text(goods.item, left) if shelf and left >= 0 else "",
-        warnings=tuple(_warnings(desk, asked, lot, left)),
+        warnings=tuple(_warnings(desk, arguments, lot, left)),
     )
 
 
-def fit_lot(desk: Desk, asked: Asked) -> str:
+def fit_lot(desk: Desk, arguments: MovementArguments) -> str:
     """The lot that is meant. Raises ``UnfitLot`` if it is yet to go where nobody should use it."""
-    lot, is_past = _lot(desk, asked), asked.day not in (None, desk.days.this_day())
-    if not (asked.happened or is_past) and (why := _unfit(desk, asked, lot)):
+    lot, is_past = _lot(desk, arguments), arguments.day not in (None, desk.days.this_day())
+    if not (arguments.happened or is_past) and (why := _unfit(desk, arguments, lot)):
         raise UnfitLot(why, hint=ALREADY_MOVED, field="happened")
     return lot
 
 
-def _lot(desk: Desk, asked: Asked) -> str:
-    if asked.source.kind in (EndKind.OUTSIDE, EndKind.LOSS):
-        return asked.goods.lot
-    return which_lot(desk, asked.goods, asked.source)
+def _lot(desk: Desk, arguments: MovementArguments) -> str:
+    if arguments.source.kind in (EndKind.OUTSIDE, EndKind.LOSS):
+        return arguments.goods.lot
+    return which_lot(desk, arguments.goods, arguments.source)
 
 
-def _warnings(desk: Desk, asked: Asked, lot: str, left: int) -> Iterator[str]:
-    at = end_name(end_text(asked.source, store_place(desk)))
-    if left < 0 and asked.source.kind in SHELVES:
-        more = stock_quantity_text(asked.goods.item, -left)
+def _warnings(desk: Desk, arguments: MovementArguments, lot: str, left: int) -> Iterator[str]:
+    at = end_name(end_text(arguments.source, store_place(desk)))
+    if left < 0 and arguments.source.kind in SHELVES:
+        more = stock_quantity_text(arguments.goods.item, -left)
         yield say(
             "This is {0} more than the stock book shows at {1}. Your entry is saved; count the "
             "stock there.",
             more,
             at,
         )
-    if left < 0 and asked.source.kind is EndKind.WAY:
+    if left < 0 and arguments.source.kind is EndKind.WAY:
         yield (
             "More arrived than the sender has recorded. The sender's entry may not have "
             "reached this computer yet."
         )
     way = MovementEnd(place=store_place(desk), kind=EndKind.WAY)
-    if asked.source.kind is EndKind.OUTSIDE and balance(desk.state(), way, asked.goods.code) > 0:
+    if (
+        arguments.source.kind is EndKind.OUTSIDE
+        and balance(desk.state(), way, arguments.goods.code) > 0
+    ):
         yield (
             "Another facility has sent some of this item. If these are the same goods, undo this "
             "and receive that shipment."
         )
-    if why := _unfit(desk, asked, lot):
+    if why := _unfit(desk, arguments, lot):
         yield why
 
 
-def _unfit(desk: Desk, asked: Asked, lot: str) -> str:
+def _unfit(desk: Desk, arguments: MovementArguments, lot: str) -> str:
     """Why goods should not go to where they are used; empty if they may."""
-    is_used = asked.target.kind in (EndKind.PATIENT, EndKind.WARD, EndKind.TEAM)
-    is_used |= bool(asked.target.name)  # no hold follows them to an adopted village
-    return unfit(desk, asked.goods.code, lot) if is_used else ""
+    is_used = arguments.target.kind in (EndKind.PATIENT, EndKind.WARD, EndKind.TEAM)
+    is_used |= bool(arguments.target.name)  # no hold follows them to an adopted village
+    return unfit(desk, arguments.goods.code, lot) if is_used else ""

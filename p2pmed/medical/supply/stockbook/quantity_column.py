@@ -50,9 +50,9 @@ def ask_for_quantity(table: MappedSheet, *, is_delivery: bool) -> None:
     is_sum = pair is not None and len(rivals) == 1 and _is_plain_sum(table, *pair)
     if not (is_sum or _needs_answer(table, own, [*rivals.values()], is_delivery=is_delivery)):
         return
-    asked = say("which column has the actual quantity?")
+    question = say("which column has the actual quantity?")
     options = (table.keys[own], *rivals, *([_SUM] if pair else []))
-    answer = choices.ask(KEY, asked, options, _SUM if is_sum else "", holds_for="file")
+    answer = choices.ask(KEY, question, options, _SUM if is_sum else "", holds_for="file")
     choices.labels = {**choices.labels, **_labels(table)}
     choices.settle()
     if pair and answer == _SUM:

@@ -102,9 +102,9 @@ def _entry(desk: Desk, rest: Rest, day: int, quantity: int, whole: int) -> Stock
 def _written(desk: Desk, item: str) -> dict[Rest, list[_Written]]:
     """This place's recent rests, each with its entries, the first one first."""
     sql = "SELECT DISTINCT key FROM stock_rest WHERE place = ? AND day >= ? AND ? IN ('', item)"
-    asked = store_place(desk), desk.days.this_day() - RECENT_DAYS, item
+    requested = store_place(desk), desk.days.this_day() - RECENT_DAYS, item
     found = defaultdict[Rest, list[_Written]](list)
-    for (key,) in desk.views.query(CHANGES, sql, asked):
+    for (key,) in desk.views.query(CHANGES, sql, requested):
         row = MOVED.get(desk.state(), key)
         if row and row.moves and (named := REST.fullmatch(row.moves[0].evidence)):
             rest, sign = _rest_of(row.moves[0], bytes.fromhex(named[1]))

@@ -49,7 +49,7 @@ from p2pmed.medical.supply.stockbook.lost_deductions import may_lack_deductions
 from p2pmed.medical.supply.stockbook.lot_allocation import moves_of
 from p2pmed.medical.supply.stockbook.monthly_tables import MonthlyTables
 from p2pmed.medical.supply.stockbook.movement_entry import (
-    Asked,
+    MovementArguments,
     apart_by_date,
     ask_if_too_many,
     booked_by_note,
@@ -330,7 +330,7 @@ class Stockbook:
         note_saved_so_far(say("the item and its pack size"), say("enter the delivery again"))
         source = MovementEnd(place=place, kind=EndKind.WAY if sent else EndKind.OUTSIDE)
         goods = await self._as_delivered(goods, quantity, pack, source)
-        asked = Asked(
+        requested = MovementArguments(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
             source=source,
@@ -339,9 +339,9 @@ class Stockbook:
             evidence=evidence,
             day=day,
         )
-        if sent and not again and (booked := booked_by_note(self._desk, asked)):
+        if sent and not again and (booked := booked_by_note(self._desk, requested)):
             return booked
-        moved = await self._record(asked)
+        moved = await self._record(requested)
         twice = warnings_of(self._desk, goods.code, moved.lot)
         return replace(moved, warnings=(*moved.warnings, *doubts, *twice))
 
@@ -402,7 +402,7 @@ class Stockbook:
             if there and all(row.revoked for row in there):
                 raise Invalid.of("to", "{0} is blocked, and receives nothing", end.place)
         goods = in_lot_packs(self._desk, await self._to_move(item, lot), quantity, begin)
-        asked = Asked(
+        requested = MovementArguments(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
             source=begin,
@@ -414,10 +414,10 @@ class Stockbook:
             happened=happened,
         )
         if patient and goods.code in self._node.medicines.rows():
-            return await self._give(patient, asked, because, second)
+            return await self._give(patient, requested, because, second)
         await self._book_waiting(goods.code)
-        ask_if_too_many(self._desk, asked)
-        moved = await self._record(asked)
+        ask_if_too_many(self._desk, requested)
+        moved = await self._record(requested)
         behind = [BEHIND] if moved.left and self._is_behind([goods.code]) else []
         return replace(moved, warnings=(*moved.warnings, *behind))
 
@@ -434,21 +434,27 @@ class Stockbook:
             await self._node.medicines.loose.book(item=code)
             undone()
 
-    async def _record(self, asked: Asked) -> Moved:
-        desk, goods, is_for_use = self._desk, asked.goods, asked.target.kind is not EndKind.WASTE
-        lots = spread(by_expiry(desk, goods, asked.source, is_for_use=is_for_use), asked.quantity)
+    async def _record(self, requested: MovementArguments) -> Moved:
+        desk, goods, is_for_use = (
+            self._desk,
+            requested.goods,
+            requested.target.kind is not EndKind.WASTE,
+        )
+        lots = spread(
+            by_expiry(desk, goods, requested.source, is_for_use=is_for_use), requested.quantity
+        )
         steps = [
-            replace(asked, goods=replace(goods, lot=lot), quantity=many)
+            replace(requested, goods=replace(goods, lot=lot), quantity=many)
             for lot, many in lots.items()
             if many
         ]
         for each in steps:
             fit_lot(desk, each)  # before any is written
-        for each in steps or [asked]:
+        for each in steps or [requested]:
             moved = await record(desk, each)
-        moved = replace(moved, quantity=stock_quantity_text(goods.item, asked.quantity))
-        if asked.day is not None:  # a later count may have it already
-            await self._node.medicines.loose.settle(asked.goods.code)
+        moved = replace(moved, quantity=stock_quantity_text(goods.item, requested.quantity))
+        if requested.day is not None:  # a later count may have it already
+            await self._node.medicines.loose.settle(requested.goods.code)
         return moved
 
     def _is_behind(self, items: Iterable[str], place: str = "") -> bool:
@@ -457,17 +463,17 @@ class Stockbook:
         return any(each in listed for each in items) and may_lack_dispensings(self._node, place)
 
     async def _give(
-        self, patient: bytes, asked: Asked, because: str, second: Sequence[Signer]
+        self, patient: bytes, requested: MovementArguments, because: str, second: Sequence[Signer]
     ) -> Moved:
         """A medicine goes through the gate; where the record is closed, the book alone has it."""
-        desk, medicines, goods = self._desk, self._node.medicines, asked.goods
-        lot, day = self._lot_to_give(asked), asked.day
+        desk, medicines, goods = self._desk, self._node.medicines, requested.goods
+        lot, day = self._lot_to_give(requested), requested.day
         is_past = day not in (None, desk.days.this_day())
-        if not asked.quantity:
+        if not requested.quantity:
             raise Invalid.of(
                 "quantity", "it must be more than 0", hint="to correct the stock, count it"
             )
-        order = MedicationOrder(medicine=goods.code, amount=asked.quantity, lot=lot)
+        order = MedicationOrder(medicine=goods.code, amount=requested.quantity, lot=lot)
         try:
             receipt, judged = await medicines.give_one(
                 patient,
@@ -475,34 +481,34 @@ class Stockbook:
                 at=desk.days.clock_ms(day, NOON) if day is not None and is_past else None,
                 because=because,
                 second=second,
-                happened=asked.happened,
-                source=asked.source,
+                happened=requested.happened,
+                source=requested.source,
             )
         except Denied, NotFound:
-            moved = await self._record(asked)
+            moved = await self._record(requested)
             closed = say(
                 "This computer has no access to the patient's record, so this was not added to "
                 "the chart."
             )
             return replace(moved, warnings=(*moved.warnings, closed))
-        left = medicines.loose.lying(asked.source).get(goods.code, {}).get(lot, (-1, 0))[0]
+        left = medicines.loose.lying(requested.source).get(goods.code, {}).get(lot, (-1, 0))[0]
         behind = [BEHIND] if left >= 0 and may_lack_dispensings(self._node) else []
         return Moved(
             receipt=receipt,
             item=goods.name,
-            quantity=stock_quantity_text(goods.item, asked.quantity),
+            quantity=stock_quantity_text(goods.item, requested.quantity),
             lot=lot,
-            source=end_text(asked.source, store_place(desk)),
+            source=end_text(requested.source, store_place(desk)),
             target="a patient",
             left=stock_quantity_text(goods.item, left) if left >= 0 else "",
             warnings=(*judged.against, *judged.notes, *behind),
             unchecked=judged.whole.unchecked,
         )
 
-    def _lot_to_give(self, asked: Asked) -> str:
+    def _lot_to_give(self, requested: MovementArguments) -> str:
         """Empty where the lots differ only by date: the first to expire is then given."""
-        is_open = by_expiry(self._desk, asked.goods, asked.source, is_for_use=True)
-        return "" if is_open else fit_lot(self._desk, asked)
+        is_open = by_expiry(self._desk, requested.goods, requested.source, is_for_use=True)
+        return "" if is_open else fit_lot(self._desk, requested)
 
     async def _goods(
         self,
@@ -717,8 +723,8 @@ class Stockbook:
         )
 
     def _is_incomplete(self, at: str, *, is_named: bool) -> bool:
-        asking = self._desk.asking
-        return asking.awaits_records or (is_named and asking.is_foreign(at))
+        requesting = self._desk.asking
+        return requesting.awaits_records or (is_named and requesting.is_foreign(at))
 
     @act(ANYBODY, words=formatters.booked)
     def book(

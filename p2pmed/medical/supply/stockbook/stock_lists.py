@@ -213,21 +213,21 @@ def _without_size(unit: str) -> str:
 def _fit_names(table: MappedSheet, booked: Collection[StockItem]) -> None:
     """Give each item a name of its own that the book takes."""
     at, codes = table.places["name"][0], defaultdict[str, dict[str, None]](dict)
-    key, ask = table.keys[at], table.choices.ask
+    key, request = table.keys[at], table.choices.ask
     for row in table.rows:
         row.cells[at] = " ".join(row.cells[at].split())
         codes[row.cells[at].casefold()][table.cell(row, "item").casefold()] = None
     names = table.distinct(at)
     shared = [each for each in names if each and len(codes[each.casefold()]) > 1]
     if shared:
-        asked = say("several items are called {0}: add each one's code to its name?", shared[0])
-        shared *= ask(f"{key}/shared", asked, ("yes", "no")) == "yes"
+        question = say("several items are called {0}: add each one's code to its name?", shared[0])
+        shared *= request(f"{key}/shared", question, ("yes", "no")) == "yes"
     long = [each for each in names if len(each) > NAME_CHARS_MAX]
     if long:
-        asked = say(
+        question = say(
             "{0} has more than {1} characters: shorten such names?", long[0], NAME_CHARS_MAX
         )
-        long *= ask(f"{key}/long", asked, ("yes", "no")) == "yes"
+        long *= request(f"{key}/long", question, ("yes", "no")) == "yes"
     if shared or long:
         _rename(table, booked, coded=set(shared), cut=set(long))
 
@@ -279,11 +279,11 @@ def _add_up(table: MappedSheet) -> None:
     if not (repeated := [rows for rows in same.values() if len(rows) > 1]):
         return
     numbers = (row.number for row in repeated[0][:2])
-    asked = say(
+    question = say(
         "lines {0} and {1} have the same item and lot: add up the quantities of such lines?",
         *numbers,
     )
-    if table.choices.ask("/repeats", asked, ("yes", "no"), holds_for="file") == "yes":
+    if table.choices.ask("/repeats", question, ("yes", "no"), holds_for="file") == "yes":
         for rows in repeated:
             rows[0].cells[at] = str(sum(int(row.cells[at]) for row in rows))
         added = {row.number for rows in repeated for row in rows[1:]}

@@ -144,9 +144,9 @@ def changes_after(desk: Desk, goods: bytes, day: int, hlc: int) -> list[Row]:
 
 def bookings(desk: Desk, place: str, numbers: Iterable[bytes]) -> dict[bytes, dict[bytes, BookRow]]:
     """The book's entries, by their ids, of each of these dispensings that it has."""
-    asked, found = [*numbers], defaultdict[bytes, dict[bytes, BookRow]](dict)
-    for at in range(0, len(asked), _ASKED_AT_ONCE):
-        some = asked[at : at + _ASKED_AT_ONCE]
+    requested, found = [*numbers], defaultdict[bytes, dict[bytes, BookRow]](dict)
+    for at in range(0, len(requested), _ASKED_AT_ONCE):
+        some = requested[at : at + _ASKED_AT_ONCE]
         marks = ",".join("?" * len(some))
         sql = f"SELECT number, key FROM stock_booked WHERE +place = ? AND number IN ({marks})"  # noqa: S608
         for number, key in sorted(desk.views.query(CHANGES, sql, (facility_of(place), *some))):

@@ -346,10 +346,10 @@ def _is_approved(act: Act[GiftAllocate], view: View, approver: bytes) -> bool:
     body = act.body
     if not body.request:
         return body.to.place != act.member.place
-    asked = REQUESTS.get(view, body.request)
-    if asked is None or asked.who == approver:
+    requested = REQUESTS.get(view, body.request)
+    if requested is None or requested.who == approver:
         return False
-    said, same = asked.request, (body.pledge, body.item, body.to)
+    said, same = requested.request, (body.pledge, body.item, body.to)
     return (said.pledge, said.item, said.to) == same and body.quantity <= said.quantity
 
 

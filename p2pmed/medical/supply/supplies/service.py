@@ -21,9 +21,9 @@ from p2pmed.functions.wide_parameters import IdOrHex, OneOrMore, TextOrDate
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.shops import store_place
 from p2pmed.medical.supply.stockbook import (
-    Asked,
     EndKind,
     Moved,
+    MovementArguments,
     MovementEnd,
     Second,
     end_text,
@@ -226,7 +226,7 @@ class Supplies:
                 hint="receive it as `stock receive`",
             )
         goods, apart = without_redating(self._desk, goods)
-        asked = Asked(
+        requested = MovementArguments(
             goods=goods,
             quantity=read_quantity(quantity, goods.item),
             source=MovementEnd(place=place, kind=EndKind.OUTSIDE),
@@ -234,7 +234,7 @@ class Supplies:
             gift=gift,
             evidence=evidence,
         )
-        moved = await record(self._desk, asked)
+        moved = await record(self._desk, requested)
         return replace(moved, warnings=(*moved.warnings, *apart))
 
     @act(STOCK, example='3f2a91c7 net 20 "ward 2"')
@@ -344,8 +344,10 @@ class Supplies:
                 hint="request more with `p2pmed supplies request`; record goods that "
                 "have already left with `p2pmed stock move`",
             )
-        asked = Asked(goods=goods, quantity=wanted, source=store, target=end, gift=gift)
-        moved = await record(desk, asked)
+        requested = MovementArguments(
+            goods=goods, quantity=wanted, source=store, target=end, gift=gift
+        )
+        moved = await record(desk, requested)
         given = (e for e in allocations(desk, gift) if (e.item, e.to.place) == (goods.code, place))
         places = sorted({each.decided_at for each in given} - {""})
         unsure = (

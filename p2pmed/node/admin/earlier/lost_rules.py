@@ -39,7 +39,7 @@ async def announce_rules(node: OperatorPort) -> None:
 
 async def leave_lost_rules(node: OperatorPort) -> None:
     """Found the successor, if that is this node's to do now."""
-    if node.inner.core.component(RuleOutlines).leaves_unasked():
+    if node.inner.core.component(RuleOutlines).leaves_by_itself():
         with suppress(*REQUEST_ERRORS):  # a restored home founds nothing; a person may be ahead
             await found_successor(node)
             text = "the ledger had a class or type that this program lacks, and has a successor now"

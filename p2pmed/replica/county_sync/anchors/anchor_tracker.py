@@ -82,15 +82,15 @@ def index_tips(disk: Disk, stored: StoredBlock) -> None:
         disk.stage(Space.TIP, key, header.height.to_bytes(8, "big"))
 
 
-def _rules_asked(entry: Entry, ledger: bytes, epoch: int) -> bytes:
+def _rules_requested(entry: Entry, ledger: bytes, epoch: int) -> bytes:
     """The rules that ``entry`` asks this ledger to take after that epoch; else empty."""
     if entry.kind != "mesh.rules" or entry.envelope.ledger != ledger:
         return b""
     try:
-        asked = codec.convert(entry.envelope.body, MeshRules)
+        requested = codec.convert(entry.envelope.body, MeshRules)
     except DecodeError:
         return b""
-    return asked.rules if asked.epoch == epoch else b""
+    return requested.rules if requested.epoch == epoch else b""
 
 
 class VillageBlocks:
@@ -231,8 +231,8 @@ class VillageBlocks:
                 whole &= not validators or self._logs.next_seq(tip.log_key) > tip.seq
                 start = first_seq(self._disk, ledger, tip)
                 entries = self._logs.undropped(tip.log_key, start, tip.seq + 1)
-                asked = (_rules_asked(entry, ledger, header.epoch) for entry in entries)
-                found += [(header.height + 1, rules) for rules in asked if rules]
+                requested = (_rules_requested(entry, ledger, header.epoch) for entry in entries)
+                found += [(header.height + 1, rules) for rules in requested if rules]
         if whole:
             self._editions[ledger] = epoch.number, found
         return found

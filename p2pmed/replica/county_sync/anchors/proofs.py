@@ -12,7 +12,7 @@ Failure table:
 
 =====================================  =====================================================
 a proof that does not hold             its sender is dropped and shunned
-a question or an answer is lost        asked again after ``ASK_MS``, of the next county device
+a question or an answer is lost        asked again after ``REQUEST_MS``, of the next county device
 a neighbour withholds a proof          a county's device is asked from where *it* left off
 an anchor of another block than ours   kept, and counts for nothing: the village has forked
 =====================================  =====================================================
@@ -65,7 +65,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space, rows_under
 
-ASK_MS: Final = 60_000
+REQUEST_MS: Final = 60_000
 PROOFS_MAX: Final = 8
 ANSWER_BYTES_MAX: Final = 16 * 1024
 """Proofs are added to an answer while it is smaller than this."""
@@ -73,7 +73,7 @@ HANDOVERS_MAX: Final = 8
 """In one answer: with the longest tails 120 kB."""
 KINDS_MAX: Final = 64
 COUNTIES_MAX: Final = 4
-ASKS_MAX: Final = COUNTIES_MAX * NAMED_MAX
+REQUESTS_MAX: Final = COUNTIES_MAX * NAMED_MAX
 """Open questions of one peer."""
 PLACE_BYTES: Final = 10
 """An anchor's place in a county's ledger: height (8) and index in the block (2)."""
@@ -102,7 +102,7 @@ class Proven(Wire):
         return _place(self.block.header.height, self.placed.index)
 
 
-class AnchorAsk(Wire, tag=24):
+class AnchorRequest(Wire, tag=24):
     """The anchors of ``county`` that concern ``village``, as soon as there are any ``after``."""
 
     county: Bytes32
@@ -136,7 +136,7 @@ class _Opened(Value):
 class AnchorProofServer(Component):
     """Answers questions: from the home ledger at a county, from kept proofs at a village."""
 
-    messages = (MessageType(AnchorAsk, price=256, since=3),)
+    messages = (MessageType(AnchorRequest, price=256, since=3),)
 
     def __init__(
         self,
@@ -152,7 +152,7 @@ class AnchorProofServer(Component):
         self._extract_server, self._village_blocks = extract_server, village_blocks
         self._on_contradicted = on_contradicted
         self._disk = disk
-        self._asks: dict[bytes, dict[_Pair, AnchorAsk]] = {}
+        self._requests: dict[bytes, dict[_Pair, AnchorRequest]] = {}
         """By peer: questions to which there is no answer yet."""
         self._opened: _Opened | None = None
         """The block last proven from: villages ask for the same one together."""
@@ -195,37 +195,39 @@ class AnchorProofServer(Component):
 
     def tell(self, effects: StepEffects, news: set[_Pair]) -> None:
         """There are new proofs for these: answer whoever waits."""
-        for peer, asks in self._asks.items():
-            for ask in [ask for pair, ask in asks.items() if pair in news]:
-                self.receive(effects, peer, ask)
+        for peer, requests in self._requests.items():
+            for request in [request for pair, request in requests.items() if pair in news]:
+                self.receive(effects, peer, request)
 
-    def receive(self, effects: StepEffects, peer: bytes, ask: AnchorAsk) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, request: AnchorRequest) -> None:
         """Answer now, or when there is something to tell."""
-        asks, pair = self._asks.setdefault(peer, {}), (ask.county, ask.village)
-        asks.pop(pair, None)
+        requests, pair = self._requests.setdefault(peer, {}), (request.county, request.village)
+        requests.pop(pair, None)
         with suppress(OutOfReach):
-            if (answer := self._answer(ask)) is not None:
+            if (answer := self._answer(request)) is not None:
                 effects.send(peer, answer, control=False)
                 return
-        asks[pair] = ask
-        if len(asks) > ASKS_MAX:
-            del asks[next(iter(asks))]
+        requests[pair] = request
+        if len(requests) > REQUESTS_MAX:
+            del requests[next(iter(requests))]
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It asks again on its next channel."""
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
 
-    def since(self, ask: AnchorAsk) -> Iterator[AnchorProofs]:
-        """For a drive: the answer to ``ask``, and to each ask that would follow it."""
-        while answer := self._answer(ask):
-            after = answer.proofs[-1].place if answer.proofs else ask.after
-            ask = AnchorAsk(ask.county, ask.village, after, ask.epoch + len(answer.handovers))
+    def since(self, request: AnchorRequest) -> Iterator[AnchorProofs]:
+        """For a drive: the answer to ``request``, and to each ask that would follow it."""
+        while answer := self._answer(request):
+            after = answer.proofs[-1].place if answer.proofs else request.after
+            request = AnchorRequest(
+                request.county, request.village, after, request.epoch + len(answer.handovers)
+            )
             yield answer
 
-    def _answer(self, ask: AnchorAsk) -> AnchorProofs | None:
+    def _answer(self, request: AnchorRequest) -> AnchorProofs | None:
         proofs: list[Proven] = []
         size = work = 0
-        for proof in self.proofs(ask.county, ask.village, ask.after):
+        for proof in self.proofs(request.county, request.village, request.after):
             proofs.append(proof)
             size += len(codec.encode(proof))
             work += proof.block.summary.count  # each block's entries are read and hashed
@@ -233,12 +235,16 @@ class AnchorProofServer(Component):
                 break
         if not proofs:
             return None
-        last = min(proofs[-1].block.header.epoch, ask.epoch + HANDOVERS_MAX)
-        handovers = self.handovers(ask.county, last)[ask.epoch :] if last > ask.epoch else ()
-        known = [each for each in proofs if each.block.header.epoch <= ask.epoch + len(handovers)]
+        last = min(proofs[-1].block.header.epoch, request.epoch + HANDOVERS_MAX)
+        handovers = (
+            self.handovers(request.county, last)[request.epoch :] if last > request.epoch else ()
+        )
+        known = [
+            each for each in proofs if each.block.header.epoch <= request.epoch + len(handovers)
+        ]
         if not known and not handovers:
             return None
-        return AnchorProofs(ask.county, ask.village, handovers, tuple(known))
+        return AnchorProofs(request.county, request.village, handovers, tuple(known))
 
     def proofs(self, county: bytes, village: bytes, after: bytes = b"") -> Iterator[Proven]:
         """The proofs that concern a village, in the county's order, from above a place."""
@@ -313,7 +319,7 @@ class AnchorProofClient(Component):
         self._verify = verify
         self.deadline: Instant | None = None
         """When to ask again."""
-        self._asked: dict[tuple[bytes, bytes, bytes], None] = {}
+        self._requested: dict[tuple[bytes, bytes, bytes], None] = {}
         """Peer, county and village of each open question."""
         self._round = 0
         """Which of the connected county devices is asked."""
@@ -321,24 +327,24 @@ class AnchorProofClient(Component):
     def on_deadline(self, effects: StepEffects) -> None:
         """Ask for what is new here since the last time; after a while again, and others."""
         if effects.due(self.deadline):
-            self.deadline, self._asked = None, {}
+            self.deadline, self._requested = None, {}
             self._round += 1
         if self._filter_client.neighbours:
             self._filter_client.renew(effects)
-            self._ask_all(effects)
+            self._request_all(effects)
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Its questions ended with the channel."""
-        self._asked = {each: None for each in self._asked if each[0] != peer}
+        self._requested = {each: None for each in self._requested if each[0] != peer}
 
-    def lacking(self) -> Iterator[AnchorAsk]:
+    def lacking(self) -> Iterator[AnchorRequest]:
         """For a drive: where a county left off, for each ledger of which it gave proofs."""
         for county in sorted(self._watches):
             epoch = len(self._starts(county)) - 1
             for village, after in rows_under(self._disk, Space.LOCAL, _ANNOUNCED_KEY + county):
-                yield AnchorAsk(county, village, after, epoch)
+                yield AnchorRequest(county, village, after, epoch)
 
-    def _ask_all(self, effects: StepEffects) -> None:
+    def _request_all(self, effects: StepEffects) -> None:
         """Have a question open with one county device and with all inside the village."""
         filter_client = self._filter_client
         near = filter_client.neighbours
@@ -348,10 +354,12 @@ class AnchorProofClient(Component):
         for county in sorted(self._watches)[:COUNTIES_MAX] if peers else ():
             for village in filter_client.ledgers():
                 for peer in peers:
-                    if (peer, county, village) not in self._asked:
-                        self._ask(effects, peer, county, village)
+                    if (peer, county, village) not in self._requested:
+                        self._send_request(effects, peer, county, village)
 
-    def _ask(self, effects: StepEffects, peer: bytes, county: bytes, village: bytes) -> None:
+    def _send_request(
+        self, effects: StepEffects, peer: bytes, county: bytes, village: bytes
+    ) -> None:
         if self._filter_client.neighbours[peer].is_county:
             after = self._disk.get(Space.LOCAL, _ANNOUNCED_KEY + county + village) or b""
         else:
@@ -360,16 +368,16 @@ class AnchorProofClient(Component):
             rows = self._disk.scan(Space.LOCAL, prefix, end, limit=1, reverse=True)
             after = rows[0][0][-PLACE_BYTES:] if rows else b""
         epoch = len(self._starts(county)) - 1
-        self._asked[peer, county, village] = None
+        self._requested[peer, county, village] = None
         self.deadline = self.deadline or Instant(
-            effects.now + self._filter_client.patience_ms(ASK_MS)
+            effects.now + self._filter_client.patience_ms(REQUEST_MS)
         )
-        effects.send(peer, AnchorAsk(county, village, after, epoch), control=True)
+        effects.send(peer, AnchorRequest(county, village, after, epoch), control=True)
 
     def receive(self, effects: StepEffects, peer: bytes, answer: AnchorProofs) -> None:
         """Take what was asked for, and ask on if it brought anything."""
         county, village = answer.county, answer.village
-        if (peer, county, village) not in self._asked:
+        if (peer, county, village) not in self._requested:
             return
         try:
             self.take(effects, answer, is_county=self._filter_client.neighbours[peer].is_county)
@@ -377,7 +385,7 @@ class AnchorProofClient(Component):
             self._trust.shun(effects, peer)
             effects.drop(peer, str(error))
             return
-        self._ask(effects, peer, county, village)
+        self._send_request(effects, peer, county, village)
 
     def take(self, effects: StepEffects, answer: AnchorProofs, *, is_county: bool) -> None:
         """Check and keep what is new. Raises ``CredentialError`` or ``DecodeError``."""

@@ -103,8 +103,8 @@ ALARMS_MAX: Final = 1_024
 class AnchorRounds(Component):
     """What is written and believed about anchors. ``write`` signs into the anchor log.
 
-    ``fetch_back`` asks for entries that were deleted here; ``ask_blocks`` asks a peer for a ledger
-    up to a height.
+    ``fetch_back`` asks for entries that were deleted here; ``request_blocks`` asks a peer for a
+    ledger up to a height.
     """
 
     def __init__(
@@ -124,10 +124,10 @@ class AnchorRounds(Component):
         holds: Callable[[bytes, LogKey], int],
         write: Callable[[StepEffects, tuple[Draft, ...]], list[Entry]],
         fetch_back: Callable[[StepEffects, Sequence[LogRange]], None],
-        ask_blocks: Callable[[StepEffects, bytes, bytes, int], None],
+        request_blocks: Callable[[StepEffects, bytes, bytes, int], None],
         own_part: bool = False,
     ) -> None:
-        self.fetch_back, self._ask_blocks = fetch_back, ask_blocks
+        self.fetch_back, self._request_blocks = fetch_back, request_blocks
         self._own_part = own_part
         self._disk = world.disk
         self._clock = world.clock
@@ -373,7 +373,7 @@ class AnchorRounds(Component):
         wanted, self._wanted = self._wanted, {}
         for entry in wanted.values():
             if isinstance(anchor := self.registry.body(entry), Anchor):
-                self._ask_blocks(effects, entry.author, anchor.ledger, anchor.height)
+                self._request_blocks(effects, entry.author, anchor.ledger, anchor.height)
             for where, at in self._lacking(entry):
                 if isinstance(where, LogKey):
                     log_key = {"author": where.author, "incarnation": where.incarnation}

@@ -35,10 +35,10 @@ from p2pmed.replica.county_sync.copies.copy_messages import (
     BY_NEED,
     FROM_NEIGHBOUR,
     LOGS_MAX,
-    CopyAsk,
+    CopyRequest,
     ExtractsFrom,
-    ListAsk,
     Listing,
+    ListRequest,
 )
 from p2pmed.replica.county_sync.copies.need_mode import ByNeed
 from p2pmed.replica.county_sync.scope import Scope
@@ -55,8 +55,8 @@ from p2pmed.world import Disk, Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.replica.events import Final as FinalBlock
 
-ASK_MS: Final = 60_000
-NEIGHBOUR_ASK_MS: Final = 900_000
+REQUEST_MS: Final = 60_000
+NEIGHBOUR_REQUEST_MS: Final = 900_000
 AGAIN_MS: Final = 5_000
 STUCK_MS: Final = 60_000
 """So long a revocation waits for entries that the county announces, and that do not come."""
@@ -164,30 +164,30 @@ class CopyClient(Component):
         """Repeat a question that has been open for long, and look for copies to take again."""
         for peer, source in self._sources.items():
             if effects.due(source.due):
-                self._ask(effects, peer)
+                self._send_request(effects, peer)
         if effects.due(self._review_at):
             self._review_at = None
             with suppress(OutOfReach, CorruptRow):
                 self._review(effects)
 
-    def ask_neighbours(self, effects: StepEffects) -> None:
+    def request_from_neighbours(self, effects: StepEffects) -> None:
         """Once the village syncs by need, a neighbour's referral comes only by its list."""
         for source in self._sources.values():
             if source.is_put_off and self._by_need.is_on:
                 source.due = effects.now
 
-    def _ask(self, effects: StepEffects, peer: bytes) -> None:
+    def _send_request(self, effects: StepEffects, peer: bytes) -> None:
         source = self._sources[peer]
         source.listing, source.due = None, Instant(effects.now + AGAIN_MS // 5)
         source.is_put_off = not (source.is_county or self._by_need.is_on)
         if source.is_put_off:
-            source.due = Instant(effects.now + ASK_MS)
+            source.due = Instant(effects.now + REQUEST_MS)
         elif self.can_take:
-            patience_ms = self._filter_client.patience_ms(ASK_MS)
+            patience_ms = self._filter_client.patience_ms(REQUEST_MS)
             source.due = Instant(
-                effects.now + (patience_ms if source.is_county else NEIGHBOUR_ASK_MS)
+                effects.now + (patience_ms if source.is_county else NEIGHBOUR_REQUEST_MS)
             )
-            effects.send(peer, ListAsk(self.positions()), control=True)
+            effects.send(peer, ListRequest(self.positions()), control=True)
 
     def receive(self, effects: StepEffects, peer: bytes, listing: Listing) -> None:
         """Fetch what is new of a listing."""
@@ -207,12 +207,12 @@ class CopyClient(Component):
         assert source.listing is not None
         lacking = [each.id for each in source.listing.entries if keeper.lacks(each.id)]
         if lacking and has_progressed:
-            source.due = Instant(effects.now + ASK_MS)
-            effects.send(peer, CopyAsk(tuple(lacking)), control=False)
+            source.due = Instant(effects.now + REQUEST_MS)
+            effects.send(peer, CopyRequest(tuple(lacking)), control=False)
         elif not (lacking or self._awaits_revoked_log(effects, peer)) and self.take(
             effects, source.listing, is_county=source.is_county
         ):
-            self._ask(effects, peer)
+            self._send_request(effects, peer)
         else:
             source.listing, source.due = None, Instant(effects.now + AGAIN_MS)
 
@@ -321,7 +321,7 @@ class CopyClient(Component):
     def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """Look soon at what the block has done to the copies."""
         self._filter_client.renew_if_changed(effects)
-        self.ask_neighbours(effects)
+        self.request_from_neighbours(effects)
         if self._logs.copies.log_key.next_seq:
             self._review_at = earliest(self._review_at, Instant(effects.now + REVIEW_MS))
 

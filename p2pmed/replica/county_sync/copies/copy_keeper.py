@@ -34,7 +34,7 @@ from p2pmed.replica.county_sync.copies.copy_messages import (
     BYTES_AT_ONCE,
     FROM_NEIGHBOUR,
     CopiedEntries,
-    CopyAsk,
+    CopyRequest,
 )
 from p2pmed.replica.county_sync.copies.wants import Wants
 from p2pmed.replica.county_sync.moved_devices import MovedDevices
@@ -65,7 +65,9 @@ class CopyKeeper(Component):
     """Fetches and stores copies, and gives entries to whoever asks for them by id."""
 
     messages = (
-        MessageType(CopyAsk, "serve", price=64, since=BY_NEED, is_retried=True, is_read_only=True),
+        MessageType(
+            CopyRequest, "serve", price=64, since=BY_NEED, is_retried=True, is_read_only=True
+        ),
         MessageType(CopiedEntries, "take", price=0, since=BY_NEED),
     )
 
@@ -98,7 +100,7 @@ class CopyKeeper(Component):
         """By id: entries whose signatures hold, and that no complete take has named yet."""
         self._lacking: dict[bytes, bytes] = {}
         """By id: who wrote the take that waits for it."""
-        self._asked: bytes | None = None
+        self._requested: bytes | None = None
         self._passed_over: dict[bytes, None] = {}
         self._pause_ms = AGAIN_MS
         self._due: Instant | None = Instant(0)
@@ -133,7 +135,7 @@ class CopyKeeper(Component):
 
     def on_final(self, effects: StepEffects, final: FinalBlock) -> None:
         """After a snapshot, takes come behind the ends of their logs."""
-        if self._logs.copies.are_coming and self._asked is None:
+        if self._logs.copies.are_coming and self._requested is None:
             self.advance(effects)
 
     def advance(self, effects: StepEffects) -> None:
@@ -147,8 +149,8 @@ class CopyKeeper(Component):
         self._lacking |= dict.fromkeys(self._logs.copies.missing, b"")
         if not all(is_done):
             self._due = effects.now
-        elif self._asked is None:
-            self._ask(effects)
+        elif self._requested is None:
+            self._send_request(effects)
 
     def _advance(self, effects: StepEffects, log: AuthorLog) -> bool:
         """Whether all was done that can be done now."""
@@ -233,25 +235,25 @@ class CopyKeeper(Component):
     def on_deadline(self, effects: StepEffects) -> None:
         """Go on; a peer that has not answered is passed over."""
         if effects.due(self.deadline):
-            if self._asked is None:
+            if self._requested is None:
                 self._passed_over.clear()
             else:
-                self._passed_over[self._asked] = None
-            self._due = self._asked = None
+                self._passed_over[self._requested] = None
+            self._due = self._requested = None
             self.advance(effects)
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """It may have what the others lack."""
-        if self._lacking and self._asked is None:
+        if self._lacking and self._requested is None:
             self._due = effects.now
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Ask another."""
         self._passed_over.pop(peer, None)
-        if peer == self._asked:
-            self._asked, self._due = None, effects.now
+        if peer == self._requested:
+            self._requested, self._due = None, effects.now
 
-    def _ask(self, effects: StepEffects) -> None:
+    def _send_request(self, effects: StepEffects) -> None:
         authors = set(self._lacking.values())
         if not self._lacking and not self._logs.copies.are_coming:
             self._due, self._passed_over = None, {}
@@ -259,8 +261,8 @@ class CopyKeeper(Component):
         able = (e for e in self._links if e not in self._passed_over)
         peers = sorted(able, key=lambda each: (each not in authors, self._gossip.is_far(each)))
         if peers and self._lacking:
-            self._asked, self._due = peers[0], Instant(effects.now + ANSWER_MS)
-            effects.send(peers[0], CopyAsk(tuple(self._lacking)[:TAKEN_MAX]), control=False)
+            self._requested, self._due = peers[0], Instant(effects.now + ANSWER_MS)
+            effects.send(peers[0], CopyRequest(tuple(self._lacking)[:TAKEN_MAX]), control=False)
         else:
             self._due = Instant(effects.now + self._pause_ms)
             self._pause_ms = min(2 * self._pause_ms, AGAIN_MS_MAX)
@@ -278,17 +280,17 @@ class CopyKeeper(Component):
             self._trust.shun(effects, peer)
             effects.drop(peer, str(error))
             return
-        if peer == self._asked:
-            self._asked = None
+        if peer == self._requested:
+            self._requested = None
             self._passed_over |= {} if count else {peer: None}
         self.advance(effects)
         if listed:
             self._copy_client().go_on(effects, peer, has_progressed=bool(count))
 
-    def serve(self, effects: StepEffects, peer: bytes, ask: CopyAsk) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, request: CopyRequest) -> None:
         """Send the entries that are here, as many as fit."""
         found, size = list[bytes](), 0
-        for entry in filter(None, map(self._logs.find, ask.ids)):
+        for entry in filter(None, map(self._logs.find, request.ids)):
             if size >= BYTES_AT_ONCE:
                 break
             found.append(entry.raw)

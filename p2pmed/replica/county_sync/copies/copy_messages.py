@@ -18,7 +18,7 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
 BY_NEED: Final = 6
 """The channel version from which on these messages may travel."""
 NEIGHBOURS_LIST: Final = 7
-"""The channel version from which on a village answers ``ListAsk`` too."""
+"""The channel version from which on a village answers ``ListRequest`` too."""
 FROM_NEIGHBOUR: Final = b"neighbour"
 """The note with which a take names a copy that no county has listed."""
 BYTES_AT_ONCE: Final = 32 * 1024
@@ -35,7 +35,7 @@ class ExtractsFrom(Wire):
     number: Count
 
 
-class ListAsk(Wire, tag=93):
+class ListRequest(Wire, tag=93):
     """Name the next entries for my place, as soon as there are any; of other lists, the first."""
 
     known: Annotated[tuple[ExtractsFrom, ...], msgspec.Meta(max_length=LOGS_MAX)]
@@ -49,7 +49,7 @@ class Listing(Wire, tag=94):
     entries: Annotated[tuple[Addressed, ...], msgspec.Meta(max_length=TAKEN_MAX)]
 
 
-class CopyAsk(Wire, tag=95):
+class CopyRequest(Wire, tag=95):
     """Send these entries."""
 
     ids: Annotated[tuple[Bytes32, ...], msgspec.Meta(min_length=1, max_length=TAKEN_MAX)]

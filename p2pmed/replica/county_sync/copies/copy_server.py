@@ -38,8 +38,8 @@ from p2pmed.replica.county_sync.copies.copy_messages import (
     BY_NEED,
     BYTES_AT_ONCE,
     ExtractsFrom,
-    ListAsk,
     Listing,
+    ListRequest,
 )
 from p2pmed.replica.county_sync.copies.lists import EVERYBODY, ListName, Lists
 from p2pmed.replica.county_sync.copies.recipients import Recipients, Steps
@@ -79,7 +79,9 @@ class Listed(Value):
 class CopyServer(Component):
     """Serves the villages that sync by need."""
 
-    messages = (MessageType(ListAsk, price=64, since=BY_NEED, is_retried=True, is_read_only=True),)
+    messages = (
+        MessageType(ListRequest, price=64, since=BY_NEED, is_retried=True, is_read_only=True),
+    )
 
     def __init__(
         self,
@@ -116,7 +118,7 @@ class CopyServer(Component):
         """Whether the entry in hand is not final, so that only the provisional state has it."""
         self._late = deque[tuple[bytes, ...]](maxlen=LATE_MAX)
         """Entries that were executed late, and pairs that contradict each other."""
-        self._asks: dict[bytes, ListAsk] = {}
+        self._requests: dict[bytes, ListRequest] = {}
         """By peer: its question, to which there is no answer yet."""
         self.deadline: Instant | None = Instant(0) if self._lists.id else None
 
@@ -178,7 +180,7 @@ class CopyServer(Component):
         if grown := list(self._lists.grown):
             self._lists.grown.clear()
             effects.staged = True
-            for peer in list(self._asks):
+            for peer in list(self._requests):
                 if any(map(self._lists_of(self._place_of(peer)), grown)):
                     with suppress(OutOfReach, CorruptRow):  # the village asks again
                         self._answer(effects, peer)
@@ -261,10 +263,10 @@ class CopyServer(Component):
 
     # --- answering --------------------------------------------------------------------------
 
-    def receive(self, effects: StepEffects, peer: bytes, ask: ListAsk) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, request: ListRequest) -> None:
         """Answer now, or when there is something to tell."""
         if self._place_of(peer):
-            self._asks[peer] = ask
+            self._requests[peer] = request
             if not self._scope.is_county:
                 self.begin(effects)
             self._answer(effects, peer)
@@ -280,7 +282,7 @@ class CopyServer(Component):
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It asks again on its next channel."""
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
 
     def route_of(self, entry: Entry) -> EntryRoute:
         """Where an entry goes, by what this device knows."""
@@ -317,15 +319,15 @@ class CopyServer(Component):
         """Whether a village has taken all that concerns it of what was here at a moment."""
         if self.complete_at < since and self._unordered_at is None:
             self.soon(self._now())
-        return self.complete_at >= since and peer in self._asks
+        return self.complete_at >= since and peer in self._requests
 
     def _answer(self, effects: StepEffects, peer: bytes) -> None:
         if not (place := self._place_of(peer)):
-            del self._asks[peer]
+            del self._requests[peer]
             return
-        known = {LogKey(e.author, e.incarnation): e.number for e in self._asks[peer].known}
+        known = {LogKey(e.author, e.incarnation): e.number for e in self._requests[peer].known}
         for answer, _ in islice(self.listings(place, known), 1):
-            del self._asks[peer]
+            del self._requests[peer]
             effects.when_durable(
                 partial(StepEffects.send, peer=peer, message=answer, control=False)
             )

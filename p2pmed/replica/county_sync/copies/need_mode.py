@@ -185,10 +185,10 @@ class ByNeed:
         ends.append(self._logs.ordered.get(log_key, 0))  # by a block that is only proposed
         for peer, marks in self._gossip.scopes.opened.items():
             if log_key in marks and peer in self._links:
-                ends.append(self._asked_by(peer, log_key, marks[log_key]))
+                ends.append(self._requested_by(peer, log_key, marks[log_key]))
         return max(ends)
 
-    def _asked_by(self, peer: bytes, log_key: LogKey, mark: int) -> int:
+    def _requested_by(self, peer: bytes, log_key: LogKey, mark: int) -> int:
         known = self._moved_devices.peer(peer)
         if known is None or not COUNTY_ROLES.isdisjoint(known.roles):
             return 0

@@ -185,8 +185,8 @@ class CountyVerdicts:
 
     def refused_among(self, entry_ids: Iterable[bytes]) -> set[bytes]:
         """Those that the county has refused. Mostly it has refused none at all."""
-        asked = entry_ids if any(self.refusals()) else ()
-        return {each for each in asked if self.refusal(each) is not None}
+        requested = entry_ids if any(self.refusals()) else ()
+        return {each for each in requested if self.refusal(each) is not None}
 
     def expect(self, entry_id: bytes, verdict: Verdict) -> None:
         """Remember a transaction's verdict on the county's rows; durable with the next commit."""

@@ -49,14 +49,14 @@ OPEN_MS: Final = 30 * DAY_MS
 """How long a question stays open, and its answer is kept: a drive goes there and back in it."""
 KEPT_MAX: Final = 4_096
 """Questions with their answers. Beyond it the oldest go, those about treated visitors last."""
-_ASKED: Final = b"question."
+_QUESTION_PREFIX: Final = b"question."
 _ANSWER: Final = b"answer."
 _ENTRY: Final = b"answer entry."
 _WRITTEN: Final = b"written on answer."
 """Rows of ``Space.LOCAL``, before a slot (16); the last two also before a transaction's id."""
 
 
-class Asked(Wire):
+class RememberedQuestion(Wire):
     """A question as the village remembers it."""
 
     topic: str
@@ -79,7 +79,7 @@ class Kept(Mutable, eq=False):
     """One question, and the last answer in its slot."""
 
     slot: bytes
-    asked: Asked
+    asked: RememberedQuestion
     statement: Statement | None = None
     content: Content = field(default_factory=lambda: Content((), (), ()))
     held: dict[bytes, bytes] = field(default_factory=dict)
@@ -174,13 +174,13 @@ class KeptAnswers:
         self._top: Rows | None = None
         self._seen: dict[object, int] = {}
         self._mark = 0
-        for slot, raw in rows_under(disk, Space.LOCAL, _ASKED):
+        for slot, raw in rows_under(disk, Space.LOCAL, _QUESTION_PREFIX):
             with suppress(DecodeError, CorruptRow):  # it is asked again
                 self._load(slot, raw)
         self._index()
 
     def _load(self, slot: bytes, raw: bytes) -> None:
-        kept = Kept(slot, codec.decode(raw, Asked))
+        kept = Kept(slot, codec.decode(raw, RememberedQuestion))
         if stored := self._disk.get(Space.LOCAL, _ANSWER + slot):
             found = codec.decode(stored, _Stored, limit=signed_answers.ANSWER_BYTES_MAX)
             kept.statement, kept.content = found.statement, _content(found.content)
@@ -217,16 +217,18 @@ class KeptAnswers:
         slot, (topic, arguments) = slot_of(thing), question_of(thing)
         before = self.kept.get(slot)
         is_lasting = before is not None and before.asked.is_lasting
-        asked = Asked(topic, arguments, thing.subject, thing.is_record, now_ms, is_lasting)
-        kept = self.kept[slot] = before or Kept(slot, asked)
-        self._remember(kept, asked)
+        requested = RememberedQuestion(
+            topic, arguments, thing.subject, thing.is_record, now_ms, is_lasting
+        )
+        kept = self.kept[slot] = before or Kept(slot, requested)
+        self._remember(kept, requested)
         if before is None:
             self._prune(now_ms)
         return kept
 
-    def _remember(self, kept: Kept, asked: Asked) -> None:
-        kept.asked = asked
-        self._disk.stage(Space.LOCAL, _ASKED + kept.slot, codec.encode(asked))
+    def _remember(self, kept: Kept, requested: RememberedQuestion) -> None:
+        kept.asked = requested
+        self._disk.stage(Space.LOCAL, _QUESTION_PREFIX + kept.slot, codec.encode(requested))
 
     def keep_for_good(self, subject: bytes) -> None:
         """The village writes about a visitor: keep her record; durable with the next commit."""
@@ -248,7 +250,7 @@ class KeptAnswers:
         if gone := {*over, *oldest[: max(0, len(oldest) - KEPT_MAX)]}:
             for kept in (each for each in oldest if each in gone):
                 self._drop_entries(kept, list(kept.held))
-                for prefix in (_ASKED, _ANSWER):
+                for prefix in (_QUESTION_PREFIX, _ANSWER):
                     self._disk.stage(Space.LOCAL, prefix + kept.slot, None)
                 for name in kept.written:
                     self._disk.stage(Space.LOCAL, _WRITTEN + kept.slot + name, None)
@@ -259,8 +261,8 @@ class KeptAnswers:
 
     def question(self, kept: Kept, now_ms: int) -> Question:
         """The question to send now."""
-        logs, asked = self._logs, kept.asked
-        local = [*logs.about(asked.subject)] if asked.subject else []
+        logs, requested = self._logs, kept.asked
+        local = [*logs.about(requested.subject)] if requested.subject else []
         named = (each.id for each in kept.content.entries if logs.has(each.id))
         held = dict.fromkeys((*kept.held, *(each.id for each in local), *named))
         for keyless in filter(self._erasures().key_backfill.lacks, local):
@@ -269,7 +271,7 @@ class KeptAnswers:
             name[: signed_answers.SHORT_ID_BYTES] for name in islice(held, signed_answers.HAS_MAX)
         )
         known = kept.statement.content if kept.statement else b""
-        return Question(asked.topic, asked.arguments, now_ms, known, has)
+        return Question(requested.topic, requested.arguments, now_ms, known, has)
 
     def open_questions(self, now_ms: int) -> list[Kept]:
         """Those that a drive takes along: the unanswered, the unknown, and recent visitors."""

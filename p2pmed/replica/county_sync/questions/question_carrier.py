@@ -53,7 +53,7 @@ _ANSWERS: Final = b"county answers"
 """Row of ``Space.LOCAL``: a county that answers questions has been met."""
 
 
-class AskCounty(Wire, tag=28):
+class QueryCounty(Wire, tag=28):
     """A question; without one, a request for the answer's piece at ``offset``."""
 
     number: Bytes16
@@ -87,7 +87,7 @@ class Questions(Component):
 
     messages = (
         MessageType(
-            AskCounty, "serve", price=256, since=QUESTIONS, is_retried=True, is_read_only=True
+            QueryCounty, "serve", price=256, since=QUESTIONS, is_retried=True, is_read_only=True
         ),
         MessageType(AnswerPiece, "take_piece", price=0, since=QUESTIONS),
     )
@@ -158,7 +158,7 @@ class Questions(Component):
         """
         return 2 * len(self._flying) < FLYING_MAX
 
-    def ask_again(self, effects: StepEffects, kept: Kept) -> None:
+    def request_again(self, effects: StepEffects, kept: Kept) -> None:
         """Resend a stored query to the county's server, to refresh its cached response.
 
         The patient's card need not be scanned again.
@@ -175,17 +175,17 @@ class Questions(Component):
         peers = self._counties() or sorted(self._links)
         if peers and len(self._flying) < FLYING_MAX:
             first = (tries - 1) % len(peers)
-            self._ask_next(
+            self._request_next(
                 effects, _Flying(kept.slot, peers[first:] + peers[:first], effects.now, tries)
             )
 
-    def _ask_next(self, effects: StepEffects, flying: _Flying) -> None:
+    def _request_next(self, effects: StepEffects, flying: _Flying) -> None:
         if flying.peers and (kept := self._kept_answers.kept.get(flying.slot)):
             number = self._world.entropy.token(16)
             self._flying[number], flying.due = flying, self._due(effects, flying.peers[0])
             flying.got.clear()
             question = self._kept_answers.question(kept, self._world.clock.wall_ms())
-            effects.send(flying.peers[0], AskCounty(number, question, 0, False), control=False)
+            effects.send(flying.peers[0], QueryCounty(number, question, 0, False), control=False)
 
     def _due(self, effects: StepEffects, peer: bytes) -> Instant:
         """When to give up on a piece. Behind a neighbour there may be a far line too."""
@@ -214,7 +214,7 @@ class Questions(Component):
         """Send a statement of log ends, which gets no answer."""
         number = stated.has[-16:]
         for peer in peers:
-            effects.send(peer, AskCounty(number, stated, 0, is_last_hop), control=False)
+            effects.send(peer, QueryCounty(number, stated, 0, is_last_hop), control=False)
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
         """A line to the county is back: ask what is open, the newest first."""
@@ -234,22 +234,22 @@ class Questions(Component):
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """Resend to other peers the queries that a disconnected peer left unanswered."""
         self._sending = {key: raw for key, raw in self._sending.items() if key[0] != peer}
-        for number, (asker, county) in list(self._passed.items()):
-            if peer in (asker, county):
+        for number, (requester, county) in list(self._passed.items()):
+            if peer in (requester, county):
                 del self._passed[number]
-                if peer == county and asker in self._links:
-                    effects.send(asker, AnswerPiece(number, 0, 0, b""), control=False)
+                if peer == county and requester in self._links:
+                    effects.send(requester, AnswerPiece(number, 0, 0, b""), control=False)
         for number, flying in list(self._flying.items()):
             is_asked = flying.peers[0] == peer
             flying.peers = [each for each in flying.peers if each != peer]
             if is_asked:
-                self._ask_next(effects, self._flying.pop(number))
+                self._request_next(effects, self._flying.pop(number))
 
     def take_piece(self, effects: StepEffects, peer: bytes, piece: AnswerPiece) -> None:
         """Collect an answer, or pass it back to the neighbour that asked."""
-        asker, county = self._passed.get(piece.number, (b"", b""))
+        requester, county = self._passed.get(piece.number, (b"", b""))
         if county == peer:
-            effects.send(asker, piece, control=False)
+            effects.send(requester, piece, control=False)
             return
         flying = self._flying.get(piece.number)
         if flying is None or flying.peers[0] != peer:
@@ -257,7 +257,9 @@ class Questions(Component):
         flying.got += piece.data
         if piece.data and len(flying.got) < piece.size:
             flying.due = self._due(effects, peer)
-            effects.send(peer, AskCounty(piece.number, None, len(flying.got), False), control=False)
+            effects.send(
+                peer, QueryCounty(piece.number, None, len(flying.got), False), control=False
+            )
             return
         del self._flying[piece.number]
         try:
@@ -266,7 +268,7 @@ class Questions(Component):
         except DecodeError as error:
             effects.drop(peer, str(error))
         del flying.peers[0]
-        self._ask_next(effects, flying)
+        self._request_next(effects, flying)
 
     def _take_whole(self, effects: StepEffects, raw: bytes) -> bool:
         answer = codec.decode(raw, Answer, limit=signed_answers.ANSWER_BYTES_MAX)
@@ -298,35 +300,37 @@ class Questions(Component):
 
     # --- answering --------------------------------------------------------------------------
 
-    def serve(self, effects: StepEffects, peer: bytes, ask: AskCounty) -> None:
+    def serve(self, effects: StepEffects, peer: bytes, request: QueryCounty) -> None:
         """Answer a peer's query if this node is a synced county server, or else forward it."""
-        if ask.question is not None and ask.question.topic == LOG_ENDS:
-            if self.log_ends.take(ask.question, peer) and not ask.is_passed_on:
-                self._announce(effects, ask.question, self._counties(), is_last_hop=True)
+        if request.question is not None and request.question.topic == LOG_ENDS:
+            if self.log_ends.take(request.question, peer) and not request.is_passed_on:
+                self._announce(effects, request.question, self._counties(), is_last_hop=True)
             return
         if (
             not self.answering.can_answer
-            and not ask.is_passed_on
-            and self._pass_on(effects, peer, ask)
+            and not request.is_passed_on
+            and self._pass_on(effects, peer, request)
         ):
             return
-        raw = self._sending.pop((peer, ask.number), b"")
-        if ask.question is not None:
-            answer = self.answering.answer(ask.question)
+        raw = self._sending.pop((peer, request.number), b"")
+        if request.question is not None:
+            answer = self.answering.answer(request.question)
             raw = codec.encode(answer) if answer else b""
-        data = raw[ask.offset : ask.offset + PIECE_BYTES]
-        if ask.offset + len(data) < len(raw):
+        data = raw[request.offset : request.offset + PIECE_BYTES]
+        if request.offset + len(data) < len(raw):
             if len(self._sending) >= SENDING_MAX:
                 del self._sending[next(iter(self._sending))]
-            self._sending[peer, ask.number] = raw
-        effects.send(peer, AnswerPiece(ask.number, len(raw), ask.offset, data), control=False)
+            self._sending[peer, request.number] = raw
+        effects.send(
+            peer, AnswerPiece(request.number, len(raw), request.offset, data), control=False
+        )
 
-    def _pass_on(self, effects: StepEffects, peer: bytes, ask: AskCounty) -> bool:
-        if ask.question is not None and (counties := self._counties()):
+    def _pass_on(self, effects: StepEffects, peer: bytes, request: QueryCounty) -> bool:
+        if request.question is not None and (counties := self._counties()):
             if len(self._passed) >= FLYING_MAX:
                 del self._passed[next(iter(self._passed))]
-            self._passed.setdefault(ask.number, (peer, counties[0]))
-        asker, county = self._passed.get(ask.number, (b"", b""))
-        if asker == peer:
-            effects.send(county, msgspec.structs.replace(ask, is_passed_on=True), control=False)
-        return asker == peer
+            self._passed.setdefault(request.number, (peer, counties[0]))
+        requester, county = self._passed.get(request.number, (b"", b""))
+        if requester == peer:
+            effects.send(county, msgspec.structs.replace(request, is_passed_on=True), control=False)
+        return requester == peer

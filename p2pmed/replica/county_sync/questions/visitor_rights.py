@@ -74,11 +74,11 @@ class VisitorRights(Component):
 
         Only a visitor who was treated here counts.
         """
-        asked = kept.asked
-        if not (asked.is_record and asked.is_lasting):
+        requested = kept.asked
+        if not (requested.is_record and requested.is_lasting):
             return False
         state = self._kept_answers.over(self._ledgers.overlay.state())
-        may, _ = self._shared_logs.readers(state, asked.subject)
+        may, _ = self._shared_logs.readers(state, requested.subject)
         return any(place_covers(self._scope.own_place, place) for place in may)
 
     def peer_up(self, effects: StepEffects, up: LinkUp) -> None:
@@ -105,7 +105,7 @@ class VisitorRights(Component):
             if self._left and self._questions.may_send:
                 found = kept.get(self._left.pop())
                 if found and not self._questions.is_flying(found.slot) and self.is_open(found):
-                    self._questions.ask_again(effects, found)
+                    self._questions.request_again(effects, found)
         self._due = Instant(effects.now + (STEP_MS if self._left else self._pause_ms))
         if not self._left:
             self._pause_ms = min(4 * self._pause_ms, PAUSE_MS_MAX)

@@ -43,7 +43,7 @@ from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.wire.codec import Text, Wire
 from p2pmed.world import Disk
 
-ASK_MS: Final = 60_000
+REQUEST_MS: Final = 60_000
 AGAIN_MS: Final = 5_000
 EXTRACTS_MAX: Final = 32
 ANSWER_BYTES_MAX: Final = 16 * 1024
@@ -52,7 +52,7 @@ WHOLE: Final = 2**53
 """As a number: the asker holds the log itself."""
 
 
-class ExtractAsk(Wire, tag=26):
+class ExtractRequest(Wire, tag=26):
     """What concerns this place, as soon as there is any; of logs that are not named, all."""
 
     place: Text
@@ -68,34 +68,34 @@ class Extracts(Wire, tag=27):
 class ExtractServer(Component):
     """The county's side: answers from the final state of its own ledger."""
 
-    messages = (MessageType(ExtractAsk, price=64, since=3, is_retried=True, is_read_only=True),)
+    messages = (MessageType(ExtractRequest, price=64, since=3, is_retried=True, is_read_only=True),)
 
     def __init__(self, basics: NodeBasics) -> None:
         self._logs, self._watches, self._ledgers = basics.logs, basics.watches, basics.ledgers
-        self._asks: dict[bytes, ExtractAsk] = {}
+        self._requests: dict[bytes, ExtractRequest] = {}
         """By peer: its question, to which there is no answer yet."""
 
-    def receive(self, effects: StepEffects, peer: bytes, ask: ExtractAsk) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, request: ExtractRequest) -> None:
         """Answer now, or when there is something to tell."""
-        self._asks[peer] = ask
+        self._requests[peer] = request
         with suppress(OutOfReach):
-            if found := self._next(ask):
-                del self._asks[peer]
+            if found := self._next(request):
+                del self._requests[peer]
                 effects.send(peer, Extracts(found), control=False)
 
     def tell(self, effects: StepEffects) -> None:
         """A block with entries of an accounts log is durable: answer whoever waits."""
-        for peer, ask in list(self._asks.items()):
-            self.receive(effects, peer, ask)
+        for peer, request in list(self._requests.items()):
+            self.receive(effects, peer, request)
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """It asks again on its next channel."""
-        self._asks.pop(peer, None)
+        self._requests.pop(peer, None)
 
-    def _next(self, ask: ExtractAsk) -> tuple[Extract, ...]:
-        known = {LogKey(each.author, each.incarnation): each.number for each in ask.known}
+    def _next(self, request: ExtractRequest) -> tuple[Extract, ...]:
+        known = {LogKey(each.author, each.incarnation): each.number for each in request.known}
         found, size = list[Extract](), 0
-        for each in self.since(ask.place, known):
+        for each in self.since(request.place, known):
             found.append(each)
             size += len(each.entry)
             if size >= ANSWER_BYTES_MAX or len(found) == EXTRACTS_MAX:
@@ -138,7 +138,7 @@ class ExtractClient(Component):
         self._verify = verify
         self.deadline: Instant | None = None
         """When to ask again."""
-        self._asked: tuple[bytes, str] | None = None
+        self._requested: tuple[bytes, str] | None = None
         """Who was asked last, and for which place."""
         self._known: dict[LogKey, int] = {}
         self._round = 0
@@ -152,7 +152,7 @@ class ExtractClient(Component):
         if self.deadline is not None or not self._filter_client.neighbours:
             return
         if self._by_need.is_served:  # its lists have them
-            self._asked = None
+            self._requested = None
             return
         peers = self._filter_client.counties()
         me = self._moved_devices.placed(
@@ -161,31 +161,33 @@ class ExtractClient(Component):
         if peers and me is not None and self._ledgers.knows_extracts and not self._local_log.frozen:
             hold = self._filter_client.place
             place = hold if place_covers(hold, me.place) else me.place
-            self._asked = peers[self._round % len(peers)], place
+            self._requested = peers[self._round % len(peers)], place
             self._known = extracted(self._ledgers.overlay.state(), place)
-            self._ask(effects)
+            self._send_request(effects)
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The question ended with the channel."""
-        if self._asked is not None and self._asked[0] == peer:
-            self._asked = self.deadline = None
+        if self._requested is not None and self._requested[0] == peer:
+            self._requested = self.deadline = None
 
-    def _ask(self, effects: StepEffects) -> None:
-        assert self._asked is not None
+    def _send_request(self, effects: StepEffects) -> None:
+        assert self._requested is not None
         held = {log.key: WHOLE for log in self._logs if is_accounts_log(log.key)}
         known = [ExtractsFrom(*log, number) for log, number in (self._known | held).items()]
         effects.send(
-            self._asked[0], ExtractAsk(self._asked[1], tuple(known[:LOGS_MAX])), control=True
+            self._requested[0],
+            ExtractRequest(self._requested[1], tuple(known[:LOGS_MAX])),
+            control=True,
         )
-        self.deadline = Instant(effects.now + self._filter_client.patience_ms(ASK_MS))
+        self.deadline = Instant(effects.now + self._filter_client.patience_ms(REQUEST_MS))
 
     def receive(self, effects: StepEffects, peer: bytes, answer: Extracts) -> None:
         """Write what is new into the own log, and ask on."""
-        if self._asked is None or not self._filter_client.is_county(peer):
+        if self._requested is None or not self._filter_client.is_county(peer):
             return
         drafts, is_whole = list[Draft](), False
         try:
-            is_whole = all(self._take(each, self._asked[1], drafts) for each in answer.extracts)
+            is_whole = all(self._take(each, self._requested[1], drafts) for each in answer.extracts)
         except DecodeError as error:
             self._trust.shun(effects, peer)
             effects.drop(peer, str(error))
@@ -199,8 +201,8 @@ class ExtractClient(Component):
             self._admission.write(effects, tuple(drafts))
         if not is_whole:
             self.deadline = Instant(effects.now + AGAIN_MS)
-        elif peer == self._asked[0]:
-            self._ask(effects)
+        elif peer == self._requested[0]:
+            self._send_request(effects)
 
     def lacking(self, place: str) -> tuple[ExtractsFrom, ...]:
         """For a drive: from where the place lacks extracts."""

@@ -70,7 +70,7 @@ from p2pmed.replica.logs.admission import Admission
 from p2pmed.replica.logs.erasure_hooks import RecordRules
 from p2pmed.replica.logs.local_log import LocalLog
 from p2pmed.replica.membership.mesh_founding import MeshPolicy
-from p2pmed.replica.transfer.chains import ChainAsk, ChainBlocks, Chains
+from p2pmed.replica.transfer.chains import ChainBlocks, ChainRequest, Chains
 from p2pmed.values import Mutable, Value, field
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -90,7 +90,7 @@ NAMED_MAX: Final = 8
 DECIDING_MAX: Final = 4
 LIST_SOON_MS: Final = 1_000
 LIST_MS: Final = 60_000
-FAR_ASK_MS: Final = 900_000
+FAR_REQUEST_MS: Final = 900_000
 _NEWS: Final = (Ping, Have, HaveAt, Push, Relay, UrgentNames)
 """Messages that tell of logs and ledgers without being asked."""
 
@@ -154,7 +154,7 @@ class FilterClient(Component):
         self._gossip, self._moved_devices, self._policy = gossip, moved_devices, policy
         self._scope, self._by_need, self._copy_client = scope, by_need, copy_client
         self.neighbours: dict[bytes, Neighbour] = {}
-        self._asked: dict[bytes, OnlyPlace] = {}
+        self._requested: dict[bytes, OnlyPlace] = {}
         self._silent_peers: dict[bytes, None] = {}
         """Peers that have not confirmed yet: what they tell until then is of everybody."""
         self._is_listing: dict[bytes, bool] = {}
@@ -199,7 +199,7 @@ class FilterClient(Component):
 
     def peer_down(self, effects: StepEffects, peer: bytes) -> None:
         """The channel is gone, and what was asked with it."""
-        for table in (self.neighbours, self._asked, self._silent_peers):
+        for table in (self.neighbours, self._requested, self._silent_peers):
             table.pop(peer, None)
         if self._is_listing.pop(peer, False):
             self._look_at_scope(effects)
@@ -212,14 +212,16 @@ class FilterClient(Component):
         self._could_copy = self._by_need().is_possible
         for peer, neighbour in self.neighbours.items():
             narrows = neighbour.is_county or (neighbour.is_outside and self._scope.has_county)
-            self._ask(effects, peer, own if narrows and peer not in validators else _EVERYTHING)
+            self._send_request(
+                effects, peer, own if narrows and peer not in validators else _EVERYTHING
+            )
 
-    def _ask(self, effects: StepEffects, peer: bytes, wish: OnlyPlace) -> None:
+    def _send_request(self, effects: StepEffects, peer: bytes, wish: OnlyPlace) -> None:
         if wish.place and self.neighbours[peer].is_county and self._could_copy:
             wish = OnlyNeeded(wish.place, wish.ledgers)
-        if wish == (before := self._asked.get(peer, _EVERYTHING)):
+        if wish == (before := self._requested.get(peer, _EVERYTHING)):
             return
-        self._asked[peer] = wish
+        self._requested[peer] = wish
         effects.send(peer, wish, control=True)
         if not before.place:
             self._silent_peers[peer] = None
@@ -236,7 +238,7 @@ class FilterClient(Component):
     def listing_counties(self) -> list[bool]:
         """For each connected county device: whether it lists, or has yet to say that it cannot."""
         return [
-            isinstance(self._asked.get(peer), OnlyNeeded) and self._is_listing.get(peer, True)
+            isinstance(self._requested.get(peer), OnlyNeeded) and self._is_listing.get(peer, True)
             for peer, each in self.neighbours.items()
             if each.is_county
         ]
@@ -263,11 +265,11 @@ class FilterClient(Component):
         """
         counties = [peer for peer, each in self.neighbours.items() if each.is_county]
         is_one_line = len(counties) == 1 and self._gossip.is_far(counties[0])
-        return FAR_ASK_MS if is_one_line else usual_ms
+        return FAR_REQUEST_MS if is_one_line else usual_ms
 
     def is_narrowed(self, peer: bytes) -> bool:
         """Whether ``peer`` was asked to leave the others out."""
-        return bool(self._asked.get(peer, _EVERYTHING).place)
+        return bool(self._requested.get(peer, _EVERYTHING).place)
 
     def confirm(self, effects: StepEffects, peer: bytes, message: OnlyPlaceReceived) -> None:
         """The peer applies the filter from here on."""
@@ -276,7 +278,7 @@ class FilterClient(Component):
     def confirm_need(self, effects: StepEffects, peer: bytes, message: OnlyNeededReceived) -> None:
         """The peer applies the filter from here on, and says whether it lists."""
         self._silent_peers.pop(peer, None)
-        if not isinstance(self._asked.get(peer), OnlyNeeded):
+        if not isinstance(self._requested.get(peer), OnlyNeeded):
             return
         if self._is_listing.get(peer) != message.is_listing:
             self._is_listing[peer] = message.is_listing
@@ -291,7 +293,7 @@ class FilterClient(Component):
         if peer not in self._silent_peers:
             return False
         if isinstance(message, Ping):
-            effects.send(peer, self._asked[peer], control=True)
+            effects.send(peer, self._requested[peer], control=True)
         return isinstance(message, _NEWS)
 
 
@@ -349,20 +351,22 @@ class FilterServer(Component):
     def __contains__(self, peer: bytes) -> bool:
         return peer in self._villages
 
-    def receive(self, effects: StepEffects, peer: bytes, asked: OnlyPlace) -> None:
+    def receive(self, effects: StepEffects, peer: bytes, requested: OnlyPlace) -> None:
         """Begin to leave out the others, or end it."""
         before = self._villages.pop(peer, None)
-        is_by_need = self._can_list(asked)
+        is_by_need = self._can_list(requested)
         received = (
-            OnlyNeededReceived(is_by_need) if isinstance(asked, OnlyNeeded) else OnlyPlaceReceived()
+            OnlyNeededReceived(is_by_need)
+            if isinstance(requested, OnlyNeeded)
+            else OnlyPlaceReceived()
         )
         effects.send(peer, received, control=True)
-        if not asked.place:
+        if not requested.place:
             self._spread(effects, Show(peer, None))
             return
-        village = self._villages[peer] = _Village(asked, is_by_need=is_by_need)
+        village = self._villages[peer] = _Village(requested, is_by_need=is_by_need)
         own = self._own_logs(village)
-        ordered = (log_key for ledger in asked.ledgers for log_key in self.ordered_by(ledger))
+        ordered = (log_key for ledger in requested.ledgers for log_key in self.ordered_by(ledger))
         self.show(effects, peer, (*own, *(() if is_by_need else self.of_counties()), *ordered))
         if is_by_need:
             self._copy_server().begin(effects)
@@ -372,8 +376,8 @@ class FilterServer(Component):
             self._shared_logs.begin(effects, peer)
         self._urgent.announce(effects, peer)
 
-    def _can_list(self, asked: OnlyPlace) -> bool:
-        return isinstance(asked, OnlyNeeded) and bool(asked.place) and self._can_serve
+    def _can_list(self, requested: OnlyPlace) -> bool:
+        return isinstance(requested, OnlyNeeded) and bool(requested.place) and self._can_serve
 
     @property
     def _can_serve(self) -> bool:
@@ -568,12 +572,12 @@ class FilterServer(Component):
         merged = (closed_into(chains.epoch(each)) for each in line)
         return [each for each in (*line, *merged) if each and chains.founding(each)]
 
-    def answers(self, effects: StepEffects, peer: bytes, ask: ChainAsk) -> bool:
+    def answers(self, effects: StepEffects, peer: bytes, request: ChainRequest) -> bool:
         """Give such a peer a county's founding without its blocks; whether that was asked."""
-        founding = self._chains.founding(ask.ledger)
-        if peer not in self._villages or ask.ledger not in self._watches or not founding:
+        founding = self._chains.founding(request.ledger)
+        if peer not in self._villages or request.ledger not in self._watches or not founding:
             return False
-        effects.send(peer, ChainBlocks(ask.ledger, codec.encode(founding), ()), control=False)
+        effects.send(peer, ChainBlocks(request.ledger, codec.encode(founding), ()), control=False)
         return True
 
     def concerns(self, peer: bytes, name: bytes) -> bool:
@@ -602,5 +606,5 @@ def county_servers(chains: Chains, counties: Iterable[bytes]) -> list[bytes]:
     return [validator for epoch in epochs if epoch is not None for validator in nodes_of(epoch)]
 
 
-def _is_in(asked: OnlyPlace, place: str | None) -> bool:
-    return place is not None and place_covers(asked.place, place)
+def _is_in(requested: OnlyPlace, place: str | None) -> bool:
+    return place is not None and place_covers(requested.place, place)

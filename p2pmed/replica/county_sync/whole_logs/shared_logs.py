@@ -65,7 +65,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.author_log import is_copy_log, is_side_log
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LogKey
-from p2pmed.mesh.county_requests import ASK, has_asked, sources_asked
+from p2pmed.mesh.county_requests import COUNTY_REQUEST, has_requested, requested_sources
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import ADMIT, MEMBERS, member
 from p2pmed.mesh.places import last_listed_ms, listed
@@ -250,7 +250,11 @@ class SharedLogs(Component):
                 self._moved_devices.stored(effects, entry)
                 if entry is not None and entry.kind in self._registry.calling:
                     self._note_call(effects, entry)
-                if entry is not None and entry.kind == ASK and log_key.author in self._links:
+                if (
+                    entry is not None
+                    and entry.kind == COUNTY_REQUEST
+                    and log_key.author in self._links
+                ):
                     self.begin(effects, log_key.author)  # it may not have left anything out yet
                 if seq == 0 or (entry and entry.kind in (_REVOKE, ADMIT)):  # the list of places
                     self._list_at, self._listed_keys = effects.now, {}
@@ -521,7 +525,10 @@ class SharedLogs(Component):
 
     def _found(self, state: Readable, patient: bytes) -> _Opened:
         to, once = self.readers(state, patient)
-        asked, visited = sources_asked(state, patient, self._now), self._asking(state, patient)
+        requested, visited = (
+            requested_sources(state, patient, self._now),
+            self._requesting_places(state, patient),
+        )
         to, once = to - visited, once - visited
         begun, written, ended = dict[LogKey, int](), {}, {}
         for log_key, seq, kind in self._subjects.places(patient):
@@ -530,10 +537,10 @@ class SharedLogs(Component):
             written[log_key] = seq + 1
             if kind in self._registry.ending:
                 ended[log_key] = seq + 1
-        if asked is not None:
+        if requested is not None:
             # What withdraws a paper need not name it, so these logs are needed to their ends.
             for log_key in self._logs_of(
-                [*(each.author for each in written), *self._rests_on(asked)]
+                [*(each.author for each in written), *self._rests_on(requested)]
             ):
                 if end := self._logs.next_seq(log_key):
                     written[log_key] = end
@@ -552,12 +559,12 @@ class SharedLogs(Component):
         openings = self._registry.openings(state, patient, None)
         return tuple(sorted({self.place_of(state, e.to) for e in openings if e.may_answer} - {""}))
 
-    def _asking(self, state: Readable, patient: bytes) -> set[str]:
+    def _requesting_places(self, state: Readable, patient: bytes) -> set[str]:
         """The places that get a patient's record as an answer, and have not asked for logs."""
         return {
             place
             for place in self._records.visited(state, patient)
-            if not has_asked(state, patient, place, self._now)
+            if not has_requested(state, patient, place, self._now)
         }
 
     def _logs_of(self, sources: Iterable[bytes]) -> Iterator[LogKey]:

@@ -14,7 +14,7 @@ from p2pmed.medical.fhir.rest.parameters import parameters, resource_types
 from p2pmed.medical.fhir.rest.patches import patched
 from p2pmed.medical.fhir.rest.ranges import amount, moment, moments
 from p2pmed.medical.fhir.rest.reference_names import Leading, Named
-from p2pmed.medical.fhir.rest.search_parser import COUNT_MAX, read_search_asked
+from p2pmed.medical.fhir.rest.search_parser import COUNT_MAX, parse_search_pairs
 from p2pmed.medical.fhir.rest.served_resources import (
     Version,
     as_withdrawn,
@@ -175,9 +175,9 @@ def test_a_patch_fits_or_changes_nothing(patch: Any, after: Any) -> None:
 
 def test_a_page_and_a_search_have_an_end() -> None:
     """However many are asked for."""
-    assert read_search_asked("Patient", [("_count", "9" * 99)]).count == COUNT_MAX
+    assert parse_search_pairs("Patient", [("_count", "9" * 99)]).count == COUNT_MAX
     with pytest.raises(InvalidTransaction, match="more than 500 values"):
-        read_search_asked("Patient", [("_id", "a," * 500)])
+        parse_search_pairs("Patient", [("_id", "a," * 500)])
 
 
 def test_the_statement_is_valid_and_lists_what_the_table_has() -> None:
@@ -211,7 +211,7 @@ def test_an_amount_beyond_all_numbers_is_none() -> None:
 def test_what_a_search_repeats_is_done_once() -> None:
     """Each parameter is a pass over the index, so their number has a limit."""
     pairs = [("date", "gt1900"), ("_revinclude", "Provenance:target"), ("_sort", "date")]
-    search = read_search_asked("Observation", pairs * 160)
+    search = parse_search_pairs("Observation", pairs * 160)
     assert (len(search.conditions), len(search.revinclude), len(search.sort)) == (1, 1, 1)
     with pytest.raises(InvalidTransaction, match="more than 50 parameters"):
-        read_search_asked("Observation", [("date", f"gt{1900 + n}") for n in range(51)])
+        parse_search_pairs("Observation", [("date", f"gt{1900 + n}") for n in range(51)])

@@ -15,7 +15,13 @@ from p2pmed.medical.care.prescriptions import hand_overs
 from p2pmed.medical.care.prescriptions.goods import FilledGoods
 from p2pmed.medical.supply.medicines import bill_details
 from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.medical.supply.stockbook import Asked, EndKind, MovementEnd, find_goods, record
+from p2pmed.medical.supply.stockbook import (
+    EndKind,
+    MovementArguments,
+    MovementEnd,
+    find_goods,
+    record,
+)
 
 TABLETS, OTHER = "Paracetamol 500 mg tablet", "Amlodipine 5 mg tablet"
 GTIN, DEVICE = "09506000134352", "04012345678901"
@@ -298,7 +304,7 @@ async def test_a_donated_lot_makes_no_debt(shop):
         "target": store,
         "gift": bytes(range(32)),
     }
-    await record(shop.desk, Asked(goods=goods, quantity=50, **gift))
+    await record(shop.desk, MovementArguments(goods=goods, quantity=50, **gift))
     await fill(shop, await person(shop), lot="G1")
     assert (await debts(shop), shelf(shop)["G1"]) == ([], 40)
     await visit(shop, "Li", TABLETS, 0)  # the bought lot expires first, and has 90 left

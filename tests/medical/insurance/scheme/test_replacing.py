@@ -9,7 +9,13 @@ from toy_scheme import TERMS, Village
 
 from p2pmed.errors import Conflict
 from p2pmed.functions.typed_lookups import day_text
-from p2pmed.medical.supply.stockbook import Asked, EndKind, MovementEnd, find_goods, record
+from p2pmed.medical.supply.stockbook import (
+    EndKind,
+    MovementArguments,
+    MovementEnd,
+    find_goods,
+    record,
+)
 from p2pmed.values import replace
 
 GIVES = {"gives": ("Amlodipine 5 mg, 30 tablets",), "happened": True}
@@ -85,7 +91,9 @@ async def test_donated_units_are_not_claimed(opened, meet, donated, claimed):
         "target": MovementEnd("shan/mu", EndKind.STORE),
     }
     goods = find_goods(clinic.desk, name, "G1", "2090-01")
-    await record(clinic.desk, Asked(goods=goods, quantity=donated, gift=bytes(range(32)), **ends))
+    await record(
+        clinic.desk, MovementArguments(goods=goods, quantity=donated, gift=bytes(range(32)), **ends)
+    )
     await village.seen(clinic, patient, gives=(f"{name}, 30 tablets",), happened=True)
     assert (await clinic.cashier.bill_of(patient)).lines[0].due == 50 * (30 - donated)
     quote = (await clinic.scheme.claim(patient, sure=False)).quote

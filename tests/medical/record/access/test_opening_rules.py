@@ -61,7 +61,7 @@ async def test_a_grant_answers_the_request_that_it_names(shared, meet):
 
 async def test_readers_get_the_keys_of_a_rotation_and_one_is_due_once_it_is_asked_for(shared, meet):
     clinic, hospital, patient, _ = shared
-    consent.ask_for_rotation(asked := Layer(clinic.state()), patient)
+    consent.request_rotation(asked := Layer(clinic.state()), patient)
     assert [consent.rotation_due(each, patient) for each in (clinic.state(), asked)] == [
         False,
         True,

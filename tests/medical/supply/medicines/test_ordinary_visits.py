@@ -55,7 +55,7 @@ async def write_history(node, home):
         begins = "last_period" in step.values or lasting & {*step.values.get("diagnoses", ())}
         is_care = step.operation in ("visits.record", "medicines.give", "episodes.birth")
         if is_care and (begins or step.at > since):
-            await practice._ask(node, step.operation, **step.values_for(patients))
+            await practice._query(node, step.operation, **step.values_for(patients))
     chart = await node.charts.read(bytes.fromhex(patients[0]))
     assert chart.problems.items
     assert chart.medicines.items

@@ -85,11 +85,11 @@ def doubled_in(node: VisitsContext, opened: OpenedChart) -> Iterator[Doubled]:
         for e in unseen_pairs(node, same_day, as_named=True)
         if e.is_sure
     )
-    asked = set[bytes]()
+    requested = set[bytes]()
     for kept, copy in sorted(pairs, key=lambda pair: pair[0].rank):
         found = _compared(node, kept, copy) if kept.day == copy.day else None
-        if found and copy.first not in asked:
-            asked.add(copy.first)
+        if found and copy.first not in requested:
+            requested.add(copy.first)
             yield found
 
 

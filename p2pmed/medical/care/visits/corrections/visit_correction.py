@@ -198,9 +198,11 @@ class VisitCorrection:
             return stored.prescription.hex() not in self._visit.shown
         # A value that was built afresh replaces it only by another order of that medicine.
         pairs = zip(self._visit.orders, self._matched, strict=True)
-        asked = {self._medicine(order) for order, same in pairs if same is None}
+        requested = {self._medicine(order) for order, same in pairs if same is None}
         own = (e for e in self._stored.orders if not e.is_separate and e not in self._kept)
-        return self._medicine(stored.order) not in asked - {self._medicine(e.order) for e in own}
+        return self._medicine(stored.order) not in requested - {
+            self._medicine(e.order) for e in own
+        }
 
     def _medicine(self, order: MedicationOrder) -> str:
         return self._node.medicines.code_of(order.medicine) or order.medicine

@@ -117,7 +117,7 @@ class Row(Redacted, kw_only=True):
 def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     """Where one patient stands today."""
     facts = until(facts, today)
-    yield from _asked(facts)
+    yield from _question_rows(facts)
     calls = _of(facts, FactKind.CALLED)
     died = _of(facts, FactKind.DIED)
     reported = calls[0] if calls and calls[0].code == "died" else None
@@ -145,7 +145,7 @@ def _of(facts: Sequence[Fact], what: FactKind) -> list[Fact]:
     return sorted(found, key=when, reverse=True)
 
 
-def _asked(facts: Sequence[Fact]) -> Iterator[Row]:
+def _question_rows(facts: Sequence[Fact]) -> Iterator[Row]:
     seen = {each.code for each in _of(facts, FactKind.SEEN)}
     for fact in _of(facts, FactKind.ASKED):
         if fact.mine and fact.record.hex() not in seen:
@@ -161,11 +161,11 @@ def _asked(facts: Sequence[Fact]) -> Iterator[Row]:
 
 
 def _to_call(facts: Sequence[Fact]) -> Iterator[Row]:
-    asked = [
+    requested = [
         each for each in _of(facts, FactKind.SEEN) if each.mine and each.text in ("call", "visit")
     ]
     done = [*_of(facts, FactKind.CALLED), *_of(facts, FactKind.VISIT)]
-    for fact in asked[:1]:
+    for fact in requested[:1]:
         if not any(each.told > fact.told for each in done):
             yield Row(on=DayList.CALL, record=fact.record, day=fact.day, told=fact.told)
 

@@ -214,8 +214,10 @@ def _with_jin_asked(
         return reading
     what, half = join_sentences(" ", (reading.label, reading.text)), shown(reading.value / 2)
     text = say("{0}? If you weighed in jin, that is {1} kg", what, half)
-    asked = Question(name="weight", typed=reading.typed, text=text, offers=(half,), recorded=True)
-    return replace(reading, question=asked)
+    question = Question(
+        name="weight", typed=reading.typed, text=text, offers=(half,), recorded=True
+    )
+    return replace(reading, question=question)
 
 
 def _without_doubt(reading: MeasuredValue) -> MeasuredValue:
@@ -236,7 +238,7 @@ def _judged(entered: Entered, age: Age, before: Before | None) -> MeasuredValue:
     if is_possible and not doubt:
         return replace(reading, question=_about_comma(entered, value))
     offers = tuple(dict.fromkeys(_meant(entered, value, limits, before)))
-    text = _asked(
+    text = _question_text(
         name, join_sentences(" ", (reading.label, entered.quoted or reading.text)), doubt, offers
     )
     question = Question(name=name, typed=entered.text, text=text, offers=offers, recorded=True)
@@ -278,7 +280,7 @@ def _nearly(name: str, text: str, limits: Limits) -> Iterator[str]:
         yield f"{pair[1]}0/{pair[2]}0"
 
 
-def _asked(name: str, what: str, doubt: str, offers: tuple[str, ...]) -> str:
+def _question_text(name: str, what: str, doubt: str, offers: tuple[str, ...]) -> str:
     if name == "sugar" and offers:
         number = offers[0].partition(" ")[0]
         said = say("{0}? If that is mg/dl, it is {1} mmol/L", what, number)

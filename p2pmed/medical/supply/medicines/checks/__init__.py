@@ -21,8 +21,8 @@ from p2pmed.medical.supply.medicines.checks.combinations import (
 )
 from p2pmed.medical.supply.medicines.checks.doses import check_dose
 from p2pmed.medical.supply.medicines.checks.findings import (
+    ALLERGY_QUESTION,
     AN_ENTRY,
-    ASK,
     ASK_OTHERS,
     CLOSED_MEDICINES,
     MISSING,
@@ -63,8 +63,8 @@ from p2pmed.sentences import say
 from p2pmed.values import replace
 
 __all__ = [
+    "ALLERGY_QUESTION",
     "AN_ENTRY",
-    "ASK",
     "ASK_OTHERS",
     "MISSING",
     "Checked",
@@ -107,7 +107,7 @@ def check(order: CheckedOrder, known: PatientFacts, book: RuleBook) -> Checked:
             found.append(SafetyFinding(level=FindingLevel.NOTE, text=ON_THE_CARD))
         if not own:
             why = say("{0}: it is in no table here", medicine_word(order.medicine))
-            unsure = [say("{0}. {1}", why, say(ASK))]
+            unsure = [say("{0}. {1}", why, say(ALLERGY_QUESTION))]
         elif not codes.is_in_tables(product):
             unsure = [
                 say("only {0} was recognised: pick the medicine from the list", codes_text(own))

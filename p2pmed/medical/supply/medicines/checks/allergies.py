@@ -8,8 +8,8 @@ from typing import Final
 from p2pmed.medical.catalogue.medicines import OTHER, ProductCode, stands_in
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.checks.findings import (
+    ALLERGY_QUESTION,
     AN_ENTRY,
-    ASK,
     CheckedOrder,
     Look,
     SafetyFinding,
@@ -87,7 +87,7 @@ def check_allergies(
         elif not is_compared:
             uncompared.append(say("{0}: ask, and compare", _allergic(allergy)))
     is_unasked = not known.asked and bool(own or order.is_direct or order.is_vaccine)
-    why = (unread(known) or [f"nobody has asked. {ASK}"])[-1]
+    why = (unread(known) or [f"nobody has asked. {ALLERGY_QUESTION}"])[-1]
     # Whatever its code is, "rash from amoxicillin" may be an allergy: it is never clear.
     is_named = not found and may_mention_allergy(known.own_words, product, resolver, tables)
     named = [gap("allergies", IN_A_DIAGNOSIS)] if is_named else []

@@ -60,7 +60,7 @@ def check_others(
     def together(one: Taken, its: ProductCode, other: Substance) -> Iterator[SafetyFinding]:
         for mine in own:
             for found in _together(order, [mine], one, other, known, book):
-                yield _asked(_asked(found, its, [other]), product, [mine])
+                yield _as_question(_as_question(found, its, [other]), product, [mine])
 
     clashes = [
         (each, [*together(one, its, each)])
@@ -315,9 +315,9 @@ def doubled(
             is_doubled = _overlaps(order, taken) and _is_same_herb(product, its)
             yield _twice(taken, pair, asks=order.is_new or is_doubled)
         elif any(each in same for each in own):
-            asks = order.is_new or same != own or _overlaps(order, taken)
-            twice = _twice(taken, pair, asks=asks, is_repeat=order.is_repeat)
-            yield _asked(twice, its, [each for each in own if each in same], instead=True)
+            requests = order.is_new or same != own or _overlaps(order, taken)
+            twice = _twice(taken, pair, asks=requests, is_repeat=order.is_repeat)
+            yield _as_question(twice, its, [each for each in own if each in same], instead=True)
         elif classes:
             text = say(
                 "{0} is of the same class ({1}).", *map(medicine_word, (taken.words[0], classes[0]))
@@ -326,17 +326,19 @@ def doubled(
                 level=FindingLevel.ASK, text=then(text, say("Instead of it, or on top?")), pair=pair
             )
             alike = [each for each in same if {each.code, *each.groups}.intersection(classes)]
-            yield _asked(found, its, alike, instead=True)
+            yield _as_question(found, its, alike, instead=True)
 
 
-def _asked(
+def _as_question(
     found: SafetyFinding, line: ProductCode, about: Sequence[Substance], *, instead: bool = False
 ) -> SafetyFinding:
     """A finding as a question, if it rests on a name that a line of words only mentions."""
     if not line.only_mentions(each.code for each in about):
         return found
-    ask = say("A line of the medicines mentions {0}: ask whether it is taken.", codes_text(about))
-    return replace(found, text=ask if instead else then(ask, found.text))
+    request = say(
+        "A line of the medicines mentions {0}: ask whether it is taken.", codes_text(about)
+    )
+    return replace(found, text=request if instead else then(request, found.text))
 
 
 def _may_share(one: ProductCode, other: ProductCode) -> bool:

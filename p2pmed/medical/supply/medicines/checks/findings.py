@@ -18,17 +18,17 @@ from p2pmed.medical.supply.medicines.tables import FindingLevel, Substance
 from p2pmed.sentences import error_text, first_term, join_sentences, say, say_as
 from p2pmed.values import Redacted, replace
 
-ASK: Final = "Ask: has any medicine ever made you ill?"
+ALLERGY_QUESTION: Final = "Ask: has any medicine ever made you ill?"
 ASK_TAKEN: Final = "Ask what else the patient takes."
-MISSING: Final = f"Some records are damaged or out of reach. {ASK}"
-AWAITED: Final = f"Newer records of other places may not have arrived. {ASK}"
-LOST: Final = f"Entries of a lost or restored computer may be missing. {ASK}"
-EARLIER: Final = f"This patient may have an earlier record: see the chart. {ASK}"
-CLOSED: Final = f"Some records are closed to this place. {ASK}"
+MISSING: Final = f"Some records are damaged or out of reach. {ALLERGY_QUESTION}"
+AWAITED: Final = f"Newer records of other places may not have arrived. {ALLERGY_QUESTION}"
+LOST: Final = f"Entries of a lost or restored computer may be missing. {ALLERGY_QUESTION}"
+EARLIER: Final = f"This patient may have an earlier record: see the chart. {ALLERGY_QUESTION}"
+CLOSED: Final = f"Some records are closed to this place. {ALLERGY_QUESTION}"
 CLOSED_MEDICINES: Final = say(
     "Medicines from another place may be closed here. Ask what else the patient takes."
 )
-ERASED: Final = f"This record was erased. {ASK}"
+ERASED: Final = f"This record was erased. {ALLERGY_QUESTION}"
 ASK_OTHERS: Final = "Ask about other medicines and illnesses."
 NO_RULE: Final = say("the tables have no rule for it")
 NO_SOURCE: Final = say("no rule speaks against it, but the rules have no source")
@@ -154,7 +154,7 @@ def unread(known: PatientFacts) -> list[str]:
 
 def about_medicines(doubt: str) -> str:
     """One of ``unread`` for a check of her other medicines, to which allergies are no answer."""
-    return doubt.replace(ASK, ASK_TAKEN)
+    return doubt.replace(ALLERGY_QUESTION, ASK_TAKEN)
 
 
 def gap(check: str, why: str) -> str:

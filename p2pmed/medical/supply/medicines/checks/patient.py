@@ -331,6 +331,8 @@ def _unread(test: str, known: PatientFacts) -> list[str]:
 def _uncoded(test: str, known: PatientFacts) -> list[SafetyFinding]:
     """A test that a rule needs was done, and its result is no number: ``eGFR: low``."""
     words = [said for each, said in known.uncoded if each == test]
-    ask = uninterpreted if test in known.uninterpreted else not_coded
-    asked = SafetyFinding(level=FindingLevel.ASK, text=ask(words), unquoted=ask([AN_ENTRY]))
-    return [asked] if words else []
+    request = uninterpreted if test in known.uninterpreted else not_coded
+    requested = SafetyFinding(
+        level=FindingLevel.ASK, text=request(words), unquoted=request([AN_ENTRY])
+    )
+    return [requested] if words else []

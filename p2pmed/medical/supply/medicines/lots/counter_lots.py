@@ -36,9 +36,9 @@ def checked_lots(
     lots, found = choice.pick(quantity, unit=unit, lot=lot, days=0)
     if any(each.level is FindingLevel.STOP for each in found):
         raise barred(about_medicine(name, quoted(found)))
-    if (asked := quoted(found)) and not is_answered:
-        asked = say("CHECK FIRST: {0}", about_medicine(name, asked))
-        raise Against(asked, hint="take another one", grave=False, field=answer)
+    if (question := quoted(found)) and not is_answered:
+        question = say("CHECK FIRST: {0}", about_medicine(name, question))
+        raise Against(question, hint="take another one", grave=False, field=answer)
     return lots, [
         careful(about_medicine(name, e.text)) for e in found if e.level is FindingLevel.NOTE
     ]

@@ -261,8 +261,8 @@ def add_strengths(table: MappedSheet, rows: Sequence[Row], taken: Collection[str
         is_taken = any(row.cells[name_at].casefold() in taken for row, _ in bare)
         proposed = "" if is_taken else "yes"
         key = table.keys[at]
-        asked = say("the column {0} contains strengths: add them to the medicine names?", key)
-        if table.choices.ask(f"{key}/in-name", asked, ("yes", "no"), proposed) == "yes":
+        question = say("the column {0} contains strengths: add them to the medicine names?", key)
+        if table.choices.ask(f"{key}/in-name", question, ("yes", "no"), proposed) == "yes":
             table.places[SKIP].remove(at)
             for row, strength in bare:
                 row.cells[name_at] += f" {strength}"

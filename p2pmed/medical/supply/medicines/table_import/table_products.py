@@ -205,8 +205,8 @@ def accept_unneeded(table: MappedSheet) -> None:
     """Take the answers for which this file has no question, so that they are not refused."""
     choices = table.choices
     for key in (e for e in choices.chosen if _OPTIONAL.search(e) and e not in choices.made):
-        asked = say("this answer is not needed for this file")
-        choices.ask(key, asked, (choices.chosen[key],), holds_for="file")
+        question = say("this answer is not needed for this file")
+        choices.ask(key, question, (choices.chosen[key],), holds_for="file")
 
 
 class ProductStep:
@@ -349,8 +349,8 @@ class ProductStep:
             return
         sized = (e for e in rows if spare.pack_size(e) > 1)
         if any(not is_pack_unit(spare.named_unit(each)) for each in sized):
-            asked = say("what unit are the quantities in?")
-            if self._ask("/counts", asked, (PACKS, SINGLES), SINGLES) == PACKS:
+            question = say("what unit are the quantities in?")
+            if self._choose("/counts", question, (PACKS, SINGLES), SINGLES) == PACKS:
                 spare.pack_word = "box"
 
     def _bare_pack(self, row: Row) -> str:
@@ -381,10 +381,10 @@ class ProductStep:
     def _ask_what_is_priced(self) -> None:
         """Beside a pack of ``10x10`` and no unit, a price may be the box's or the tablet's."""
         if self._undivided or "/prices" in self._choices.chosen:
-            asked = say(
+            question = say(
                 "{0} has no unit: what unit are the prices for?", _some_of([*self._undivided])
             )
-            self._choices.ask("/prices", asked, (PACKS, SINGLES), holds_for="file")
+            self._choices.ask("/prices", question, (PACKS, SINGLES), holds_for="file")
 
     def _ask_what_is_counted(self, lines: Sequence[LineKind]) -> None:
         """Without a unit, 5 of ``25mg*100片`` may be five bottles or five tablets."""
@@ -392,8 +392,8 @@ class ProductStep:
         packed = next((each for each in bare if names_a_pack(each.described)), None)
         if packed is None or self._of is TableOf.PRICES:
             return
-        asked = say("{0} has no unit: what unit are the quantities in?", packed.words)
-        if self._choices.ask("/counts", asked, (PACKS, SINGLES), holds_for="file") == PACKS:
+        question = say("{0} has no unit: what unit are the quantities in?", packed.words)
+        if self._choices.ask("/counts", question, (PACKS, SINGLES), holds_for="file") == PACKS:
             for each in bare:
                 each.word, each.counts_packs = "box", True
 
@@ -405,11 +405,11 @@ class ProductStep:
         if not (alike := [each for each in lines if each.like]):
             return
         pairs = [f"{self._name(e)} = {e.like.name}" for e in alike if e.like]
-        asked = say(
+        question = say(
             "the list has a different dosage form: are these the same? {0}", _some_of(pairs)
         )
         is_answered = "/unlisted" in choices.chosen and not choices.is_on_page
-        answer = self._ask("/forms", asked, ("yes", "no"), "no" if is_answered else "")
+        answer = self._choose("/forms", question, ("yes", "no"), "no" if is_answered else "")
         for each in alike if answer == "no" else ():
             each.like = None
 
@@ -459,7 +459,7 @@ class ProductStep:
         is_of_pack = line.counts_packs or (self._of is TableOf.PRICES and not line.word)
         return fingerprint(folded_name(line.words), is_of_pack)
 
-    def _ask(self, key: str, question: str, options: Sequence[str], proposed: str) -> str:
+    def _choose(self, key: str, question: str, options: Sequence[str], proposed: str) -> str:
         if self._shown >= SHOWN_MAX and folded_name(key) not in self._choices.chosen:
             return proposed
         return self._choices.ask(key, question, options, proposed, holds_for="file")
@@ -477,7 +477,9 @@ class ProductStep:
         self._choices.labels |= names  # type: ignore[operator]
         others = (OTHER, NEW, *[SUPPLY] * (self._of is not TableOf.PRICES), SKIP)
         usual = proposed.code if proposed else self._unlisted_kind(line)
-        answer = self._ask(key, say("which product is {0}?", line.words), (*names, *others), usual)
+        answer = self._choose(
+            key, say("which product is {0}?", line.words), (*names, *others), usual
+        )
         line.is_left_out = answer == SKIP
         line.is_new = not said and proposed is None and not self._needs_no_yes(line, answer)
         line.product = self._product(line, answer, proposed)
@@ -592,8 +594,8 @@ class ProductStep:
             return (
                 None if answer in (SUPPLY, SKIP) else known.rows.get(answer) or known.named(answer)
             )
-        asked = say("what is {0} called on the medicine list?", line.words)
-        typed = self._ask(f"name:{line.words}", asked, (), "")
+        question = say("what is {0} called on the medicine list?", line.words)
+        typed = self._choose(f"name:{line.words}", question, (), "")
         if typed and known.named(typed) is None:
             raise formulary.unlisted(known.rows.values(), typed, known.tables)
         return known.named(typed)
@@ -601,20 +603,20 @@ class ProductStep:
     def _ask_unlisted(self, lines: Sequence[LineKind]) -> None:
         if not lines:
             return
-        asked = say(
+        question = say(
             "{0} is not on any list (lines like this: {1}). Add them as new products?",
             self._name(lines[0]),
             len(lines),
         )
         texts = ((self._name(e), e.words) for e in lines)
         if shipped := next((e for e in texts if any(map(self._known.is_in_starter_set, e))), None):
-            asked = say(
+            question = say(
                 "{0} is in the starter set, so load that first: `p2pmed medicines adopt`. Or add "
                 "the lines that are not on any list ({1}) as new products?",
                 shipped[0],
                 len(lines),
             )
-        answer = self._choices.ask("/unlisted", asked, ("yes", "no"), holds_for="file")
+        answer = self._choices.ask("/unlisted", question, ("yes", "no"), holds_for="file")
         for each in lines if answer == "no" else ():
             # A price list's line is then refused, and can be typed anew.
             each.product, each.is_left_out = None, self._of is not TableOf.PRICES
@@ -630,9 +632,9 @@ class ProductStep:
         if written and not is_typed and not (len(written) == 1 and _SIZE.fullmatch(min(written))):
             line.size = 1  # each row keeps its own number
             return
-        asked = say("how many tablets or other units are in one pack of {0}?", line.words)
+        question = say("how many tablets or other units are in one pack of {0}?", line.words)
         size = self._proposed_size(line, min(written, default=""))
-        answer = self._ask(f"pack:{line.words}", asked, (), str(size or ""))
+        answer = self._choose(f"pack:{line.words}", question, (), str(size or ""))
         line.size = (whole_number(answer, "pack") or 0) if answer else 0
         if answer and not 0 < line.size <= PACK_MAX:
             raise Invalid(say("{0}: not a whole number", line.words), code="not-a-number")
